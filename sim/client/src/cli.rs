@@ -46,6 +46,22 @@ pub struct Failure {
     pub remedy: String,
 }
 
+impl Failure {
+    /// Prints it on the standard error, for people or as JSON, and returns its exit code.
+    pub fn report(self, as_json: bool) -> ExitCode {
+        let Failure { code, error, remedy } = self;
+        if as_json {
+            eprintln!("{}", json!({ "error": error, "remedy": remedy }));
+        } else {
+            eprintln!("error: {error}");
+            if !remedy.is_empty() {
+                eprintln!("  {remedy}");
+            }
+        }
+        ExitCode::from(code)
+    }
+}
+
 impl From<ClusterError> for Failure {
     fn from(ClusterError(error): ClusterError) -> Failure {
         let remedy = "take another file: --cluster FILE or STORMPROOF_CLUSTER".to_owned();
@@ -102,17 +118,7 @@ impl Common {
             Ok(runtime) => runtime.block_on(command),
             Err(error) => Err(Failure { code: 1, error: error.to_string(), remedy: String::new() }),
         };
-        result.unwrap_or_else(|Failure { code, error, remedy }| {
-            if self.json {
-                eprintln!("{}", json!({ "error": error, "remedy": remedy }));
-            } else {
-                eprintln!("error: {error}");
-                if !remedy.is_empty() {
-                    eprintln!("  {remedy}");
-                }
-            }
-            ExitCode::from(code)
-        })
+        result.unwrap_or_else(|failure| failure.report(self.json))
     }
 }
 

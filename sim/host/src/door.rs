@@ -1,13 +1,15 @@
 //! The way back into a process for work that it has given to threads of its own.
 
-use contract::{Halt, Message, ProcessId};
+use contract::{Halt, Message, Payload, ProcessId};
 use net::{Content, Delivery, Mailbox};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 /// What is put in arrives as a message of the process to itself. Closed until the process starts; clones are the same door.
 #[derive(Clone, Default)]
-pub struct Door(Arc<OnceLock<Inside>>);
+pub struct Door(Arc<OnceLock<Inside>>, Option<Outlet>);
+
+pub(crate) type Outlet = Arc<dyn Fn(Box<dyn Payload>) + Send + Sync>;
 
 struct Inside {
     process: ProcessId,
@@ -15,6 +17,20 @@ struct Inside {
 }
 
 impl Door {
+    /// The address of the program behind a process's door. No plan and no client has it.
+    pub const OUTSIDE: ProcessId = ProcessId(u32::MAX >> 1);
+
+    /// A door that also leads out: `outlet` gets what the process sends to [`Door::OUTSIDE`], as a value of any size. It
+    /// runs on the process's thread and must not block.
+    pub fn with_outlet(outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> Door {
+        Door(Arc::default(), Some(Arc::new(outlet)))
+    }
+
+    /// Where messages to [`Door::OUTSIDE`] go.
+    pub(crate) fn outlet(&self) -> Option<Outlet> {
+        self.1.clone()
+    }
+
     /// Puts a message in without waiting. `false` if it is lost: the mailbox is full, or the process is gone or not yet there.
     pub fn put<M: Message>(&self, message: M) -> bool {
         self.0.get().is_some_and(|inside| {

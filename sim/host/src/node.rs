@@ -240,6 +240,7 @@ fn process_host(
         incarnation: local.incarnation,
         identity,
         router: Arc::clone(network.router()),
+        outlet: local.door.and_then(|door| door.outlet()),
         storage,
         rng,
         marks: local.marks,

@@ -5,6 +5,7 @@
 //! the process, and nothing more of it runs.
 
 use crate::alarms::Alarms;
+use crate::door::{Door, Outlet};
 use crate::marks::MarkSink;
 use crate::storage::DirStorage;
 use crate::vitals::{Vitals, Waiting};
@@ -43,6 +44,7 @@ pub(crate) struct ProcessHost {
     pub(crate) incarnation: u32,
     pub(crate) identity: Identity,
     pub(crate) router: Arc<Router>,
+    pub(crate) outlet: Option<Outlet>,
     pub(crate) storage: DirStorage,
     pub(crate) rng: ChaCha8Rng,
     pub(crate) marks: Box<dyn MarkSink>,
@@ -72,6 +74,9 @@ impl Host for ProcessHost {
         self.rng.next_u64()
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
+        if let (Door::OUTSIDE, Some(outlet)) = (to, &self.outlet) {
+            return outlet(payload);
+        }
         if self.trace.is_some() {
             self.mark(mark!("system.sent", to = to.0, message = payload.name()));
         }

@@ -82,6 +82,18 @@ pub enum ExitStatus {
     CouldNotStart(String),
 }
 
+impl std::fmt::Display for ExitStatus {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            ExitStatus::Stopped => f.write_str("the node stopped as asked"),
+            ExitStatus::Halted(halt) => write!(f, "the node halted: {halt}"),
+            ExitStatus::Panicked(why) => write!(f, "the node panicked: {why}"),
+            ExitStatus::Stuck => f.write_str("the node did not stop in time: its disk may hang"),
+            ExitStatus::CouldNotStart(why) => f.write_str(why),
+        }
+    }
+}
+
 impl ExitStatus {
     /// The exit status of the OS process: 0 stopped, 20 halted, 21 panicked, 22 could not start, 24 stuck. One more
     /// is given elsewhere: [`MARKS_LOST`](crate::marks::MARKS_LOST).

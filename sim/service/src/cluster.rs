@@ -17,6 +17,7 @@ use crate::{Catalog, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId};
+use host::Door;
 use host::engine::{Engines, Replaced, StandIn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -47,6 +48,8 @@ pub struct Cluster {
     /// The URLs of the services that take the place of roles.
     pub(crate) engines: BTreeMap<&'static str, String>,
     stand_ins: Option<&'static dyn Engines>,
+    /// Makes the doors of processes that the embedding program talks to directly.
+    pub(crate) doors: BTreeMap<ProcessId, Box<dyn Fn() -> Door + Send + Sync>>,
 }
 
 /// One node of a cluster.
@@ -143,7 +146,8 @@ impl Cluster {
         read_metrics(&file, &mut nodes)?;
         assert!(nodes.iter().map(|node| &node.name).eq(plan.nodes.iter().map(|node| &node.name)), "the plan's order");
         let (path, name, stand_ins) = (path.to_owned(), name.to_owned(), catalog.engines);
-        let mut cluster = Cluster { path, name, data, nodes, plan, engines: BTreeMap::new(), stand_ins };
+        let mut cluster =
+            Cluster { path, name, data, nodes, plan, engines: BTreeMap::new(), stand_ins, doors: BTreeMap::new() };
         cluster.read_engines(&file, &populations)?;
         Ok(cluster)
     }
@@ -170,6 +174,12 @@ impl Cluster {
         let Some(url) = self.engines.get(replaced.role) else { return Ok(None) };
         let stand_ins = self.stand_ins.ok_or("this program knows no such services: remove [engines]")?;
         stand_ins.stand_in(url, &replaced).map(Some)
+    }
+
+    /// Lets this program talk to a process that it [embeds](crate::Embedded) without a socket. `door` is called at each
+    /// start of the process.
+    pub fn attach(&mut self, process: ProcessId, door: impl Fn() -> Door + Send + Sync + 'static) {
+        self.doors.insert(process, Box::new(door));
     }
 
     /// The number that processes greet each other with.

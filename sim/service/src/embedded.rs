@@ -27,9 +27,17 @@ impl Embedded {
     /// # Errors
     /// Why a node ended, or which nodes did not become ready.
     pub fn start(cluster: Cluster, catalog: &Catalog) -> Result<Embedded, ExitStatus> {
-        let monitors: Vec<Arc<Monitor>> =
-            (0..cluster.nodes.len()).map(|node| Monitor::for_node(&cluster, node, catalog)).collect();
-        let (stop, nodes) = (watch::Sender::new(false), monitors.iter().cloned().enumerate().collect());
+        let all: Vec<usize> = (0..cluster.nodes.len()).collect();
+        Embedded::start_nodes(cluster, &all, catalog)
+    }
+
+    /// The same for some of its nodes, by their indexes.
+    ///
+    /// # Errors
+    /// See [`Embedded::start`].
+    pub fn start_nodes(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, ExitStatus> {
+        let monitors: Vec<_> = nodes.iter().map(|node| Monitor::for_node(&cluster, *node, catalog)).collect();
+        let (stop, nodes) = (watch::Sender::new(false), nodes.iter().copied().zip(monitors.clone()).collect());
         let for_thread = stop.clone();
         let thread = std::thread::Builder::new()
             .name("nodes".to_owned())
@@ -38,7 +46,7 @@ impl Embedded {
         let mut embedded = Embedded { stop, thread: Some(thread), monitors };
         let started = Instant::now();
         while !embedded.is_ready() {
-            if embedded.thread.as_ref().is_some_and(JoinHandle::is_finished) {
+            if embedded.has_ended() {
                 return Err(embedded.end());
             }
             if started.elapsed() > START_PATIENCE {
@@ -55,6 +63,11 @@ impl Embedded {
     /// Whether all nodes are ready.
     pub fn is_ready(&self) -> bool {
         self.monitors.iter().all(|monitor| monitor.is_ready())
+    }
+
+    /// Whether the nodes have been given up. [`Embedded::stop`] says why.
+    pub fn has_ended(&self) -> bool {
+        self.thread.as_ref().is_some_and(JoinHandle::is_finished)
     }
 
     /// Stops all nodes and waits for them. Blocks.

@@ -19,7 +19,7 @@ pub mod cluster;
 mod embedded;
 mod endpoint;
 pub mod folder;
-mod log;
+pub mod log;
 mod monitor;
 mod settings;
 mod supervisor;

@@ -21,7 +21,7 @@ pub enum LogFormat {
 ///
 /// # Errors
 /// If `RUST_LOG` is not valid, or the program logs already.
-pub(crate) fn start(format: LogFormat) -> Result<(), String> {
+pub fn start(format: LogFormat) -> Result<(), String> {
     let said = std::env::var("RUST_LOG").ok().filter(|said| !said.is_empty());
     let filter = EnvFilter::try_new(said.as_deref().unwrap_or(USUAL))
         .map_err(|error| format!("RUST_LOG: {error}; write a level such as debug, or parts such as info,mark=debug"))?;

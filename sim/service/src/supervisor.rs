@@ -170,7 +170,10 @@ impl Supervisor<'_> {
         let process = |id: ProcessId| {
             let (blueprint, door) = match self.cluster.stand_in(id)? {
                 Some(StandIn { blueprint, door }) => (blueprint, Some(door)),
-                None => (Arc::clone(&self.cluster.plan.processes[id.0 as usize].blueprint), None),
+                None => (
+                    Arc::clone(&self.cluster.plan.processes[id.0 as usize].blueprint),
+                    self.cluster.doors.get(&id).map(|door| door()),
+                ),
             };
             let (monitor, names) = (Arc::clone(&self.monitor), Arc::clone(&names));
             let marks = Box::new(Witness { monitor, process: id.0 as usize, names });

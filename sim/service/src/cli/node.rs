@@ -78,12 +78,8 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
             Err(error) => ExitStatus::CouldNotStart(format!("signals: {error}")),
         }
     });
-    match &status {
-        ExitStatus::Stopped => {}
-        ExitStatus::Halted(halt) => eprintln!("error: the node halted: {halt}"),
-        ExitStatus::Panicked(why) => eprintln!("error: the node panicked: {why}"),
-        ExitStatus::Stuck => eprintln!("error: the node did not stop in time: its disk may hang"),
-        ExitStatus::CouldNotStart(why) => eprintln!("error: {why}"),
+    if status != ExitStatus::Stopped {
+        eprintln!("error: {status}");
     }
     // Do not return from `main`: a thread may still be blocked on the disk.
     std::process::exit(i32::from(status.code()))
