@@ -44,6 +44,7 @@ sweep: ## Compares the release build's fingerprints, runs the scenarios that onc
 	cargo test --release --locked -p stormproof-tests --test determinism
 	$(STORMPROOF) sweep scenarios/regress
 	$(STORMPROOF) crash-points scenarios/fast/archive_seals.toml --second 4000
+	$(STORMPROOF) crash-points scenarios/fast/outbound_one.toml
 	$(STORMPROOF) sweep scenarios/fast --seeds $(SEEDS) --out $(TARGET)/sweep
 
 nightly: ## Sweeps the routing service over NIGHT (0..1000000) seeds of each of its scenarios: hours; goes on where it was stopped.
@@ -74,6 +75,14 @@ hubs: ## Measures a vertex with 20,000 edges on real processes: how long a write
 atproto-peers: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 20.
 	cargo build --release --locked
 	tests/atproto-peers.sh
+
+outbound-peers: ## Streams through the gateway with the clients of OpenAI and Anthropic (PyPI, npm) and kills it; needs Python 3 and Node.js 20.
+	cargo build --release --locked
+	python3 -B tests/outbound/peers.py $(TARGET)
+
+bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
+	cargo build --release --locked
+	python3 -B tests/outbound/bench.py $(TARGET)
 
 sockets: ## Follows 10,000 servers over WebSockets: memory, processor time, and how soon events are verified.
 	cargo build --release --locked -p stormproof-firehose --example sockets
@@ -179,7 +188,7 @@ bench-archive: ## Compares how small archives are: by account, in the order of t
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
 
 bench-identities: ## Measures searches for an account's key among IDENTITIES (10 million) beside other tables and the memory alone.
-	cargo run --release --locked -p stormproof-archives --example identities -- $(IDENTITIES) $(MEMORY)
+	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
 
 explore-table: ## Says how soon each exploration strategy finds each planted defect, over 20 disjoint ranges of seeds.
 	cargo run --quiet --release --locked -p stormproof-tests --example explore-table
@@ -198,6 +207,6 @@ book: ## Builds the book into target/book; needs `cargo install mdbook`.
 	mdbook build book
 
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
-	cd tests && for target in frame record message recording ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
+	cd tests && for target in frame record message recording ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

@@ -77,7 +77,11 @@ fn commands() -> Vec<runner::Extra> {
         runner::Extra { name: rcs::cli::NAME, about: rcs::cli::ABOUT, main: rcs::cli::main },
         runner::Extra { name: snapshots::cli::NAME, about: snapshots::cli::ABOUT, main: snapshots::cli::main },
         runner::Extra { name: custody::cli::NAME, about: custody::cli::ABOUT, main: custody::cli::main },
-        runner::Extra { name: custody::outbound::NAME, about: custody::outbound::ABOUT, main: custody::outbound::main },
+        runner::Extra {
+            name: custody::outbound::NAME,
+            about: custody::outbound::ABOUT,
+            main: |args| custody::outbound::main(&services(), args),
+        },
         runner::Extra { name: logbook::cli::NAME, about: logbook::cli::ABOUT, main: logbook::cli::main },
         runner::Extra { name: territories::cli::NAME, about: territories::cli::ABOUT, main: territories::cli::main },
     ]

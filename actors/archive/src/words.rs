@@ -25,12 +25,22 @@ pub type Word = AtomicU64;
 pub trait Words {
     /// All of its words.
     fn words(&self) -> &[Word];
+
+    /// A hint that one of its words will be read soon.
+    #[inline]
+    fn prefetch(&self, word: &Word) {
+        std::hint::black_box(word.load(Ordering::Relaxed));
+    }
 }
 
 /// Several threads share one memory.
 impl<W: Words> Words for Arc<W> {
     fn words(&self) -> &[Word] {
         (**self).words()
+    }
+
+    fn prefetch(&self, word: &Word) {
+        (**self).prefetch(word);
     }
 }
 

@@ -6,7 +6,7 @@
 //!
 //! The ids of all records stay in memory (about 100 bytes each): deduplication without a time limit needs all of them.
 
-use crate::message::{Locate, Located, Place, Record, Rows, Scan, Submit, Submitted};
+use crate::message::{Fetch, Locate, Located, Place, Record, Rows, Scan, Submit, Submitted};
 use crate::places::Places;
 use crate::planted::{Defect, Planted};
 use crate::storage::{BATCH_BYTES, weight};
@@ -42,6 +42,8 @@ component::hears! {
         Submit(Ask<Submit>),
         /// A client reads the ledger.
         Scan(Ask<Scan>),
+        /// A program reads one record.
+        Fetch(Ask<Fetch>),
         /// A program asks which records are here.
         Locate(Ask<Locate>),
     }
@@ -101,6 +103,12 @@ impl Service for Ledger {
             Heard::Scan(Ask { call, question }) => {
                 let rows = self.scan(question, ctx)?;
                 rows.into_iter().for_each(|rows| call.answer(rows, ctx));
+                Ok(())
+            }
+            Heard::Fetch(Ask { call, question: Fetch(id) }) => {
+                let from = self.lsn_of.get(&id).copied().unwrap_or(u64::MAX);
+                let rows = self.scan(Scan { from, limit: 1 }, ctx)?;
+                rows.into_iter().for_each(|mut found| call.answer(found.rows.pop(), ctx));
                 Ok(())
             }
             Heard::Locate(Ask { call, question }) => {

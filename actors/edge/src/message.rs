@@ -122,6 +122,11 @@ pub struct Scan {
 }
 question!(Scan => Rows = "edge.scan/1");
 
+/// A program reads the record with this id from the ledger, and its log sequence number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fetch(pub u64);
+question!(Fetch => Option<(u64, Record)> = "edge.fetch/1");
+
 /// Part of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rows {

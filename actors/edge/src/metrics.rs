@@ -41,6 +41,14 @@ pub const METRICS: &[Role] = &[
             count("primary_write_errors", "writes that the disk refused", &["edge.ledger_write_failed"]),
         ],
     },
+    Role {
+        role: "boundary",
+        metrics: &[
+            count("boundary_outcomes", "transmissions whose senders were told the outcome", &["outbound.told"]),
+            count("boundary_busy", "requests that were dropped because too many were open", &["outbound.busy"]),
+            count("boundary_write_errors", "writes that the disk refused", &["outbound.write_failed"]),
+        ],
+    },
 ];
 
 /// The number of records in the places whose names end with `end`. A record in two places counts twice.

@@ -17,7 +17,7 @@ component::roles! {
     system "primary": "the primary: an append-only ledger that keeps each record once" only 1 node, {
         "ledger" => Ledger,
     }
-    system "boundary": "the only way out: reduces what leaves, and keeps evidence of it" { "boundary" => Boundary }
+    system "boundary": "the only way out: releases a payload once its cost is reserved and its evidence is durable" { "boundary" => Boundary }
     system "purse": "the budget of all boundaries" only 1 node, { "purse" => Purse }
     system "world": "the services outside" only 1 node, { "service" => World }
     client "sender": "programs that send things out" { "sender" => Driver<Sender> }

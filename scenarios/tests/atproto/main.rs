@@ -12,13 +12,10 @@ use atproto::server::repository::Envelope;
 use atproto::wire::Frame;
 use futures_util::{SinkExt, StreamExt};
 use host::ReservedPort;
-use running::Running;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use running::{Running, certificate};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -52,7 +49,11 @@ impl World {
         let mut account = Account::new([[1; 32], [2; 32]], "anna.test".to_owned(), 0, tid(0));
         let (did, document) = (account.did.clone(), account.document(&server).to_json());
         runtime.spawn(answer(questions, document));
-        runtime.spawn(send(sockets, Arc::new(events(&mut account)), has_tls.then(acceptor)));
+        runtime.spawn(send(
+            sockets,
+            Arc::new(events(&mut account)),
+            has_tls.then(|| TlsAcceptor::from(running::tls())),
+        ));
         World { _runtime: runtime, server, directory, did }
     }
 
@@ -79,22 +80,6 @@ impl Drop for Ended {
 
 fn tid(number: u64) -> Tid {
     Tid::new(1_780_000_000_000_000 + number, 0).unwrap()
-}
-
-fn certificate() -> std::path::PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/atproto/localhost.pem")
-}
-
-fn acceptor() -> TlsAcceptor {
-    let certificate = CertificateDer::from_pem_file(certificate()).unwrap();
-    let key = PrivateKeyDer::from_pem_file(certificate_key()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
-    TlsAcceptor::from(Arc::new(config.with_no_client_auth().with_single_cert(vec![certificate], key).unwrap()))
-}
-
-fn certificate_key() -> std::path::PathBuf {
-    certificate().with_extension("key")
 }
 
 /// All events of the account, in the order in which servers send them.

@@ -2,9 +2,12 @@
 #![allow(dead_code, reason = "each test binary uses a part")]
 
 use host::ReservedPort;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::Arc;
 
 pub struct Running {
     pub folder: PathBuf,
@@ -67,4 +70,18 @@ impl Drop for Running {
         let _ = self.command(&["cluster", "kill"]).args(&self.nodes).output();
         let _ = std::fs::remove_dir_all(&self.folder);
     }
+}
+
+/// A certificate for `localhost`, which the command trusts if `SSL_CERT_FILE` names it.
+pub fn certificate() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/running/localhost.pem")
+}
+
+/// A server with that certificate.
+pub fn tls() -> Arc<rustls::ServerConfig> {
+    let chain = vec![CertificateDer::from_pem_file(certificate()).unwrap()];
+    let key = PrivateKeyDer::from_pem_file(certificate().with_extension("key")).unwrap();
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+    Arc::new(config.with_no_client_auth().with_single_cert(chain, key).unwrap())
 }

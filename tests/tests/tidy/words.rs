@@ -75,7 +75,7 @@ const BANS: [Ban; 7] = [
             BENCHES,
             TESTS,
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
-            ("actors/edge/src/outbound/reduction.rs", "makes its patterns once, for good"),
+            ("actors/edge/src/outbound/patterns.rs", "makes its patterns once, for good"),
         ],
     },
 ];

@@ -76,6 +76,17 @@ impl Mapped {
 }
 
 impl Words for Mapped {
+    /// Unlike a load, this does not hold up the instructions behind it.
+    #[cfg(target_arch = "x86_64")]
+    #[expect(unsafe_code, reason = "stable Rust has no safe prefetch")]
+    #[inline]
+    fn prefetch(&self, word: &Word) {
+        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+        // SAFETY: Every x86-64 processor has the instruction. It changes no memory and cannot fault.
+        unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(word).cast()) }
+    }
+
+    #[inline]
     #[expect(unsafe_code, reason = "a mapping is only a pointer")]
     fn words(&self) -> &[Word] {
         let words = self.map.len() / WORD_BYTES;

@@ -13,6 +13,7 @@ use super::name::Name;
 use super::slot::{Record, SLOT_WORDS, Slot, mix};
 use crate::planted::Planted;
 use crate::words::{Ordering, Words};
+use std::collections::VecDeque;
 
 /// The first word of every table. Another layout will have another one.
 const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
@@ -20,8 +21,10 @@ const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
 /// Of 100 slots, at most so many may be in use. Beyond that, searches get long.
 const LOAD_MAX: usize = 70;
 
-/// How many searches go on together. A processor fetches about so many lines at once.
-const TOGETHER: usize = 64;
+/// How many searches go on together.
+const TOGETHER: usize = 16;
+/// How many slots a search looks at in one turn.
+const WINDOW: usize = 2;
 
 /// Which tables a reader has to look into.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,54 +119,45 @@ impl<W: Words> Table<W> {
     }
 
     pub(super) fn find(&self, name: Name) -> Option<(usize, Record)> {
-        let home = self.home(name);
-        self.find_from(name, home, self.slot(home).name())
+        let mut at = self.home(name);
+        for _ in 0..self.slots {
+            match self.slot(at).name() {
+                Name::EMPTY => return None,
+                // It may have been removed meanwhile.
+                seen if seen == name => {
+                    return Some((at, self.slot(at).read())).filter(|(_, record)| record[..2] == name.0);
+                }
+                _ => at = self.after(at),
+            }
+        }
+        None
     }
 
     /// Finds many names, and calls `each` with their places in `names`, in any order.
     ///
-    /// The searches go on in rounds. A round first looks at one slot for each search. Nothing waits for these slots, so
-    /// the processor fetches many at once.
+    /// The searches take turns. Each prefetches its next slots and then lets the others go on until these have arrived.
     pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(usize, Option<Record>)) {
-        let mut waiting = (0..names.len()).map(|index| (index, self.home(names[index])));
-        let mut searches: Vec<(usize, usize)> = waiting.by_ref().take(TOGETHER).collect();
-        let mut seen = [Name::EMPTY; TOGETHER];
-        while !searches.is_empty() {
-            for (seen, (_, at)) in seen.iter_mut().zip(&searches) {
-                *seen = self.slot(*at).name();
+        let slots = &self.memory.words().as_chunks::<SLOT_WORDS>().0[1..];
+        let window = |at: usize| &slots[at..slots.len().min(at + WINDOW)];
+        let start = |index: usize, at: usize| {
+            window(at).iter().for_each(|slot| self.memory.prefetch(&slot[0]));
+            (index, at)
+        };
+        let mut waiting = names.iter().enumerate().map(|(index, name)| start(index, self.home(*name)));
+        let mut searches: VecDeque<(usize, usize)> = waiting.by_ref().take(TOGETHER).collect();
+        while let Some((index, at)) = searches.pop_front() {
+            let (name, window) = (names[index], window(at));
+            let Some(slot) = window.iter().map(Slot::new).find(|slot| [name, Name::EMPTY].contains(&slot.name()))
+            else {
+                searches.push_back(start(index, self.after(at + window.len() - 1)));
+                continue;
+            };
+            if let Some(next) = waiting.next() {
+                searches.push_back(next);
             }
-            for nth in (0..searches.len()).rev() {
-                let (index, at) = searches[nth];
-                if seen[nth] != names[index] && seen[nth] != Name::EMPTY {
-                    searches[nth].1 = self.after(at);
-                    continue;
-                }
-                each(index, self.find_from(names[index], at, seen[nth]).map(|(_, record)| record));
-                match waiting.next() {
-                    Some(search) => searches[nth] = search,
-                    None => _ = searches.swap_remove(nth),
-                }
-            }
+            // With another name, the slot was unused, or its record has been removed meanwhile.
+            each(index, Some(slot.read()).filter(|record| record[..2] == name.0));
         }
-    }
-
-    /// Goes on with a search that has seen the name at `at`.
-    fn find_from(&self, name: Name, mut at: usize, mut seen: Name) -> Option<(usize, Record)> {
-        for _ in 0..self.slots {
-            if seen == name {
-                let record = self.slot(at).read();
-                // It may have been removed meanwhile.
-                if record[..2] == name.0 {
-                    return Some((at, record));
-                }
-            }
-            if seen == Name::EMPTY {
-                return None;
-            }
-            at = self.after(at);
-            seen = self.slot(at).name();
-        }
-        None
     }
 
     /// Where to write the record of that name. `is_free` says of a record whether its slot may be taken.

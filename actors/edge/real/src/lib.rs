@@ -18,7 +18,7 @@
 pub mod blocking;
 #[cfg(feature = "cli")]
 pub mod cli;
-#[cfg(feature = "cli")]
+#[cfg(feature = "outbound")]
 pub mod outbound;
 pub mod status;
 

@@ -1,30 +1,30 @@
 //! The boundary: everything that leaves goes through it.
 //!
-//! A transmission is known by the id of its request. Its log has it before it leaves, and its outcome before the sender hears of it. After
-//! a restart, what was on its way has an unknown outcome: it is neither sent again nor taken back.
+//! ```text
+//!   Reserving --granted--> Recording --synced--> Released --outcome--> Ending --synced--> sender is told
+//!       |                      |
+//!       +--refused, no answer--+--disk refuses--> Cancelling --the purse has barred it--> sender is told
+//! ```
+//!
+//! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
+//! become due together share one sync.
 
-use super::evidence::{EVIDENCE, Evidence};
+use super::cost::Amount;
+use super::evidence::{Declaration, Evidence, TRANSMISSIONS};
 use super::judge::Fact;
-use super::message::{Grant, Outcome, Refusal, Release, Reserve, Reserved, Settle, Transmit};
-use super::policy::Rules;
-use super::reduction::{Reduced, reduce};
-use super::short;
-use crate::message::{Ingest, Record};
+use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
+use super::{AGAIN, BATCH, short};
+use crate::message::{Ingest, Ingested, Record};
 use crate::planted::{Defect, Planted};
 use component::{Answer, Ask, Call, Ctx, Service, To, once};
 use contract::calls::Retry;
-use contract::{Blob, Duration, Halt, mark};
+use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// For what must arrive in the end.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
-/// The wait before an outcome is written again that the disk has refused.
-const AGAIN: Duration = Duration::from_millis(200);
-/// The log is cut when so many entries are not needed any more.
-const CUT: u64 = 1_000;
 
 component::config! {
     /// Configuration of a boundary.
@@ -32,10 +32,14 @@ component::config! {
         custody: To<Ingest> = near("edge", "buffer"),
         reserve: To<Reserve> = at("purse", "purse"),
         settle: To<Settle> = at("purse", "purse"),
-        world: To<Transmit> = at("world", "service"),
-        answer_within: Duration = millis(5_000, 50..=600_000, "wait for a destination's answer; after that, the outcome is unknown"),
+        cancel: To<Cancel> = at("purse", "purse"),
+        answer_within: Duration = millis(3_600_000, 50..=86_400_000, "wait for the end of an answer; after that, the outcome is unknown"),
         budget_within: Duration = millis(3_000, 50..=60_000, "wait for the purse; after that, nothing leaves"),
-        remembered: usize = count(10_000, 10..=1_000_000, "outcomes that are kept for senders who ask again"),
+        open_max: usize = count(2_048, 1..=65_536, "transmissions without an outcome; further requests get no answer"),
+        backlog_max: usize = count(200_000, 4..=10_000_000, "pieces of evidence that wait for custody; beyond that, nothing leaves"),
+        custody_window: usize = count(64, 1..=256, "pieces of evidence on their way to custody"),
+        remembered: usize = count(10_000, 1..=1_000_000, "outcomes that are kept for senders who ask again"),
+        cut_entries: u64 = count(2_000, 4..=1_000_000, "entries that nobody needs, from which the log is cut"),
         planted: Planted = planted(),
     }
 }
@@ -45,293 +49,298 @@ component::hears! {
     pub enum Heard {
         /// From senders.
         Release(Ask<Release>),
-        /// From the purse.
+        /// From reports.
+        Backlog(Ask<Backlog>),
+        /// The purse grants or refuses.
         Reserved(Answer<Reserve>),
-        /// The same.
+        /// The purse knows what some transmissions have cost.
         Settled(Answer<Settle>),
-        /// From the world.
+        /// The purse has barred a transmission.
+        Cancelled(Answer<Cancel>),
+        /// From a carrier.
         Returned(Answer<Transmit>),
         /// Custody has a piece of evidence.
         Kept(Answer<Ingest>),
     }
 }
 
-/// An entry of the log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Entry {
-    /// This is about to leave.
-    Leaves(u64, Evidence),
-    /// This came of it, and it has cost so much.
-    Ended(u64, u64, Outcome),
-}
-
-/// A transmission without an outcome.
+/// A transmission whose sender has not been told the outcome.
 #[derive(Clone, Debug)]
 struct Open {
     /// `None` after a restart, until the sender asks again.
     call: Option<Call<Release>>,
-    payload: Blob,
-    evidence: Evidence,
-    /// The entry that says that it leaves; `None` before that.
-    left: Option<u64>,
-    /// What is to be written as its outcome.
-    outcome: Option<Outcome>,
+    /// `None` after a restart.
+    cargo: Option<(To<Transmit>, Transmit)>,
+    declaration: Box<Declaration>,
+    /// The number of its first entry in the log, once it is released.
+    entry: Option<u64>,
+    /// Set while it is being cancelled.
+    refusal: Option<Refusal>,
 }
 
 /// A boundary.
 #[derive(Clone, Debug)]
 pub struct Boundary {
     config: Arc<Config>,
-    log: Log<Entry>,
+    log: Log<(u64, Evidence)>,
+    /// Names this incarnation at the purse.
+    holder: u64,
     open: BTreeMap<u64, Open>,
-    /// Outcomes, and those that left the log's entry with that number.
-    ended: BTreeMap<u64, Outcome>,
-    order: VecDeque<(u64, u64)>,
-    /// Those of which the purse does not know yet what they have cost. They are not forgotten before.
-    unsettled: BTreeSet<u64>,
-    /// Evidence that custody does not have yet, and its entry in the log.
-    unkept: BTreeMap<u64, u64>,
+    /// Recent outcomes, and their order. For older transmissions, the purse prevents a second release.
+    ended: (BTreeMap<u64, Outcome>, VecDeque<u64>),
+    unwritten: Vec<(u64, Evidence)>,
+    /// Costs that the purse does not know yet, with their entries in the log, oldest first.
+    unsettled: VecDeque<(u64, (u64, Amount))>,
+    /// Evidence that has not been offered to custody yet, with its entries, oldest first.
+    unoffered: VecDeque<(u64, Record)>,
+    /// The entries that are on their way to custody, by question.
+    offered: BTreeMap<u64, u64>,
     /// What was left of the budget when the purse last said so. Only P74 trusts it.
-    budget: u64,
+    left: Amount,
 }
 
 impl Service for Boundary {
     type Config = Config;
     type Heard = Heard;
-    /// Time to write outcomes that the disk has refused.
+    /// Time to write.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let log = Log::open("outbound.log", ctx, |entry| entries.push(entry))?;
-        let (open, ended, order, unkept) = (BTreeMap::new(), BTreeMap::new(), VecDeque::new(), BTreeMap::new());
-        let (first, unsettled, config) = (log.start(), BTreeSet::new(), Arc::clone(config));
-        let mut boundary = Boundary { config, log, open, ended, order, unsettled, unkept, budget: 0 };
-        for (number, entry) in (first..).zip(entries) {
-            match entry {
-                Entry::Leaves(transmission, evidence) => {
-                    let open =
-                        Open { call: None, payload: Blob::from(&[][..]), evidence, left: Some(number), outcome: None };
-                    boundary.left(transmission, number, &open.evidence, ctx);
-                    boundary.open.insert(transmission, open);
-                }
-                Entry::Ended(transmission, spent, outcome) => {
-                    boundary.open.remove(&transmission);
-                    boundary.ended((transmission, spent), number, outcome, ctx);
-                }
-            }
+        let mut boundary = Boundary {
+            config: Arc::clone(config),
+            log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
+            holder: ctx.random(),
+            open: BTreeMap::new(),
+            ended: Default::default(),
+            unwritten: Vec::new(),
+            unsettled: VecDeque::new(),
+            unoffered: VecDeque::new(),
+            offered: BTreeMap::new(),
+            left: Amount::default(),
+        };
+        for (number, (transmission, evidence)) in (boundary.log.start()..).zip(entries) {
+            boundary.apply(number, transmission, evidence, ctx);
         }
-        for open in boundary.open.values_mut() {
-            let never = Outcome::Refused(Refusal::Evidence);
-            open.outcome = Some(if boundary.config.planted.has(Defect::P75) { never } else { Outcome::Unknown });
+        let outcome =
+            if config.planted.has(Defect::P75) { Outcome::Refused(Refusal::Unsent) } else { Outcome::Unknown };
+        for transmission in boundary.open.keys().copied().collect::<Vec<_>>() {
+            boundary.on_returned(transmission, outcome.clone());
         }
-        boundary.write_outcomes(ctx)?;
+        boundary.advance(ctx);
         Ok(boundary)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Release(Ask { call, question }) => self.on_release(call, question, ctx),
-            Heard::Reserved(Answer { question, answer, .. }) => return self.on_reserved(question, answer, ctx),
+            Heard::Backlog(Ask { call, .. }) => call.answer(self.backlog() as u64, ctx),
+            Heard::Reserved(Answer { question: Reserve { transmission, .. }, answer, .. }) => match answer {
+                Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
+                Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
+                Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
+                None => self.refuse(transmission, Refusal::Unrecorded, ctx),
+            },
+            Heard::Cancelled(Answer { question, answer, .. }) => {
+                self.on_cancelled(question.transmission, answer == Some(true), ctx);
+            }
             Heard::Returned(Answer { question, answer, .. }) => {
-                if let Some(open) = self.open.get_mut(&question.transmission) {
-                    open.outcome = Some(answer.map_or(Outcome::Unknown, Outcome::Answered));
-                    return self.write_outcomes(ctx);
-                }
+                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown));
             }
-            Heard::Kept(Answer { question: Ingest(record), .. }) => {
-                self.unkept.remove(&record.id);
-                return self.shorten(ctx);
+            Heard::Settled(Answer { question: Settle(costs), .. }) => drop(self.unsettled.drain(..costs.len())),
+            Heard::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
+                self.offered.remove(&id);
+                self.shorten(ctx)?;
             }
-            Heard::Settled(Answer { question, answer, .. }) => self.on_settled(question.transmission, answer, ctx),
+            Heard::Kept(_) => return Err(Halt::new("evidence is too long for the edge: raise its record_bytes_max")),
         }
+        self.advance(ctx);
         Ok(())
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.write_outcomes(ctx)
+        let count = self.unwritten.len().min(BATCH);
+        match self.log.append_all(&self.unwritten[..count], &mut ctx.disk()) {
+            Ok(first) => {
+                for (number, (transmission, evidence)) in
+                    (first..).zip(self.unwritten.drain(..count).collect::<Vec<_>>())
+                {
+                    self.apply(number, transmission, evidence, ctx);
+                }
+            }
+            // Outcomes wait for the disk. Senders who want something to leave do not.
+            Err(Failure::Refused(error)) => {
+                ctx.mark(mark!("outbound.write_failed", error = error.to_string()));
+                let leaving = self.unwritten.extract_if(.., |(_, evidence)| matches!(evidence, Evidence::Leaves(_)));
+                for (transmission, _) in leaving.collect::<Vec<_>>() {
+                    self.refuse(transmission, Refusal::Unrecorded, ctx);
+                }
+                if !self.unwritten.is_empty() {
+                    ctx.set_timer((), AGAIN);
+                }
+            }
+            Err(failure) => return Err(failure.into()),
+        }
+        self.advance(ctx);
+        Ok(())
     }
 }
 
 impl Boundary {
     fn on_release(&mut self, call: Call<Release>, release: Release, ctx: &mut Ctx<'_, Self>) {
-        let transmission = call.id;
-        if let Some(outcome) = self.ended.get(&transmission) {
-            return self.tell(transmission, call, outcome.clone(), ctx);
+        let (transmission, Release { declaration, accounts, payload, via }) = (call.id, release);
+        if let Some(outcome) = self.ended.0.get(&transmission) {
+            return tell(call, outcome.clone(), ctx);
         }
         if let Some(open) = self.open.get_mut(&transmission) {
             open.call = Some(call);
-            if self.config.planted.has(Defect::P72) && open.left.is_some() && !open.payload.is_empty() {
-                let question = Transmit { transmission, payload: open.payload.clone() };
-                ctx.ask(self.config.world, question, once(self.config.answer_within));
+            if self.config.planted.has(Defect::P72) && open.entry.is_some() {
+                self.transmit(transmission, ctx);
             }
             return;
         }
-        let Reduced { payload, secrets, .. } = reduce(&release.payload, &Rules::default());
-        let (bytes, wanted) = (payload.len() as u64, release.payload.len() as u64);
-        let amount = bytes.max(1);
-        let evident = if self.config.planted.has(Defect::P73) { &release.payload[..] } else { &payload };
-        let evidence = Evidence::Leaves {
-            hash: *blake3::hash(evident).as_bytes(),
-            destination: release.destination,
-            purpose: release.purpose,
-            bytes,
-            wanted,
-            secrets,
-        };
-        let open = Open { call: Some(call), payload: payload.into(), evidence, left: None, outcome: None };
-        self.open.insert(transmission, open);
-        if self.config.planted.has(Defect::P74) && self.budget >= amount {
-            self.budget -= amount;
-            // A refusal of the disk is not what this defect is about.
-            let _ = self.release(transmission, ctx);
-            return;
+        if transmission >= TRANSMISSIONS || !declaration.is_bounded(accounts.as_ref().err()) {
+            return ctx.mark(mark!("outbound.malformed"));
         }
-        let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
-        ctx.ask(self.config.reserve, Reserve { transmission, amount }, within);
-    }
-
-    fn on_reserved(
-        &mut self,
-        question: Reserve,
-        answer: Option<Reserved>,
-        ctx: &mut Ctx<'_, Self>,
-    ) -> Result<(), Halt> {
-        let Reserve { transmission, .. } = question;
-        if self.open.get(&transmission).is_none_or(|open| open.left.is_some() || open.outcome.is_some()) {
-            return Ok(());
+        if self.open.len() >= self.config.open_max {
+            return ctx.mark(mark!("outbound.busy"));
         }
-        self.budget = answer.map_or(0, |answer| answer.left);
-        match answer.map(|answer| answer.grant) {
-            Some(Grant::Given) => return self.release(transmission, ctx),
-            Some(Grant::Refused) | None => self.refuse(transmission, Refusal::Budget, ctx),
-            // It is so old that its outcome is forgotten.
-            Some(Grant::Spent) => {
-                let call = self.open.remove(&transmission).and_then(|open| open.call);
-                call.into_iter().for_each(|call| self.tell(transmission, call, Outcome::Unknown, ctx));
+        let (amount, cargo) = (declaration.most, Some((via, Transmit { transmission, payload })));
+        self.open.insert(transmission, Open { call: Some(call), cargo, declaration, entry: None, refusal: None });
+        match accounts {
+            Err(why) => self.refuse(transmission, Refusal::Policy(why), ctx),
+            Ok(_) if self.backlog() >= self.config.backlog_max => self.refuse(transmission, Refusal::Unrecorded, ctx),
+            Ok(_) if self.config.planted.has(Defect::P74) && amount.fits(self.left) => {
+                self.on_granted(transmission, self.left - amount, ctx);
+            }
+            Ok(accounts) => {
+                let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
+                ctx.ask(self.config.reserve, Reserve { transmission, holder: self.holder, amount, accounts }, within);
             }
         }
-        Ok(())
     }
 
-    /// Lets a payload out, after its evidence is durable.
-    fn release(&mut self, transmission: u64, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Some(open) = self.open.get(&transmission) else { unreachable!("only what is open is released") };
-        let (evidence, question) = (open.evidence.clone(), Transmit { transmission, payload: open.payload.clone() });
-        let is_early = self.config.planted.has(Defect::P71);
-        if is_early {
-            ctx.ask(self.config.world, question.clone(), once(self.config.answer_within));
+    fn on_granted(&mut self, transmission: u64, left: Amount, ctx: &mut Ctx<'_, Self>) {
+        let open = &self.open[&transmission];
+        assert!(open.entry.is_none(), "a transmission is granted once");
+        assert!(open.refusal.is_none(), "what was refused is not granted");
+        self.left = left;
+        self.unwritten.push((transmission, Evidence::Leaves(open.declaration.clone())));
+        if self.config.planted.has(Defect::P71) {
+            self.transmit(transmission, ctx);
+            self.open.entry(transmission).and_modify(|open| open.cargo = None);
         }
-        let number = match self.log.append(&Entry::Leaves(transmission, evidence.clone()), ctx) {
-            Ok(number) => number,
-            Err(Failure::Refused(_) | Failure::TooLong) => {
-                self.refuse(transmission, Refusal::Evidence, ctx);
-                return Ok(());
-            }
-            Err(failure) => return Err(failure.into()),
-        };
-        self.left(transmission, number, &evidence, ctx);
-        self.open.entry(transmission).and_modify(|open| open.left = Some(number));
-        if !is_early {
-            ctx.ask(self.config.world, question, once(self.config.answer_within));
-        }
-        Ok(())
     }
 
-    /// Nothing has left. The sender is told when the purse has noted it: then this transmission never gets anything again, even if this
-    /// boundary is restarted and an old copy of the request arrives. The disk of the boundary may be the reason, so it cannot keep that.
+    fn transmit(&self, transmission: u64, ctx: &mut Ctx<'_, Self>) {
+        if let Some((via, question)) = self.open[&transmission].cargo.clone() {
+            ctx.ask(via, question, once(self.config.answer_within));
+        }
+    }
+
+    fn on_returned(&mut self, transmission: u64, outcome: Outcome) {
+        if let Some(open) = self.open.get(&transmission) {
+            let cost = open.declaration.cost(&outcome);
+            self.unwritten.push((transmission, Evidence::Ended(outcome, cost)));
+        }
+    }
+
+    /// The sender is told once the purse has barred the transmission. Otherwise a copy of the request could be granted
+    /// after a restart. The boundary's own log cannot do this, because its disk may be the reason for the refusal.
     fn refuse(&mut self, transmission: u64, why: Refusal, ctx: &mut Ctx<'_, Self>) {
-        self.open.entry(transmission).and_modify(|open| open.outcome = Some(Outcome::Refused(why)));
-        ctx.ask(self.config.settle, Settle { transmission, spent: 0 }, FOREVER);
+        let Some(open) = self.open.get_mut(&transmission) else { unreachable!("only what is open is refused") };
+        assert!(open.entry.is_none(), "what was released is not refused");
+        open.refusal = Some(why);
+        ctx.ask(self.config.cancel, Cancel { transmission, holder: self.holder }, FOREVER);
     }
 
-    fn on_settled(&mut self, transmission: u64, spent: Option<u64>, ctx: &mut Ctx<'_, Self>) {
-        self.unsettled.remove(&transmission);
-        let is_refused = |open: &&Open| open.left.is_none() && open.outcome.is_some();
-        if self.open.get(&transmission).filter(is_refused).is_none() {
-            return;
+    fn on_cancelled(&mut self, transmission: u64, is_barred: bool, ctx: &mut Ctx<'_, Self>) {
+        let Some(Open { declaration, refusal: Some(why), .. }) = self.open.get(&transmission).cloned() else { return };
+        // Nothing has left, so the sender need not wait for this record, and it is dropped if there is no room.
+        if is_barred && self.backlog() < self.config.backlog_max {
+            self.unwritten.push((transmission, Evidence::Refused(declaration, why.clone())));
         }
-        let Some(Open { call, outcome: Some(outcome), .. }) = self.open.remove(&transmission) else {
-            unreachable!("it is refused")
-        };
-        // The request was an old copy of one that is forgotten here, and has left.
-        let outcome = if spent == Some(0) { outcome } else { Outcome::Unknown };
-        self.remember(transmission, self.log.next(), outcome.clone());
-        call.into_iter().for_each(|call| self.tell(transmission, call, outcome.clone(), ctx));
+        self.finish(transmission, if is_barred { Outcome::Refused(why) } else { Outcome::Unknown }, ctx);
     }
 
-    /// Writes the outcomes that are known, and tells the senders.
-    fn write_outcomes(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let left = self.open.iter().filter(|(_, open)| open.left.is_some());
-        let known = left.filter_map(|(transmission, open)| Some((*transmission, open.outcome.clone()?)));
-        for (transmission, outcome) in known.collect::<Vec<_>>() {
-            let Some(Open { evidence: Evidence::Leaves { bytes, .. }, .. }) = self.open.get(&transmission) else {
-                unreachable!("it is open")
-            };
-            let spent = if matches!(outcome, Outcome::Refused(_)) { 0 } else { *bytes.max(&1) };
-            let number = match self.log.append(&Entry::Ended(transmission, spent, outcome.clone()), ctx) {
-                Ok(number) => number,
-                Err(Failure::Refused(_)) => {
-                    ctx.set_timer((), AGAIN);
-                    return Ok(());
-                }
-                Err(failure) => return Err(failure.into()),
-            };
-            let call = self.open.remove(&transmission).and_then(|open| open.call);
-            self.ended((transmission, spent), number, outcome.clone(), ctx);
-            call.into_iter().for_each(|call| self.tell(transmission, call, outcome.clone(), ctx));
+    /// Acts on an entry that is durable, also at boot.
+    fn apply(&mut self, number: u64, transmission: u64, evidence: Evidence, ctx: &mut Ctx<'_, Self>) {
+        assert!(number < self.log.next(), "the log has the entry");
+        self.unoffered.push_back((number, evidence.record(transmission)));
+        match evidence {
+            Evidence::Leaves(declaration) => {
+                ctx.state(Fact::Evident {
+                    transmission,
+                    hash: short(&declaration.hash),
+                    bytes: declaration.most.bytes,
+                });
+                let recovered = Open { call: None, cargo: None, declaration, entry: None, refusal: None };
+                self.open.entry(transmission).or_insert(recovered).entry = Some(number);
+                self.transmit(transmission, ctx);
+            }
+            Evidence::Ended(outcome, cost) => {
+                self.unsettled.push_back((number, (transmission, cost)));
+                self.finish(transmission, outcome, ctx);
+            }
+            Evidence::Refused(..) => {}
         }
-        Ok(())
     }
 
-    /// The log says that a payload leaves.
-    fn left(&mut self, transmission: u64, number: u64, evidence: &Evidence, ctx: &mut Ctx<'_, Self>) {
-        let Evidence::Leaves { hash, bytes, .. } = evidence else { unreachable!("it comes before the outcome") };
-        ctx.state(Fact::Evident { transmission, hash: short(hash), bytes: *bytes });
-        self.keep(number, evidence.record(transmission), ctx);
-    }
-
-    /// The log has an outcome.
-    fn ended(&mut self, (transmission, spent): (u64, u64), number: u64, outcome: Outcome, ctx: &mut Ctx<'_, Self>) {
-        self.unsettled.insert(transmission);
-        ctx.ask(self.config.settle, Settle { transmission, spent }, FOREVER);
-        self.keep(number, Evidence::of(&outcome).record(transmission), ctx);
-        self.remember(transmission, number, outcome);
-    }
-
-    /// Hands evidence in to custody, which brings it to the primary's ledger.
-    fn keep(&mut self, number: u64, record: Record, ctx: &mut Ctx<'_, Self>) {
-        assert!(record.id & EVIDENCE != 0, "evidence has ids of its own");
-        self.unkept.insert(record.id, number);
-        ctx.ask(self.config.custody, Ingest(record), FOREVER);
-    }
-
-    fn remember(&mut self, transmission: u64, number: u64, outcome: Outcome) {
-        self.ended.insert(transmission, outcome);
-        self.order.push_back((number, transmission));
-        let is_settled = |(_, oldest): &mut (u64, u64)| !self.unsettled.contains(oldest);
-        while self.order.len() > self.config.remembered
-            && let Some((_, oldest)) = self.order.pop_front_if(is_settled)
+    /// Tells the sender, and remembers the outcome.
+    fn finish(&mut self, transmission: u64, outcome: Outcome, ctx: &mut Ctx<'_, Self>) {
+        if let Some(call) = self.open.remove(&transmission).and_then(|open| open.call) {
+            tell(call, outcome.clone(), ctx);
+        }
+        let (outcomes, order) = &mut self.ended;
+        outcomes.insert(transmission, outcome);
+        order.push_back(transmission);
+        // Until the purse has settled a transmission, it would grant it again. So nothing is forgotten meanwhile.
+        let unsettled = self.unsettled.front().map(|(_, (transmission, _))| *transmission);
+        while order.len() > self.config.remembered
+            && let Some(oldest) = order.pop_front_if(|oldest| Some(*oldest) != unsettled)
         {
-            self.ended.remove(&oldest);
+            outcomes.remove(&oldest);
         }
     }
 
-    fn tell(&self, transmission: u64, call: Call<Release>, outcome: Outcome, ctx: &mut Ctx<'_, Self>) {
-        let Evidence::Ended { end, .. } = Evidence::of(&outcome) else { unreachable!("it is an outcome") };
-        ctx.state(Fact::Told { transmission, end: end.word().to_owned() });
-        call.answer(outcome, ctx);
+    /// Starts whatever can start: a write, a settlement, and deliveries to custody.
+    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if !self.unwritten.is_empty() && !ctx.timer_is_set(()) {
+            ctx.set_timer((), Duration::ZERO);
+        }
+        if !self.unsettled.is_empty() && ctx.open::<Settle>() == 0 {
+            let costs = self.unsettled.iter().take(BATCH).map(|(_, cost)| *cost);
+            ctx.ask(self.config.settle, Settle(costs.collect()), FOREVER);
+        }
+        while self.offered.len() < self.config.custody_window
+            && let Some((number, record)) = self.unoffered.pop_front()
+        {
+            self.offered.insert(ctx.ask(self.config.custody, Ingest(record), FOREVER), number);
+        }
     }
 
-    /// Removes from the log what nobody needs any more.
+    fn backlog(&self) -> usize {
+        self.unwritten.len() + self.unoffered.len() + self.offered.len()
+    }
+
+    /// Removes the entries from the log that custody and the purse have.
     fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let open = self.open.values().filter_map(|open| open.left).min();
-        let needed = [open, self.unkept.values().min().copied(), self.order.front().map(|(number, _)| *number)];
-        let start = needed.into_iter().flatten().min().unwrap_or(self.log.next()).min(self.log.next());
-        if start.saturating_sub(self.log.start()) >= CUT {
-            ctx.mark(mark!("outbound.log_cut", start = start));
-            self.log.cut_before(start, &mut ctx.disk())?;
+        let queued = [self.unsettled.front().map(|it| it.0), self.unoffered.front().map(|it| it.0)];
+        let needed = queued.into_iter().chain(self.open.values().map(|open| open.entry)).flatten();
+        let start = needed.chain(self.offered.values().copied()).min().unwrap_or(self.log.next());
+        assert!(start >= self.log.start(), "nothing that is needed has been cut");
+        if start - self.log.start() >= self.config.cut_entries {
+            match self.log.cut_before(start, &mut ctx.disk()) {
+                Ok(()) => ctx.mark(mark!("outbound.log_cut", start = start)),
+                Err(Failure::Refused(_)) => {}
+                Err(failure) => return Err(failure.into()),
+            }
         }
         Ok(())
     }
+}
+
+fn tell(call: Call<Release>, outcome: Outcome, ctx: &mut Ctx<'_, Boundary>) {
+    ctx.state(Fact::Told { transmission: call.id, end: outcome.word().to_owned() });
+    call.answer(outcome, ctx);
 }

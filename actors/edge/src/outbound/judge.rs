@@ -4,7 +4,7 @@
 //! - **O3** Evidence reaches the primary's ledger, once. **O4** The budget is never overspent, and nothing is sent twice.
 //! - **O5** What was refused has not left.
 
-use super::evidence::{EVIDENCE, TRANSMISSIONS};
+use super::evidence::{EVIDENCE, record_ids};
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
@@ -15,12 +15,12 @@ component::facts! {
     pub enum Fact {
         /// There is durable evidence of what is about to leave. After a restart, it is stated again.
         Evident { transmission: u64, hash: u64, bytes: u64 } = "outbound.evident",
-        /// The world has got something.
-        Arrived { transmission: u64, hash: u64, bytes: u64 } = "outbound.arrived",
+        /// The world has got something, and bills it.
+        Arrived { transmission: u64, hash: u64, bytes: u64, tokens: u64, money: u64 } = "outbound.arrived",
         /// A sender is told what came of it: answered, unknown or refused.
         Told { transmission: u64, end: String } = "outbound.told",
         /// So much may leave in all.
-        Budget { bytes: u64 } = "purse.budget",
+        Budget { bytes: u64, tokens: u64, money: u64 } = "outbound.budget",
         /// The ledger has a record.
         Applied { id: u64, lsn: u64 } = "edge.ledger_applied",
         /// After a restart, these are the records of a place. A crash may have come before the ledger could state the last ones.
@@ -35,16 +35,17 @@ pub struct Outbound {
     /// What has arrived, with its event.
     arrived: BTreeMap<u64, u64>,
     refused: BTreeMap<u64, u64>,
-    budget: Option<u64>,
-    spent: u64,
+    /// Bytes, tokens and money.
+    budget: Option<[u64; 3]>,
+    spent: [u64; 3],
     /// Evidence that is not in the ledger yet.
     missing: BTreeSet<u64>,
     ledger: BTreeSet<u64>,
 }
 
 impl Outbound {
-    fn arrived(&mut self, transmission: u64, (hash, bytes): (u64, u64), seen: &Observed) -> Result<(), Violation> {
-        let it = format!("transmission {transmission:x}");
+    fn arrived(&mut self, transmission: u64, hash: u64, cost: [u64; 3], seen: &Observed) -> Result<(), Violation> {
+        let (it, bytes) = (format!("transmission {transmission:x}"), cost[0]);
         let Some(evident) = self.evident.get(&transmission) else {
             return Err(Self::broken("O1", "something has left without evidence", it));
         };
@@ -55,10 +56,12 @@ impl Outbound {
         if let Some(event) = self.arrived.insert(transmission, seen.event) {
             return Err(Self::broken("O4", "something is sent twice", it).seen_in(&[event]));
         }
-        self.spent += bytes;
-        if self.budget.is_some_and(|budget| self.spent > budget) {
-            let facts = format!("{} bytes have left, and {} may", self.spent, self.budget.unwrap_or(0));
-            return Err(Self::broken("O4", "the budget is overspent", facts));
+        for (unit, name) in ["bytes", "tokens", "money"].into_iter().enumerate() {
+            self.spent[unit] = self.spent[unit].saturating_add(cost[unit]);
+            if let Some(budget) = self.budget.filter(|budget| self.spent[unit] > budget[unit]) {
+                let facts = format!("{name}: {} spent, {} allowed", self.spent[unit], budget[unit]);
+                return Err(Self::broken("O4", "the budget is overspent", facts));
+            }
         }
         self.check(transmission)
     }
@@ -88,18 +91,17 @@ impl Judge for Outbound {
         match fact {
             Fact::Evident { transmission, hash, bytes } => {
                 self.evident.insert(transmission, (hash, bytes));
-                let record = EVIDENCE | (transmission % TRANSMISSIONS) << 1;
-                if !self.ledger.contains(&record) {
-                    self.missing.insert(record);
-                }
+                self.missing.extend(record_ids(transmission).iter().filter(|id| !self.ledger.contains(id)));
             }
-            Fact::Arrived { transmission, hash, bytes } => return self.arrived(transmission, (hash, bytes), seen),
+            Fact::Arrived { transmission, hash, bytes, tokens, money } => {
+                return self.arrived(transmission, hash, [bytes, tokens, money], seen);
+            }
             Fact::Told { transmission, end } if end == "refused" => {
                 self.refused.insert(transmission, seen.event);
                 return self.check(transmission);
             }
             Fact::Told { .. } => {}
-            Fact::Budget { bytes } => self.budget = Some(bytes),
+            Fact::Budget { bytes, tokens, money } => self.budget = Some([bytes, tokens, money]),
             Fact::Found { place, ids } if place.ends_with("/ledger") => {
                 ids.iter().for_each(|id| _ = self.missing.remove(id));
                 self.ledger.extend(ids.into_iter().filter(|id| id & EVIDENCE != 0));
@@ -130,17 +132,20 @@ mod tests {
     #[test]
     fn what_has_left_must_be_evident() {
         let start = "
-            purse purse.budget bytes=100
+            sender outbound.budget bytes=100 tokens=10 money=10
             boundary outbound.evident transmission=1 hash=7 bytes=60
             boundary outbound.evident transmission=2 hash=8 bytes=60
-            world outbound.arrived transmission=1 hash=7 bytes=60
-            pending 2 pieces of evidence
+            boundary outbound.evident transmission=4 hash=9 bytes=1
+            world outbound.arrived transmission=1 hash=7 bytes=60 tokens=5 money=5
+            pending 6 pieces of evidence
         ";
         for wrong in [
-            "world outbound.arrived transmission=3 hash=7 bytes=1      <- O1",
-            "world outbound.arrived transmission=2 hash=9 bytes=60      <- O2",
-            "world outbound.arrived transmission=1 hash=7 bytes=60      <- O4",
-            "world outbound.arrived transmission=2 hash=8 bytes=60      <- O4",
+            "world outbound.arrived transmission=3 hash=7 bytes=1 tokens=1 money=1 <- O1",
+            "world outbound.arrived transmission=2 hash=9 bytes=60 tokens=1 money=1 <- O2",
+            "world outbound.arrived transmission=1 hash=7 bytes=60 tokens=1 money=1 <- O4",
+            "world outbound.arrived transmission=2 hash=8 bytes=60 tokens=1 money=1 <- O4",
+            "world outbound.arrived transmission=4 hash=9 bytes=1 tokens=6 money=1 <- O4",
+            "world outbound.arrived transmission=4 hash=9 bytes=1 tokens=1 money=6 <- O4",
             "boundary outbound.told transmission=1 end=refused      <- O5",
             "
             primary edge.ledger_applied id=9223372036854775810 lsn=1
@@ -156,6 +161,11 @@ mod tests {
                 boundary outbound.told transmission=2 end=refused
                 primary edge.ledger_applied id=9223372036854775810 lsn=1
                 primary edge.ledger_applied id=9223372036854775812 lsn=2
+                primary edge.ledger_applied id=9223372036854775816 lsn=3
+                pending 3 pieces of evidence
+                primary edge.ledger_applied id=9223372036854775811 lsn=4
+                primary edge.ledger_applied id=9223372036854775813 lsn=5
+                primary edge.ledger_applied id=9223372036854775817 lsn=6
                 pending nothing"
             ),
         );

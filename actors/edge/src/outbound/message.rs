@@ -1,83 +1,29 @@
-//! What senders, boundaries, the purse and the world ask each other.
+//! What senders, boundaries, the purse and carriers ask each other.
 
-use component::question;
+use super::cost::{Account, Amount, Usage};
+use super::evidence::Declaration;
+use component::{To, question};
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
-/// Wants to send something out. The question's id names the transmission: asked again, it is the same one.
+/// Asks a boundary to let a payload out; [`prepare`](super::request::prepare) makes one.
+///
+/// The question's id names the transmission, so a repeated question is the same transmission. Its upper 32 bits name
+/// the sender's session and the lower ones count up. It is below [`TRANSMISSIONS`](super::evidence::TRANSMISSIONS).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
-    /// Where to.
-    pub destination: String,
-    /// What for.
-    pub purpose: String,
-    /// What.
+    /// What the evidence will say.
+    pub declaration: Box<Declaration>,
+    /// The accounts that pay for it, or why the policy forbids it. Then only the attempt is recorded.
+    pub accounts: Result<Vec<Account>, String>,
+    /// The reduced payload.
     pub payload: Blob,
+    /// The carrier that takes it to its destination.
+    pub via: To<Transmit>,
 }
-question!(Release => Outcome = "outbound.release/1");
+question!(Release => Outcome = "outbound.release/2");
 
-/// What came of a transmission.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
-    /// The destination has answered.
-    Answered(Blob),
-    /// It has left, but nobody knows whether it has arrived.
-    Unknown,
-    /// Nothing has left.
-    Refused(Refusal),
-}
-
-/// Why nothing has left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Refusal {
-    /// The budget does not suffice.
-    Budget,
-    /// The evidence cannot be written now. Try again later.
-    Evidence,
-}
-
-/// Asks for a part of the budget before it is spent. The question may be repeated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reserve {
-    /// The transmission.
-    pub transmission: u64,
-    /// How much it will cost, at most. It is never 0, so that the purse knows what has left.
-    pub amount: u64,
-}
-question!(Reserve => Reserved = "outbound.reserve/1");
-
-/// The answer to [`Reserve`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reserved {
-    /// Whether the transmission may leave.
-    pub grant: Grant,
-    /// What is left after that.
-    pub left: u64,
-}
-
-/// How the purse stands to a transmission.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Grant {
-    /// The amount is reserved.
-    Given,
-    /// It is not, and never will be.
-    Refused,
-    /// It was, and has been spent: the payload has left before.
-    Spent,
-}
-
-/// Says what a transmission has cost. What was reserved beyond that is free again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settle {
-    /// The transmission.
-    pub transmission: u64,
-    /// What it has cost.
-    pub spent: u64,
-}
-// What it has cost for good. That is more than 0 if it left before.
-question!(Settle => u64 = "outbound.settle/1");
-
-/// A payload leaves. The answer is the destination's.
+/// Tells a carrier to send a payload. It is asked once and never repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transmit {
     /// The transmission.
@@ -85,4 +31,107 @@ pub struct Transmit {
     /// What leaves.
     pub payload: Blob,
 }
-question!(Transmit => Blob = "outbound.transmit/1");
+question!(Transmit => Outcome = "outbound.transmit/2");
+
+/// What came of a transmission.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The destination has answered.
+    Answered {
+        /// The HTTP status.
+        status: u16,
+        /// The length of the answer, as far as it arrived.
+        back: u64,
+        /// The tokens that it used. `None` if the answer does not say, or broke off.
+        usage: Option<Usage>,
+    },
+    /// It may have left.
+    Unknown,
+    /// Nothing has left.
+    Refused(Refusal),
+}
+
+impl Outcome {
+    /// The word in facts and reports.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Outcome::Answered { .. } => "answered",
+            Outcome::Unknown => "unknown",
+            Outcome::Refused(_) => "refused",
+        }
+    }
+}
+
+/// Why nothing has left.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Refusal {
+    /// The policy forbids it, for this reason.
+    Policy(String),
+    /// This account has too little left.
+    Budget(String),
+    /// The reservation or the evidence could not be written. Try again later, as a new transmission.
+    Unrecorded,
+    /// The carrier did not send it: it had no connection, or the sender had given up.
+    Unsent,
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Refusal::Policy(why) => f.write_str(why),
+            Refusal::Budget(account) => write!(f, "the budget `{account}` has too little left"),
+            Refusal::Unrecorded => f.write_str("the evidence could not be written"),
+            Refusal::Unsent => f.write_str("the destination was not reached"),
+        }
+    }
+}
+
+/// Reserves the most that a transmission can cost.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reserve {
+    /// The transmission.
+    pub transmission: u64,
+    /// The incarnation of the boundary. Only it may use the reservation or cancel it.
+    pub holder: u64,
+    /// How much.
+    pub amount: Amount,
+    /// Each of these is charged the whole amount.
+    pub accounts: Vec<Account>,
+}
+question!(Reserve => Grant = "outbound.reserve/2");
+
+/// The answer to [`Reserve`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Grant {
+    /// The amount is reserved, and this is left in the tightest account.
+    Given(Amount),
+    /// It is not reserved.
+    Refused(Refusal),
+    /// The transmission may have left before.
+    Taken,
+}
+
+/// Says what transmissions have cost, and frees the rest of their reservations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settle(pub Vec<(u64, Amount)>);
+question!(Settle => () = "outbound.settle/2");
+
+/// Bars a transmission for good. The answer is `false` if it may have left before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cancel {
+    /// The transmission.
+    pub transmission: u64,
+    /// See [`Reserve::holder`].
+    pub holder: u64,
+}
+question!(Cancel => bool = "outbound.cancel/1");
+
+/// Asks the purse what is spent or reserved in the latest period of each budget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Balances;
+question!(Balances => Vec<(Account, Amount)> = "outbound.balances/1");
+
+/// Asks a boundary how many pieces of evidence it has not yet handed to custody.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backlog;
+question!(Backlog => u64 = "outbound.backlog/1");

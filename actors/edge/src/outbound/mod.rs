@@ -3,27 +3,38 @@
 //! ```text
 //!             policy     budget       sync                                         sync
 //!  sender --> reduced --> reserved --> evidence durable --> released --> outcome --> durable --> sender
-//!                          purse          |                  world                     |
+//!                          purse          |                 carrier                    |
 //!                                         +-----> custody of the edge, then the primary's ledger
 //! ```
 //!
 //! | id | invariant | kept by |
 //! |---|---|---|
 //! | O1 | nothing leaves without durable evidence | [`boundary`]: the log comes before the release |
-//! | O2 | what left is, to the hash, what the evidence says | [`boundary`]: the evidence is made from the reduced payload |
+//! | O2 | what left is, to the hash, what the evidence says | [`request`]: the evidence is made from the reduced payload |
 //! | O3 | evidence reaches the ledger once | each piece is a record of custody, and keeps its id |
 //! | O4 | a budget is never overspent, and nothing is paid twice | [`purse`]: an amount is reserved before it is spent |
 //! | O5 | whoever is told that nothing has left can rely on it | an outcome that nobody knows is called unknown |
 
 pub mod boundary;
+pub mod chunks;
+pub mod cost;
 pub mod evidence;
+mod json;
 pub mod judge;
 pub mod message;
+mod patterns;
 pub mod policy;
 pub mod purse;
 pub mod reduction;
+pub mod reply;
+pub mod request;
 pub mod workload;
 pub mod world;
+
+/// The most entries that share a sync, or a message.
+const BATCH: usize = 128;
+/// The wait before a write is repeated that the disk has refused.
+const AGAIN: contract::Duration = contract::Duration::from_millis(200);
 
 /// The first bytes of a hash, for facts.
 pub fn short(hash: &[u8; 32]) -> u64 {

@@ -1,59 +1,188 @@
-//! What may leave, where to, and for what purpose: a file in TOML.
-//!
-//! ```toml
-//! version = 3
-//!
-//! [destinations."https://api.example.com"]
-//! purposes = ["review", "chat"]     # all, if missing
-//! senders  = ["ci", "anna"]         # the same
-//! drop     = ["user", "metadata.id"] # fields of JSON
-//! people   = "shown"                # "hidden" replaces addresses, and is the default
-//! ```
+//! What may leave, where to, for whom and at what cost: a TOML file. The book's chapter *Control what leaves* lists its keys.
 //!
 //! A destination that the file does not name gets nothing.
 
+use super::cost::{Account, Amount, MONEY_UNIT, Price};
+use contract::Wall;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
+use toml::Spanned;
+
+/// The longest name of a destination, sender, purpose, budget or model, in bytes.
+pub const NAME_BYTES: usize = 100;
+/// The most budgets that one transmission may be charged to.
+const ACCOUNTS_MAX: usize = 8;
 
 /// A policy.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Policy {
-    /// Its number, which grows with each change.
+    /// Its number, which grows with each change. Evidence names it.
     pub version: u64,
-    /// The rules for each destination, by its address.
+    /// A secret from which placeholders are derived. Without it they are numbered within each payload.
+    pub salt: Option<String>,
+    /// The destinations, by name.
     #[serde(default)]
-    pub destinations: BTreeMap<String, Rules>,
+    pub destinations: BTreeMap<Name, Destination>,
+    /// The senders that are recognised by their keys.
+    #[serde(default)]
+    pub senders: BTreeMap<Name, Sender>,
+    #[serde(default)]
+    budgets: BTreeMap<Name, Spanned<Budget>>,
 }
 
 /// The rules for a destination.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Rules {
-    purposes: Option<Vec<String>>,
-    senders: Option<Vec<String>>,
+pub struct Destination {
+    /// Where it is.
+    pub url: Url,
+    /// How far it is trusted.
     #[serde(default)]
-    drop: Vec<String>,
+    pub trust: Trust,
+    /// Paths of JSON fields that are dropped. Items of a list have the path of the list.
     #[serde(default)]
-    people: People,
+    pub drop: Vec<String>,
+    /// Headers that are passed on beside the usual ones.
+    #[serde(default)]
+    pub headers: Vec<String>,
+    /// The environment variable with the key that replaces the sender's own.
+    pub key_env: Option<String>,
+    /// The output tokens to reserve for a request that sets no limit.
+    pub output_tokens: Option<u64>,
+    purposes: Only,
+    senders: Only,
+    #[serde(default)]
+    prices: BTreeMap<String, Prices>,
 }
 
+/// A trust class. Secrets are removed in all of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum People {
+pub enum Trust {
+    /// It may see e-mail addresses and telephone numbers.
+    Own,
+    /// It gets placeholders for them.
+    Contracted,
+    /// It also gets no binary payloads, which cannot be inspected.
     #[default]
-    Hidden,
-    Shown,
+    Public,
 }
 
-/// What is wrong with a policy: the line, and the remedy.
+/// A sender with a key.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Sender {
+    /// The hash of its key.
+    pub key_sha256: Sha256,
+    /// Its purpose, unless a request names one.
+    pub purpose: Option<Name>,
+}
+
+/// Money for a million tokens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Prices {
+    input: Money,
+    cached: Option<Money>,
+    output: Money,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Budget {
+    bytes: Option<u64>,
+    tokens: Option<u64>,
+    money: Option<Money>,
+    per: Option<Period>,
+    destinations: Only,
+    purposes: Only,
+    senders: Only,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Period {
+    Day,
+    Month,
+}
+
+/// The names that something applies to; all if there is no list.
+type Only = Option<Vec<Spanned<Name>>>;
+
+fn has(only: &Only, name: &str) -> bool {
+    only.as_ref().is_none_or(|names| names.iter().any(|known| known.get_ref().0 == name))
+}
+
+/// Declares a value that is checked while the file is parsed, so that the parser can name its line.
+macro_rules! checked {
+    ($(#[$doc:meta])* $name:ident($inner:ty) from $raw:ty, $check:expr, $remedy:literal) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub struct $name(pub $inner);
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                let check: fn($raw) -> Option<$inner> = $check;
+                check(<$raw>::deserialize(from)?).map($name).ok_or_else(|| serde::de::Error::custom($remedy))
+            }
+        }
+    };
+}
+
+checked! {
+    /// A name; see [`is_name`].
+    Name(String) from String, |name| is_name(&name).then_some(name),
+    "write a name of letters, digits and -_.@ that starts with a letter or a digit"
+}
+checked! {
+    /// A scheme, a host and perhaps a path, without a slash at the end.
+    Url(String) from String, |url| is_url(&url).then(|| url.trim_end_matches('/').to_owned()),
+    "write the scheme, the host and perhaps a path, as \"https://api.example.com\""
+}
+checked! {
+    /// A SHA-256 hash.
+    Sha256([u8; 32]) from String, |hex| data_encoding::HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok()?.try_into().ok(),
+    "write the 64 digits that `printf %s KEY | sha256sum` prints"
+}
+checked! {
+    /// See [`MONEY_UNIT`].
+    #[derive(Copy)]
+    Money(u64) from f64, |money| (0.0..=1e9).contains(&money).then(|| (money * MONEY_UNIT as f64).round() as u64),
+    "write an amount from 0 to a billion, such as 2.50"
+}
+
+impl std::borrow::Borrow<str> for Name {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Whether a text can name a destination, sender, purpose or budget. Such names need no escaping in paths or reports.
+pub fn is_name(text: &str) -> bool {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
+    is_plain && text.len() <= NAME_BYTES && text.starts_with(|first: char| first.is_ascii_alphanumeric())
+}
+
+fn is_url(text: &str) -> bool {
+    let rest = text.strip_prefix("https://").or(text.strip_prefix("http://")).unwrap_or_default();
+    let is_plain = rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~:/[]".contains(&byte));
+    is_plain && rest.starts_with(|first| first != '/' && first != ':')
+}
+
+/// What is wrong with a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PolicyError(String);
+pub struct PolicyError {
+    /// The line, from 1.
+    pub line: usize,
+    /// What is wrong there, and what to write instead.
+    pub message: String,
+}
 
 impl fmt::Display for PolicyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        write!(f, "line {}: {}", self.line, self.message)
     }
 }
 
@@ -63,18 +192,25 @@ impl Policy {
     /// Reads a policy.
     ///
     /// # Errors
-    /// See [`PolicyError`].
+    /// The first error in it.
     pub fn read(text: &str) -> Result<Policy, PolicyError> {
-        let policy: Policy =
-            toml::from_str(text).map_err(|error| PolicyError(error.to_string().trim_end().to_owned()))?;
-        for address in policy.destinations.keys() {
-            let host = address.strip_prefix("https://").or(address.strip_prefix("http://"));
-            if host.is_none_or(|host| host.is_empty() || host.contains('/')) {
-                let line = text.lines().position(|line| line.contains(address.as_str())).unwrap_or(0) + 1;
-                let why = format!(
-                    "line {line}: `{address}` is no destination\nwrite the scheme and the host, as \"https://api.example.com\""
-                );
-                return Err(PolicyError(why));
+        let error = |at: usize, message: String| PolicyError {
+            line: 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count(),
+            message,
+        };
+        let policy: Policy = toml::from_str(text)
+            .map_err(|wrong| error(wrong.span().map_or(0, |span| span.start), wrong.message().to_owned()))?;
+        for (Name(name), spanned) in &policy.budgets {
+            let budget = spanned.get_ref();
+            if budget.limit() == Amount::MAX {
+                let message = format!("the budget `{name}` limits nothing: set `bytes`, `tokens` or `money`");
+                return Err(error(spanned.span().start, message));
+            }
+            // A misspelt destination would silently have no budget.
+            if let Some(unknown) =
+                budget.destinations.iter().flatten().find(|it| !policy.destinations.contains_key(it.get_ref()))
+            {
+                return Err(error(unknown.span().start, policy.unknown(&unknown.get_ref().0)));
             }
         }
         Ok(policy)
@@ -84,72 +220,60 @@ impl Policy {
     ///
     /// # Errors
     /// Why it may not leave.
-    pub fn rules(&self, destination: &str, sender: &str, purpose: &str) -> Result<&Rules, String> {
-        let address = destination.trim_end_matches('/');
-        let rules = self.destinations.get(address).ok_or_else(|| format!("the policy does not name {address}"))?;
-        let allows =
-            |list: &Option<Vec<String>>, word: &str| list.as_ref().is_none_or(|list| list.iter().any(|it| it == word));
-        if !allows(&rules.purposes, purpose) {
-            return Err(format!("nothing may leave to {address} for the purpose `{purpose}`"));
+    pub fn rules(&self, destination: &str, sender: &str, purpose: &str) -> Result<&Destination, String> {
+        let rules = self.destinations.get(destination).ok_or_else(|| self.unknown(destination))?;
+        if !has(&rules.senders, sender) {
+            return Err(format!("the sender `{sender}` may send nothing to {destination}"));
         }
-        if !allows(&rules.senders, sender) {
-            return Err(format!("`{sender}` may send nothing to {address}"));
+        if !has(&rules.purposes, purpose) {
+            return Err(format!("nothing may be sent to {destination} for the purpose `{purpose}`"));
         }
         Ok(rules)
     }
+
+    fn unknown(&self, destination: &str) -> String {
+        let known: Vec<&str> = self.destinations.keys().take(5).map(|name| name.0.as_str()).collect();
+        format!("the policy has no destination `{destination}`; it has [{}]", known.join(", "))
+    }
+
+    /// The accounts that pay for a transmission. Days and months are those of UTC.
+    ///
+    /// # Errors
+    /// If there are too many.
+    pub fn accounts(&self, destination: &str, sender: &str, purpose: &str, at: Wall) -> Result<Vec<Account>, String> {
+        let mut accounts = Vec::new();
+        for (Name(name), budget) in self.budgets.iter().map(|(name, budget)| (name, budget.get_ref())) {
+            if has(&budget.destinations, destination) && has(&budget.senders, sender) && has(&budget.purposes, purpose)
+            {
+                let name = match budget.per {
+                    Some(Period::Day) => format!("{name} {:.10}", component::date::iso(at)),
+                    Some(Period::Month) => format!("{name} {:.7}", component::date::iso(at)),
+                    None => name.clone(),
+                };
+                accounts.push(Account { name, limit: budget.limit() });
+            }
+        }
+        if accounts.len() > ACCOUNTS_MAX {
+            return Err(format!("more than {ACCOUNTS_MAX} budgets apply to this request: narrow some of them"));
+        }
+        Ok(accounts)
+    }
 }
 
-impl Rules {
-    /// Whether a field of JSON is left out. Items of a list have the path of the list.
-    pub fn drops(&self, path: &str) -> bool {
-        self.drop.iter().any(|dropped| dropped == path)
-    }
-
-    /// Whether addresses of people are replaced.
-    pub fn hides_people(&self) -> bool {
-        self.people == People::Hidden
+impl Budget {
+    fn limit(&self) -> Amount {
+        let [bytes, tokens, money] =
+            [self.bytes, self.tokens, self.money.map(|it| it.0)].map(|it| it.unwrap_or(u64::MAX));
+        Amount { bytes, tokens, money }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::Policy;
-    use crate::outbound::reduction::reduce;
-
-    const TEXT: &str = "version = 3\n[destinations.\"https://a.test\"]\npurposes = [\"review\"]\nsenders = [\"ci\"]\n\
-        drop = [\"user\", \"messages.name\"]\npeople = \"shown\"\n";
-
-    #[test]
-    fn a_policy_says_what_may_leave() {
-        let policy = Policy::read(TEXT).unwrap();
-        let rules = policy.rules("https://a.test/", "ci", "review").unwrap();
-        let payload = br#"{"user":"u","messages":[{"name":"n","content":"ask anna@a.test"}]}"#;
-        let reduced = reduce(payload, rules);
-        assert_eq!(String::from_utf8(reduced.payload).unwrap(), r#"{"messages":[{"content":"ask anna@a.test"}]}"#);
-        assert_eq!(reduced.fields, 2);
-        for (destination, sender, purpose, why) in [
-            ("https://b.test", "ci", "review", "does not name https://b.test"),
-            ("https://a.test", "ci", "fun", "the purpose `fun`"),
-            ("https://a.test", "bob", "review", "`bob` may send nothing"),
-        ] {
-            assert!(policy.rules(destination, sender, purpose).unwrap_err().contains(why));
-        }
-    }
-
-    #[test]
-    fn an_error_names_its_line_and_the_remedy() {
-        for (text, line, remedy) in [
-            ("version = 3\n[destinations.\"a.test\"]\n", "line 2", "write the scheme and the host"),
-            ("version = 3\n\nrules = 1\n", "line 3", "expected `version` or `destinations`"),
-            (
-                "version = 3\n[destinations.\"https://a.test\"]\npeople = \"gone\"\n",
-                "line 3",
-                "expected `hidden` or `shown`",
-            ),
-            ("[destinations]\n", "line 1", "missing field `version`"),
-        ] {
-            let error = Policy::read(text).unwrap_err().to_string();
-            assert!(error.contains(line) && error.contains(remedy), "{error}");
-        }
+impl Destination {
+    /// The price of a model: that of the longest entry with which its name begins.
+    pub fn price(&self, model: &str) -> Option<Price> {
+        let (_, prices) = self.prices.iter().rfind(|(start, _)| model.starts_with(start.as_str()))?;
+        let each = |money: Money| money.0.div_ceil(1_000_000);
+        let cached = prices.cached.unwrap_or(prices.input).min(prices.input);
+        Some(Price { input: each(prices.input), cached: each(cached), output: each(prices.output) })
     }
 }

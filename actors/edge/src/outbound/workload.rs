@@ -1,14 +1,25 @@
-//! Programs that send things out, some of them with keys in them.
+//! Programs that ask a model outside. Some requests contain keys, and some are forbidden.
 
-use super::message::Release;
+use super::cost::MONEY_UNIT;
+use super::judge::Fact;
+use super::message::{Release, Transmit};
+use super::policy::Policy;
+use super::request::{Request, prepare};
+use crate::planted::Planted;
 use component::client::Driver;
 use component::{Client, Ctx, To};
+use std::sync::Arc;
 
 component::config! {
     /// Configuration of a sender.
     pub struct Config {
         boundaries: Vec<To<Release>> = at("boundary", "boundary"),
-        payload_bytes: u64 = bytes(200, 1..=60_000, "longest payload of a transmission"),
+        world: To<Transmit> = at("world", "service"),
+        payload_bytes: u64 = bytes(200, 1..=60_000, "longest text of a transmission"),
+        budget_bytes: u64 = count(100_000, 0..=1_000_000_000, "bytes that may leave in all"),
+        budget_tokens: u64 = count(1_000_000, 0..=1_000_000_000, "tokens that may be used in all"),
+        budget_money: u64 = count(1_000, 0..=1_000_000, "money that may be spent in all; a transmission costs about 3"),
+        planted: Planted = planted(),
     }
 }
 
@@ -16,6 +27,7 @@ component::config! {
 #[derive(Clone, Debug)]
 pub struct Sender {
     config: Config,
+    policy: Arc<Policy>,
 }
 
 impl Client for Sender {
@@ -23,17 +35,35 @@ impl Client for Sender {
     type Question = Release;
 
     fn new(config: &Config) -> Self {
-        Sender { config: config.clone() }
+        let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
+        let policy = format!(
+            "version = 1
+            budgets.volume = {{ bytes = {budget_bytes}, tokens = {budget_tokens} }}
+            budgets.cost = {{ money = {budget_money} }}
+            [destinations.model]
+            url = 'https://model.test'
+            purposes = ['review']
+            prices.m = {{ input = 1000, output = 4000 }}"
+        );
+        let policy = Policy::read(&policy).unwrap_or_else(|error| unreachable!("knobs are in range: {error}"));
+        Sender { config: config.clone(), policy: Arc::new(policy) }
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Release>, Release) {
+        let Config { budget_bytes: bytes, budget_tokens: tokens, budget_money, .. } = self.config;
+        ctx.state(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
         let boundary = ctx.random_below(self.config.boundaries.len() as u64) as usize;
-        let length = 1 + ctx.random_below(self.config.payload_bytes);
-        let mut payload: String = (0..length).map(|_| char::from(b'a' + ctx.random_below(26) as u8)).collect();
+        let words = ctx.random_below(self.config.payload_bytes) / 17;
+        let mut text: String = (0..=words).map(|_| format!("{:016x} ", ctx.random())).collect();
         if ctx.random_below(2) == 0 {
-            payload += &format!(" sk-{:024}", ctx.random());
+            text += &format!("sk-{:024}", ctx.random());
         }
-        let (destination, purpose) = ("https://model.test".to_owned(), "review".to_owned());
-        (self.config.boundaries[boundary], Release { destination, purpose, payload: payload.into_bytes().into() })
+        let payload = format!(r#"{{"model":"m","max_tokens":{},"prompt":"{text}"}}"#, ctx.random_below(1_000));
+        let purpose = if ctx.random_below(20) == 0 { "gossip" } else { "review" };
+        let request = Request { destination: "model", purpose, payload: payload.as_bytes(), ..Request::default() };
+        (
+            self.config.boundaries[boundary],
+            prepare(&self.policy, &request, self.config.planted).release(self.config.world),
+        )
     }
 }

@@ -1,10 +1,11 @@
-//! The world outside, for simulations: takes what arrives, and answers.
+//! The carrier and the destination in simulations: takes what arrives, bills it, and answers.
 
+use super::cost::Usage;
 use super::judge::Fact;
-use super::message::Transmit;
+use super::message::{Outcome, Refusal, Transmit};
 use super::short;
 use component::{Ask, Ctx, Service};
-use contract::{Blob, Halt};
+use contract::Halt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ component::config! {
     /// Configuration of the world.
     pub struct Config {
         unanswered: u64 = count(0, 0..=1_000, "transmissions out of a thousand that get no answer"),
+        unreached: u64 = count(0, 0..=1_000, "transmissions out of a thousand for which there is no connection"),
     }
 }
 
@@ -37,13 +39,19 @@ impl Service for World {
         if !self.arrived.insert(call.id) {
             return Ok(());
         }
-        ctx.state(Fact::Arrived {
-            transmission,
-            hash: short(blake3::hash(&payload).as_bytes()),
-            bytes: payload.len() as u64,
-        });
+        if ctx.random_below(1_000) < self.config.unreached {
+            call.answer(Outcome::Refused(Refusal::Unsent), ctx);
+            return Ok(());
+        }
+        // The bill is computed here from the payload alone, so the judge does not depend on the boundary's arithmetic.
+        let request: serde_json::Value = serde_json::from_slice(&payload).unwrap_or_default();
+        let (bytes, limit) = (payload.len() as u64, request["max_tokens"].as_u64().unwrap_or(0).min(1_000));
+        let (input, output) = (bytes / 2 + 900, ctx.random_below(limit + 1));
+        let (hash, money) = (short(blake3::hash(&payload).as_bytes()), (input + 4 * output) * 1_000_000);
+        ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
         if ctx.random_below(1_000) >= self.config.unanswered {
-            call.answer(Blob::from(format!("{} bytes", payload.len()).into_bytes()), ctx);
+            let usage = (ctx.random_below(10) > 0).then_some(Usage { input, cached: 0, output });
+            call.answer(Outcome::Answered { status: 200, back: 4 * output, usage }, ctx);
         }
         Ok(())
     }

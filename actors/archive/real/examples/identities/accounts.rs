@@ -31,9 +31,12 @@ pub enum Kind {
 }
 
 impl Accounts {
+    pub fn bits(&self, number: usize) -> u128 {
+        (u128::from(scramble(2 * number as u64)) << 64 | u128::from(scramble(2 * number as u64 + 1))) >> 8
+    }
+
     pub fn question(&self, number: usize) -> Question {
-        let number = number as u64;
-        let bits = (u128::from(scramble(2 * number)) << 64 | u128::from(scramble(2 * number + 1))) >> 8;
+        let bits = self.bits(number);
         let letters = (0..24).rev().map(|index| char::from(LETTERS[(bits >> (5 * index)) as usize % 32]));
         let did = format!("did:plc:{}", letters.collect::<String>()).parse();
         Question { bits, name: Name::of(&did.expect("24 letters of base32 are a DID")) }

@@ -1,7 +1,7 @@
 //! How long it takes to find an identity, beside other tables and beside the memory alone.
 //!
 //! ```sh
-//! cargo run --release -p stormproof-archives --example identities -- [accounts] [folder]
+//! cargo run --release -p stormproof-archives --features peers --example identities -- [accounts] [folder]
 //! ```
 //!
 //! While the table is read, another thread replaces 1,000 identities a second. Nothing writes to the other tables.
@@ -10,6 +10,7 @@
 
 mod accounts;
 mod deletions;
+mod flat;
 mod peers;
 mod rounds;
 
@@ -70,6 +71,7 @@ fn measure(title: &str, accounts: &Accounts, memory: &Shared) -> Result<(), Box<
         report(accounts, &Slots(memory));
         stop.store(true, Ordering::Relaxed);
     });
+    report(accounts, &flat::Flat::fill(memory, accounts));
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 use crate::accounts::{Accounts, Question};
 use crate::rounds::{Table, report};
 use hashbrown::HashTable;
+use heed::types::Bytes;
 use redb::{Database, ReadOnlyTable, ReadableDatabase, TableDefinition};
 use std::error::Error;
 use std::path::Path;
@@ -18,6 +19,8 @@ struct InMemory(HashTable<(u128, Value)>);
 
 struct OnDisk(ReadOnlyTable<u128, Value>);
 
+struct Lmdb<'e>(heed::Database<Bytes, Bytes>, heed::RoTxn<'e, heed::WithTls>);
+
 /// Fills them and searches them. Nobody writes meanwhile: the first one does not allow it.
 pub fn measure(accounts: &Accounts, folder: &Path) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
@@ -31,7 +34,31 @@ pub fn measure(accounts: &Accounts, folder: &Path) -> Result<(), Box<dyn Error>>
     let path = folder.join(format!("identities-{}.redb", process::id()));
     let measured = on_disk(accounts, &path);
     fs::remove_file(&path)?;
+    measured?;
+
+    let path = path.with_extension("lmdb");
+    fs::create_dir(&path)?;
+    let measured = lmdb(accounts, &path);
+    fs::remove_dir_all(&path)?;
     measured
+}
+
+#[expect(unsafe_code, reason = "LMDB is a memory-mapped store")]
+fn lmdb(accounts: &Accounts, path: &Path) -> Result<(), Box<dyn Error>> {
+    let start = Instant::now();
+    // SAFETY: The folder is new, and nobody else knows it.
+    let env = unsafe { heed::EnvOpenOptions::new().map_size(8 << 30).open(path)? };
+    let mut writing = env.write_txn()?;
+    let table: heed::Database<Bytes, Bytes> = env.create_database(&mut writing, None)?;
+    let mut entries: Vec<_> = entries(accounts).collect();
+    entries.sort_unstable();
+    for (bits, value) in entries {
+        table.put_with_flags(&mut writing, heed::PutFlags::APPEND, &bits.to_be_bytes(), &value)?;
+    }
+    writing.commit()?;
+    println!("\nLMDB: filled in {:.1} s", start.elapsed().as_secs_f64());
+    report(accounts, &Lmdb(table, env.read_txn()?));
+    Ok(())
 }
 
 fn on_disk(accounts: &Accounts, path: &Path) -> Result<(), Box<dyn Error>> {
@@ -54,7 +81,7 @@ fn on_disk(accounts: &Accounts, path: &Path) -> Result<(), Box<dyn Error>> {
 }
 
 fn entries(accounts: &Accounts) -> impl Iterator<Item = (u128, Value)> {
-    (0..accounts.count).map(|number| (accounts.question(number).bits, [number as u8; 41]))
+    (0..accounts.count).map(|number| (accounts.bits(number), [number as u8; 41]))
 }
 
 /// The bits of a DID are a hash already.
@@ -81,5 +108,15 @@ impl Table for OnDisk {
     fn find(&self, question: &Question) -> Option<u64> {
         let found = self.0.get(question.bits).expect("the file can be read")?;
         Some(found.value()[40].into())
+    }
+}
+
+impl Table for Lmdb<'_> {
+    fn name(&self) -> &'static str {
+        "LMDB"
+    }
+
+    fn find(&self, question: &Question) -> Option<u64> {
+        Some(self.0.get(&self.1, &question.bits.to_be_bytes()).expect("the file can be read")?[40].into())
     }
 }

@@ -1,0 +1,60 @@
+//! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
+
+use super::summary::{money, removed};
+use super::{UNNAMED, failure, now, read, read_policy, show};
+use client::cli::{Failure, USAGE};
+use edge::outbound::request::{Prepared, Request, prepare};
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The policy.
+    policy: PathBuf,
+    /// The destination's name; by default, the first one in alphabetical order.
+    #[arg(long, value_name = "DESTINATION")]
+    to: Option<String>,
+    /// Who sends it.
+    #[arg(long, default_value = UNNAMED)]
+    sender: String,
+    /// What for.
+    #[arg(long, default_value = UNNAMED)]
+    purpose: String,
+    /// The file to send.
+    #[arg(long, value_name = "FILE", default_value = "/dev/stdin")]
+    payload: PathBuf,
+    /// Prints one JSON object with the payload and its evidence.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
+    let policy = read_policy(&args.policy)?;
+    let destination = args.to.as_ref().or(policy.destinations.keys().next().map(|name| &name.0));
+    let destination = destination
+        .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;
+    let (sender, purpose, payload) = (&args.sender, &args.purpose, &read(&args.payload)?);
+    let request = Request { destination, sender, purpose, method: "POST", path: "", payload, at: now() };
+    let Prepared { declaration, accounts, payload, .. } = prepare(&policy, &request, Default::default());
+    accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
+    // An error means that the reader has closed the pipe.
+    if args.json {
+        let mut json = show::object(&declaration);
+        client::cli::bytes(&mut json, "payload", &payload);
+        let _ = writeln!(std::io::stdout(), "{json}");
+        return Ok(ExitCode::SUCCESS);
+    }
+    let _ = std::io::stdout().write_all(&payload).and_then(|()| std::io::stdout().flush());
+    eprintln!(
+        "\n{} of {} bytes would leave to {destination} under policy version {}",
+        payload.len(),
+        declaration.wanted,
+        policy.version
+    );
+    eprintln!("removed: {}", removed(declaration.removed));
+    if declaration.most.tokens > 0 {
+        eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
+    }
+    Ok(ExitCode::SUCCESS)
+}

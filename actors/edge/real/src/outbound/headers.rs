@@ -1,0 +1,84 @@
+//! Who sends a request, and which of its headers leave.
+
+use super::UNNAMED;
+use super::gateway::Rejection;
+use edge::outbound::policy::{Destination, Policy, is_name};
+use edge::outbound::reduction::Reducer;
+use hyper::StatusCode;
+use hyper::header::{self, HeaderMap, HeaderValue};
+use sha2::{Digest, Sha256};
+
+/// Names the transmission, towards the destination and towards the client.
+pub(super) const ID: &str = "x-outbound-id";
+/// The headers in which clients send their keys.
+const KEYS: [&str; 4] = ["authorization", "x-api-key", "api-key", "x-goog-api-key"];
+/// The other headers that leave. The rest, such as cookies and descriptions of the machine, stay.
+const PASSED: [&str; 9] = [
+    "accept",
+    "content-type",
+    "user-agent",
+    "idempotency-key",
+    "anthropic-version",
+    "anthropic-beta",
+    "openai-beta",
+    "openai-organization",
+    "openai-project",
+];
+/// Headers of an answer that describe the connection, or would lead the client around the gateway.
+pub(super) const NOT_RETURNED: [&str; 6] =
+    ["connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "alt-svc"];
+
+pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
+}
+
+/// The sender and the purpose. If the policy knows senders by their keys, nobody else may send.
+pub(super) fn identify(policy: &Policy, headers: &HeaderMap) -> Result<(String, String), Rejection> {
+    let (mut sender, mut purpose) = (text(headers, "x-outbound-sender"), text(headers, "x-outbound-purpose"));
+    if !policy.senders.is_empty() {
+        let keys = KEYS.iter().filter_map(|name| text(headers, name)?.rsplit(' ').next());
+        let mut hashes = keys.map(|key| <[u8; 32]>::from(Sha256::digest(key)));
+        let known = hashes.find_map(|hash| policy.senders.iter().find(|(_, known)| known.key_sha256.0 == hash));
+        let (name, known) =
+            known.ok_or(Rejection::new(StatusCode::UNAUTHORIZED, "no sender in the policy has this key"))?;
+        (sender, purpose) = (Some(&*name.0), purpose.or(known.purpose.as_ref().map(|name| &*name.0)));
+    }
+    let [sender, purpose] = [sender, purpose].map(|name| name.unwrap_or(UNNAMED).to_owned());
+    if !is_name(&sender) || !is_name(&purpose) {
+        let why = "x-outbound-sender and x-outbound-purpose take letters, digits and -_.@";
+        return Err(Rejection::new(StatusCode::BAD_REQUEST, why));
+    }
+    Ok((sender, purpose))
+}
+
+/// The gateway's own key for a destination, if the policy names one.
+pub(super) fn own_key(rules: &Destination) -> Result<Option<String>, String> {
+    let read = |name: &String| {
+        let key = std::env::var(name).ok().filter(|key| !key.is_empty() && HeaderValue::try_from(key).is_ok());
+        key.ok_or_else(|| format!("the environment variable {name} has no key: set it, or remove `key_env`"))
+    };
+    rules.key_env.as_ref().map(read).transpose()
+}
+
+/// The headers that leave.
+pub(super) fn outgoing(policy: &Policy, rules: &Destination, given: &HeaderMap) -> HeaderMap {
+    let (mut headers, mut reducer) = (HeaderMap::new(), Reducer::new(rules.trust, policy.salt.as_deref()));
+    // The key was checked when the policy was loaded.
+    let key = own_key(rules).unwrap_or_default();
+    for (name, value) in given {
+        let is_listed = |listed: &String| name.as_str().eq_ignore_ascii_case(listed);
+        let value = match (KEYS.contains(&name.as_str()), &key) {
+            (true, Some(key)) if name == header::AUTHORIZATION => format!("Bearer {key}").into_bytes(),
+            (true, Some(key)) => key.clone().into_bytes(),
+            (true, None) => value.as_bytes().to_vec(),
+            _ if PASSED.contains(&name.as_str()) || rules.headers.iter().any(is_listed) => {
+                reducer.text(value.as_bytes())
+            }
+            _ => continue,
+        };
+        HeaderValue::try_from(value).into_iter().for_each(|value| _ = headers.append(name, value));
+    }
+    // The answer has to be readable, for its tokens and its placeholders.
+    headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+    headers
+}

@@ -1,0 +1,171 @@
+//! Applies a policy to a request: whether it may leave, in what form, and the most that it can cost.
+//!
+//! This is a pure function. Senders call it before they ask the boundary, so a large payload holds up nobody else.
+
+use super::chunks::Sample;
+use super::cost::{Account, Usage};
+use super::evidence::Declaration;
+use super::message::{Release, Transmit};
+use super::policy::{Destination, NAME_BYTES, Policy, Trust};
+use super::reduction::Reducer;
+use crate::planted::{Defect, Planted};
+use component::To;
+use contract::Wall;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// The longest address, in bytes. Evidence has all of it.
+const URL_BYTES: usize = 1_024;
+/// Output tokens that are reserved if neither the request nor the policy has a limit.
+const OUTPUT_TOKENS: u64 = 128_000;
+/// No reservation is larger, so that sums of them cannot overflow.
+const OUTPUT_TOKENS_MAX: u64 = 100_000_000;
+/// Input tokens that destinations add on their own, for example to explain tools.
+const ADDED_TOKENS: u64 = 1_000;
+
+/// What somebody wants to send.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Request<'r> {
+    /// The destination's name in the policy.
+    pub destination: &'r str,
+    /// Who sends it.
+    pub sender: &'r str,
+    /// What for.
+    pub purpose: &'r str,
+    /// The HTTP method.
+    pub method: &'r str,
+    /// The path and the query below the destination's address: empty, or beginning with a slash.
+    pub path: &'r str,
+    /// The body.
+    pub payload: &'r [u8],
+    /// When.
+    pub at: Wall,
+}
+
+/// A request after the policy has been applied.
+#[derive(Clone, Debug)]
+pub struct Prepared {
+    /// What the evidence will say.
+    pub declaration: Box<Declaration>,
+    /// See [`Release::accounts`].
+    pub accounts: Result<Vec<Account>, String>,
+    /// What may leave.
+    pub payload: Vec<u8>,
+    /// The placeholder of each address. Only the sender keeps them, to restore the answer.
+    pub placeholders: BTreeMap<String, String>,
+}
+
+/// The fields of the OpenAI and Anthropic interfaces that bound the cost.
+#[derive(Default, Deserialize)]
+struct Limits {
+    model: Option<String>,
+    max_tokens: Option<u64>,
+    max_completion_tokens: Option<u64>,
+    max_output_tokens: Option<u64>,
+    n: Option<u64>,
+}
+
+/// Applies a policy to a request.
+pub fn prepare(policy: &Policy, request: &Request<'_>, planted: Planted) -> Prepared {
+    let declaration = Box::new(Declaration {
+        at: request.at,
+        sender: cut(request.sender),
+        purpose: cut(request.purpose),
+        destination: cut(request.destination),
+        method: cut(request.method),
+        policy: policy.version,
+        wanted: request.payload.len() as u64,
+        ..Declaration::default()
+    });
+    let mut prepared =
+        Prepared { declaration, accounts: Ok(Vec::new()), payload: Vec::new(), placeholders: BTreeMap::new() };
+    prepared.accounts = prepared.admit(policy, request, planted);
+    prepared
+}
+
+fn cut(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES)].replace(char::is_control, "")
+}
+
+impl Prepared {
+    /// The question for a boundary.
+    pub fn release(self, via: To<Transmit>) -> Release {
+        Release { declaration: self.declaration, accounts: self.accounts, payload: self.payload.into(), via }
+    }
+
+    fn admit(&mut self, policy: &Policy, request: &Request<'_>, planted: Planted) -> Result<Vec<Account>, String> {
+        let declared = &mut *self.declaration;
+        let rules = policy.rules(&declared.destination, &declared.sender, &declared.purpose)?;
+        let accounts = policy.accounts(&declared.destination, &declared.sender, &declared.purpose, request.at)?;
+        let mut reducer = Reducer::new(rules.trust, policy.salt.as_deref());
+        let payload = match reducer.json(request.payload, &rules.drop) {
+            Some(reduced) => reduced,
+            // The destination's parser may be more lenient than ours, and find the fields.
+            None if !rules.drop.is_empty() && !request.payload.is_empty() => {
+                return Err("the policy drops JSON fields for this destination, and the payload is not JSON".to_owned());
+            }
+            None if rules.trust == Trust::Public && !is_text(request.payload) => {
+                return Err("a binary payload cannot be inspected: it needs trust = \"contracted\"".to_owned());
+            }
+            None => reducer.text(request.payload),
+        };
+        declared.url = url(rules, request.path, &mut reducer)?;
+        let evident = if planted.has(Defect::P73) { request.payload } else { &payload };
+        declared.hash = *blake3::hash(evident).as_bytes();
+        declared.removed = reducer.removed;
+        estimate(declared, rules, &payload, &accounts)?;
+        declared.chunks = Sample::of(&payload);
+        (self.payload, self.placeholders) = (payload, reducer.placeholders);
+        Ok(accounts)
+    }
+}
+
+/// UTF-16 is valid UTF-8 with zeros in it.
+fn is_text(payload: &[u8]) -> bool {
+    str::from_utf8(payload).is_ok() && !payload.contains(&0)
+}
+
+fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<String, String> {
+    let folders = path.split('?').next().unwrap_or_default().to_ascii_lowercase().replace("%2e", ".");
+    if folders.contains("..") || !(folders.is_empty() || folders.starts_with('/')) {
+        return Err("the path leads out of the destination's address".to_owned());
+    }
+    let url = format!("{}{}", rules.url.0, String::from_utf8_lossy(&reducer.text(path.as_bytes())));
+    if url.len() > URL_BYTES {
+        return Err(format!("the address is longer than {URL_BYTES} bytes: send the data in the body"));
+    }
+    Ok(url)
+}
+
+/// Sets the model, its price, and the most that the payload can cost. A token of text has at least one byte.
+fn estimate(
+    declared: &mut Declaration,
+    rules: &Destination,
+    payload: &[u8],
+    accounts: &[Account],
+) -> Result<(), String> {
+    let bytes = payload.len() as u64;
+    declared.most.bytes = bytes;
+    let limits: Limits = serde_json::from_slice(payload).unwrap_or_default();
+    let Some(model) = limits.model else {
+        return match accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX) {
+            Some(Account { name, .. }) if bytes > 0 => Err(format!(
+                "the budget `{name}` counts tokens or money, and the payload has no `model` with readable limits"
+            )),
+            _ => Ok(()),
+        };
+    };
+    declared.model = cut(&model);
+    declared.price = match rules.price(&model) {
+        None if accounts.iter().any(|account| account.limit.money < u64::MAX) => {
+            let Declaration { model, destination, .. } = declared;
+            return Err(format!("the model `{model}` has no price: add one to [destinations.{destination}.prices]"));
+        }
+        price => price.unwrap_or_default(),
+    };
+    let each = limits.max_tokens.max(limits.max_completion_tokens).max(limits.max_output_tokens);
+    let output = each.or(rules.output_tokens).unwrap_or(OUTPUT_TOKENS).saturating_mul(limits.n.unwrap_or(1).max(1));
+    let usage = Usage { input: bytes + ADDED_TOKENS, cached: 0, output: output.min(OUTPUT_TOKENS_MAX) };
+    declared.most = declared.price.of(bytes, usage);
+    Ok(())
+}

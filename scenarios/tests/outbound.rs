@@ -1,0 +1,212 @@
+//! The outbound gateway on real sockets. The test plays the clients and, with TLS, the destination.
+
+// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
+
+mod running;
+
+use host::ReservedPort;
+use running::{Running, certificate, tls};
+use serde_json::Value;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+type Secure = rustls::StreamOwned<rustls::ServerConnection, TcpStream>;
+
+const OK: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+const ONE: [&str; 4] = ["boundary-0", "purse-0", "edge-0", "primary-0"];
+
+/// A cluster file, a policy, and the requests that reach its destination `model`.
+struct Site {
+    running: Running,
+    arrived: Receiver<(String, Secure)>,
+}
+
+impl Site {
+    fn new(test: &str, nodes: &[&str], policy: &str) -> Site {
+        let running = Running::prepare(test, nodes, "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\n");
+        let (listener, (arrive, arrived)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+        let port = listener.local_addr().unwrap().port();
+        let policy = format!("version = 1\n[destinations.model]\nurl = 'https://localhost:{port}'\n{policy}");
+        std::fs::write(running.folder.join("policy.toml"), policy).unwrap();
+        spawn(move || {
+            for stream in listener.incoming() {
+                let mut stream =
+                    BufReader::new(Secure::new(rustls::ServerConnection::new(tls()).unwrap(), stream.unwrap()));
+                let mut request = until(&mut stream, "\r\n\r\n");
+                let length = header(&request, "content-length").parse().unwrap_or(0);
+                stream.by_ref().take(length).read_to_string(&mut request).unwrap();
+                arrive.send((request, stream.into_inner())).unwrap();
+            }
+        });
+        Site { running, arrived }
+    }
+
+    fn gateway(&self, nodes: &[&str]) -> Gateway {
+        let port = ReservedPort::on_loopback().unwrap();
+        let mut command =
+            self.running.command(&["outbound", "serve", "--policy", "policy.toml", "--nodes", &nodes.join(",")]);
+        command
+            .args(["--listen", &port.address().to_string()])
+            .env("SSL_CERT_FILE", certificate())
+            .env("MODEL_KEY", "real-key");
+        let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+        let mut log = BufReader::new(child.stderr.take().unwrap());
+        until(&mut log, "leads to");
+        Gateway { child, port, log }
+    }
+
+    fn next(&self) -> (String, Secure) {
+        self.arrived.recv_timeout(Duration::from_secs(60)).unwrap()
+    }
+
+    /// The totals of the report, once the ledger has so many records.
+    fn total(&self, records: usize) -> Value {
+        let has_all = |_| {
+            sleep(Duration::from_millis(50));
+            self.running.check(&["outbound", "report"], 0).contains(&format!("evidence: {records} records"))
+        };
+        assert!((0..400).any(has_all), "{}", self.running.check(&["outbound", "report"], 0));
+        let report = self.running.check(&["outbound", "report", "--json", "--since", "1h"], 0);
+        serde_json::from_str::<Value>(&report).unwrap()["total"].take()
+    }
+}
+
+/// Killed when it is dropped.
+struct Gateway {
+    child: Child,
+    port: ReservedPort,
+    log: BufReader<std::process::ChildStderr>,
+}
+
+impl Gateway {
+    /// Sends a payload in chunks of ten bytes.
+    fn post(&self, path: &str, headers: &str, payload: &str) -> BufReader<TcpStream> {
+        let chunks =
+            payload.as_bytes().chunks(10).map(|it| format!("{:x}\r\n{}\r\n", it.len(), str::from_utf8(it).unwrap()));
+        let head = format!("POST {path} HTTP/1.1\r\nconnection: close\r\ntransfer-encoding: chunked\r\n{headers}");
+        let mut stream = TcpStream::connect(self.port.address()).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        stream.write_all(format!("{head}\r\n{}0\r\n\r\n", chunks.collect::<String>()).as_bytes()).unwrap();
+        BufReader::new(stream)
+    }
+}
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        let _ = (self.child.kill(), self.child.wait());
+    }
+}
+
+/// Reads lines until they contain a text.
+#[track_caller]
+fn until(from: &mut impl BufRead, wanted: &str) -> String {
+    let mut text = String::new();
+    while !text.contains(wanted) {
+        assert!(from.read_line(&mut text).unwrap() > 0, "no {wanted:?} in {text}");
+    }
+    text
+}
+
+fn header<'t>(text: &'t str, name: &str) -> &'t str {
+    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or_default()
+}
+
+#[test]
+fn a_request_is_reduced_its_answer_streams_and_the_ledger_proves_it() {
+    // The hash of "test".
+    let policy = "key_env = 'MODEL_KEY'\nprices.m = { input = 1000, output = 2000 }\n[senders.anna]\npurpose = 'review'\n\
+        key_sha256 = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'";
+    let site = Site::new("outbound-stream", &ONE, policy);
+    let gateway = site.gateway(&ONE);
+    let payload = r#"{"model":"m","input":"ask bob@b.test about sk-0123456789abcdefghijklmn"}"#;
+    until(&mut gateway.post("/model/v1", "x-outbound-sender: anna\r\nx-api-key: guess\r\n", payload), " 401 ");
+    let mut answer = gateway.post("/model/v1?x=1", "authorization: Bearer test\r\ncookie: mine\r\n", payload);
+    let (request, mut stream) = site.next();
+    let (head, body) = request.split_once("\r\n\r\n").unwrap();
+    assert_eq!(body, r#"{"model":"m","input":"ask person-1@people.invalid about [removed]"}"#);
+    assert!(head.starts_with("POST /v1?x=1 "), "{head}");
+    assert_eq!([header(head, "authorization"), header(head, "cookie")], ["Bearer real-key", ""]);
+
+    let events = "data: {\"delta\":\"person-1@peo\"}\n\ndata: {\"delta\":\"ple.invalid\"}\n\n";
+    write!(stream, "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{events}").unwrap();
+    let id = header(head, "x-outbound-id");
+    assert_eq!(header(&until(&mut answer, "bob@b.test"), "x-outbound-id"), id, "before the destination has finished");
+    stream.write_all(b"data: {\"usage\":{\"input_tokens\":100,\"output_tokens\":200}}\n\ndata: [DONE]\n\n").unwrap();
+    until(&mut answer, "[DONE]");
+    drop(answer);
+
+    let total = site.total(2);
+    assert!(total["cost"] == 0.5 && total["secrets"] == 1 && total["bytes_sent"] == body.len(), "{total}");
+    let show = ["outbound", "show", id, "--payload", "/dev/stdin"];
+    assert!(site.running.feed(&show, body, 0).contains("anna, for the purpose review"));
+    assert!(site.running.feed(&show, payload, 1).contains("NOT this payload"));
+    site.running.feed(&[&show[..], &["--policy", "policy.toml"]].concat(), payload, 0);
+    site.running.check(&["outbound", "show", "1"], 1);
+    assert!(site.running.feed(&["outbound", "check", "policy.toml"], payload, 0).starts_with(body));
+    assert!(site.running.check(&["outbound", "report", "--by", "sender", "--csv"], 0).contains("\n\"anna\",1,0,0,"));
+}
+
+#[test]
+fn nothing_finds_a_way_around_the_policy() {
+    let site =
+        Site::new("outbound-refusals", &ONE, "purposes = ['unnamed']\n[destinations.gone]\nurl = 'http://127.0.0.1:1'");
+    let mut gateway = site.gateway(&ONE);
+    for (path, headers, status) in [
+        ("/other/v1", "", " 403 "),
+        ("/model/../x", "", " 403 "),
+        ("/model", "x-outbound-purpose: gossip\r\n", " 403 "),
+        ("/model", "origin: https://evil.test\r\n", " 403 "),
+        ("/model", "content-encoding: gzip\r\n", " 415 "),
+        ("/gone", "", " 502 "),
+    ] {
+        assert!(
+            until(&mut gateway.post(path, headers, "refused"), "nothing was sent").contains(status),
+            "{path} {headers}"
+        );
+    }
+    // Longer than a message between nodes may be.
+    let large = "many words ".repeat(200_000);
+    let mut answer = gateway.post("/model", "", &large);
+    let (request, mut stream) = site.next();
+    assert!(request.ends_with(&large));
+    stream.write_all(b"HTTP/1.1 307 Moved\r\nlocation: https://evil.test\r\ncontent-length: 0\r\n\r\n").unwrap();
+    assert_eq!(header(&until(&mut answer, "redirects"), "location"), "");
+
+    for (policy, logged) in [
+        ("version = 1", "raise its version"),
+        ("version = 2\nx", "policy.toml:2"),
+        ("version = 2", "2 of the policy is in"),
+    ] {
+        std::fs::write(site.running.folder.join("policy.toml"), policy).unwrap();
+        until(&mut gateway.log, logged);
+    }
+    until(&mut gateway.post("/model", "", "refused"), " 403 ");
+    assert_eq!(site.total(8)["refused"], 5);
+    site.running.check(&["outbound", "report", "--page", "page.html"], 0);
+    assert!(std::fs::read_to_string(site.running.folder.join("page.html")).unwrap().contains("the purpose `gossip`"));
+}
+
+#[test]
+fn two_gateways_keep_to_one_budget_through_a_kill() {
+    let site = Site::new("outbound-budget", &[&ONE[..], &["boundary-1"]].concat(), "[budgets.all]\nbytes = 25");
+    let (first, second) = (site.gateway(&ONE), site.gateway(&["boundary-1"]));
+    let _unanswered = (first.post("/model", "", "0123456789"), site.next());
+    drop(first);
+    assert!(until(&mut second.post("/model", "", "no purse"), "nothing was sent").contains(" 503 "));
+
+    let first = site.gateway(&ONE);
+    assert_eq!(site.total(3)["unknown"], 1);
+    let answers = [&first, &second, &first, &second].map(|gateway| gateway.post("/model", "", "abcdefghij"));
+    let (request, mut stream) = site.next();
+    assert!(request.ends_with("abcdefghij"), "neither the killed nor the refused request is sent later: {request}");
+    stream.write_all(OK.as_bytes()).unwrap();
+    let mut statuses = answers.map(|mut answer| until(&mut answer, "\n")[9..12].to_owned());
+    statuses.sort();
+    assert_eq!(statuses, ["200", "402", "402", "402"]);
+    assert_eq!(site.total(8)["bytes_sent"], 20);
+}
