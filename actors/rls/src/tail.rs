@@ -20,6 +20,8 @@ pub struct Tail {
     refusals: usize,
     /// The open question.
     question: u64,
+    /// The read that got no answer in time, while its process is asked whether it still has the log.
+    overdue: Option<u64>,
     /// The LSN of the next record.
     next: u64,
 }
@@ -28,7 +30,8 @@ impl Tail {
     /// Returns the records of a log from LSN `from` on.
     pub fn follow<S: Owner>(config: &Arc<Config>, log: u32, from: u64, ctx: &mut Ctx<'_, S>) -> Self {
         assert!(from > 0, "LSNs begin with 1");
-        let mut tail = Tail { config: Arc::clone(config), log, node: 0, refusals: 0, question: 0, next: from };
+        let mut tail =
+            Tail { config: Arc::clone(config), log, node: 0, refusals: 0, question: 0, overdue: None, next: from };
         tail.read(ctx);
         tail
     }
@@ -44,6 +47,7 @@ impl Tail {
     /// The first LSN that the log still has, if the next record was trimmed. The tail has ended then.
     pub fn hear<S: Owner>(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, S>) -> Result<Vec<(u64, Blob)>, u64> {
         let mut found = Vec::new();
+        let overdue = self.overdue.take();
         match (answer.question.action, answer.answer) {
             (Action::Read { .. }, Some(Reply::Rows { from, records })) if from == self.next => {
                 self.refusals = 0;
@@ -52,8 +56,19 @@ impl Tail {
                 self.read(ctx);
             }
             (_, Some(Reply::Trimmed { start })) => return Err(start),
+            // A read of an idle log may wait for longer than we do. Taking the log over then would fence its owner.
+            (Action::Read { .. }, None) => {
+                self.overdue = Some(answer.id);
+                self.ask(Action::Status, ctx);
+            }
+            // Under its old id, so that the answer to the read that still waits there counts.
+            (Action::Status, Some(Reply::Status(status))) if status.open => {
+                self.question = overdue.unwrap_or(answer.id);
+                let request = Request { log: self.log, action: Action::Read { from: self.next, limit: LIMIT } };
+                ctx.ask_as(self.question, self.config.nodes[self.node], request, self.retry());
+            }
             // It was opened, or a pause has ended.
-            (Action::Open(_), Some(Reply::Opened { .. })) | (Action::Status, _) => self.read(ctx),
+            (Action::Open(_), Some(Reply::Opened { .. })) | (Action::Status, _) if overdue.is_none() => self.read(ctx),
             _ => {
                 self.refusals += 1;
                 let nodes = self.config.nodes.len();
@@ -91,8 +106,11 @@ impl Tail {
 
     fn ask<S: Owner>(&mut self, action: Action, ctx: &mut Ctx<'_, S>) {
         let request = Request { log: self.log, action };
-        // Soon enough to try another node if this one is gone. A read that finds nothing is answered after a while, too.
-        let retry = Retry { deadline: Some(2 * self.config.retry.longest), ..self.config.retry };
-        self.question = ctx.ask(self.config.nodes[self.node], request, retry);
+        self.question = ctx.ask(self.config.nodes[self.node], request, self.retry());
+    }
+
+    /// Gives up soon enough to try another node if this one is gone.
+    fn retry(&self) -> Retry {
+        Retry { deadline: Some(2 * self.config.retry.longest), ..self.config.retry }
     }
 }
