@@ -132,6 +132,12 @@ madsim: ## Runs what hosts promise, then SEEDS (0..10000) with cuts, kills and d
 loom: ## Runs the threads that share the archive's tables in every order that the memory model allows, and finds their planted defects.
 	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR=$(TARGET)/loom cargo test --release --locked -p stormproof-archive --features planted --test loom -- --nocapture --test-threads 1
 
+bench-children: ## Measures a message between parent and child beside plain actix, and 100,000 children in the simulator.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench children
+
+miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs nightly Rust with the component miri.
+	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
+
 bench-net: ## Measures messages a second and round trips beside raw tokio TCP, in one run.
 	cargo bench --quiet --locked -p stormproof-net --bench wire
 
@@ -209,4 +215,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook`.
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

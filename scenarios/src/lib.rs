@@ -27,6 +27,7 @@ pub fn registry() -> Registry {
             dss::judges(),
             archive::judges(),
             atproto::judges(),
+            names::judges(),
             oracles::all(),
         ]
         .concat(),
@@ -108,6 +109,7 @@ fn roles() -> Vec<contract::plan::Role> {
         intake::roles(),
         archive::roles(),
         atproto::roles(),
+        names::roles(),
     ]
     .concat()
 }

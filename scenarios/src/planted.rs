@@ -19,6 +19,8 @@ pub fn defects() -> Vec<DefectInfo> {
         workspace::planted::Defect::ALL,
         consensus::planted::Defect::ALL,
         dss::planted::Defect::ALL,
+        component::family::Defect::ALL,
+        names::Defect::ALL,
         rls::planted::Defect::ALL,
         territory::planted::Defect::ALL,
     ]

@@ -54,6 +54,7 @@ pub fn main(registry: &runner::Registry) -> ExitCode {
 pub mod prelude {
     pub use component::oracle::Violation;
     pub use component::{Answer, Ask, Call, Client, Ctx, Driver, Judge, Service, To};
+    pub use component::{Beyond, Ended, Handle, Restart, Stopping, Supervision};
     pub use component::{config, defects, facts, hears, judge, question, roles};
     pub use contract::calls::Retry;
     pub use contract::{Duration, Halt, Observed, ProcessId, Time};

@@ -8,6 +8,8 @@ pub mod faults;
 mod book {
     #[doc = include_str!("../../book/src/actor.md")]
     mod actor {}
+    #[doc = include_str!("../../book/src/children.md")]
+    mod children {}
     #[doc = include_str!("../../book/src/component.md")]
     mod component {}
     #[doc = include_str!("../../book/src/event-sourcing.md")]

@@ -116,7 +116,7 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
         fired.for_each(|(kind, _)| _ = unmet.remove(&kind));
     };
     let every = FaultKind::ALL.into_iter().map(|kind| (kind.name(), vec![kind]));
-    for (name, kinds) in every.chain([("quiet", vec![]), ("all", FaultKind::ALL.to_vec())]) {
+    for (name, kinds) in every.chain([("quiet", vec![]), ("all", steady::kinds())]) {
         for seed in 1..=2 {
             pin(&format!("steady/{name}"), seed, &stormy_run(steady::plan(true), steady::faults(&kinds), seed));
         }
@@ -127,6 +127,11 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
             pin(&format!("neighbours/{}", kind.name()), seed, &stormy_run(neighbour::plan(), faults, seed));
         }
     }
+    pin(
+        "family/child_crash",
+        1,
+        &stormy_run(support::faults::parent::plan(), vec![FaultKind::ChildCrash.usual(vec![NodeId(0)])], 1),
+    );
     assert!(unmet.is_empty(), "runs in which a fault never fires pin nothing of it: {unmet:?}");
     for seed in 1..=4 {
         let mut pings = World::new(Arc::new(pingpong::plan(16, 2)), &Settings::default(), seed);

@@ -109,7 +109,12 @@ impl<Q: Question> Call<Q> {
         ctx.send(self.reply_to, Answered { id: self.id, answer });
     }
 
-    /// Lets another process of the same node answer in place of this one.
+    /// Where the answer goes.
+    pub fn reply_to(self) -> Addr<Answered<Q>> {
+        self.reply_to
+    }
+
+    /// Lets a child, or another process of the same node, answer in place of this one.
     pub fn pass_on<S: Service>(self, to: To<Q>, question: Q, ctx: &mut Ctx<'_, S>) {
         ctx.send(to, Asked { id: self.id, reply_to: self.reply_to, question });
     }
@@ -246,7 +251,26 @@ macro_rules! hears {
             }
         };
 
-        impl $crate::ask::Heard for $name {
+        $crate::hears!(@heard [] $name, $($variant($type)),+);
+    };
+    // With a type parameter, the tags cannot be compared here.
+    ($(#[$meta:meta])* $vis:vis enum $name:ident<$generic:ident: $bound:path> {
+        $($(#[$variant_meta:meta])* $variant:ident($type:ty)),+ $(,)?
+    }) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug)]
+        $vis enum $name<$generic: $bound> { $($(#[$variant_meta])* $variant($type)),+ }
+
+        $(impl<$generic: $bound> From<$type> for $name<$generic> {
+            fn from(heard: $type) -> Self {
+                $name::$variant(heard)
+            }
+        })+
+
+        $crate::hears!(@heard [$generic: $bound] $name, $($variant($type)),+);
+    };
+    (@heard [$($generic:ident: $bound:path)?] $name:ident, $($variant:ident($type:ty)),+) => {
+        impl$(<$generic: $bound>)? $crate::ask::Heard for $name$(<$generic>)? {
             fn accepts(protocol: $crate::contract::Protocol) -> bool {
                 $(protocol == <<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL)||+
             }
@@ -300,6 +324,7 @@ pub struct Asking {
 #[derive(Clone, Debug)]
 struct Open {
     to: ProcessId,
+    child: u64,
     asked: Box<dyn Payload>,
     retry: Retry,
     attempts: u32,
@@ -323,7 +348,13 @@ impl Open {
     fn end<Q: Question>(self, id: u64, answer: Option<Q::Answer>) -> Answer<Q> {
         let asked = self.asked.into_any().downcast::<Asked<Q>>();
         let Ok(asked) = asked else { unreachable!("the protocol of an answer has one question") };
-        Answer { id, question: asked.question, to: Directory::known(self.to), from: self.to, answer }
+        Answer {
+            id,
+            question: asked.question,
+            to: Directory::known(self.to).of_child(self.child),
+            from: self.to,
+            answer,
+        }
     }
 }
 
@@ -347,11 +378,19 @@ impl Asking {
         retry: Retry,
         ctx: &mut Context<'_, Serving<S>>,
     ) -> Asked<Q> {
-        let asked = Asked { id, reply_to: Directory::known(ctx.me()), question };
+        let asked = Asked { id, reply_to: Directory::known(ctx.me()).of_child(ctx.parts().0.child()), question };
         let now = ctx.now();
         let next = now + retry.wait(1, ctx.random());
         let expires = retry.deadline.map(|deadline| now + deadline);
-        let open = Open { to: to.process(), asked: Box::new(asked.clone()), retry, attempts: 1, next, expires };
+        let open = Open {
+            to: to.process(),
+            child: to.child(),
+            asked: Box::new(asked.clone()),
+            retry,
+            attempts: 1,
+            next,
+            expires,
+        };
         self.soonest = Some(self.soonest.map_or(open.due(), |soonest| soonest.min(open.due())));
         self.open.insert((Answered::<Q>::PROTOCOL, id), open);
         asked
@@ -394,7 +433,7 @@ impl Asking {
         for open in self.open.values_mut().filter(|open| open.next <= now) {
             open.attempts += 1;
             open.next = now + open.retry.wait(open.attempts, ctx.random());
-            ctx.parts().0.send(open.to, open.asked.clone());
+            ctx.parts().0.send_to_child(open.to, open.child, open.asked.clone());
         }
     }
 }

@@ -27,6 +27,22 @@ pub trait Client: Clone + Debug + Send + Sized + 'static {
 
     /// The next question, and whom to ask.
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Self::Question>, Self::Question);
+
+    /// Whom to ask, in turn, if a question stays unanswered. By default it is repeated to the same process.
+    fn fallbacks(&self) -> &[To<Self::Question>] {
+        &[]
+    }
+
+    /// Looks at an answer, for example to state a fact for a judge.
+    fn answered(
+        &mut self,
+        id: u64,
+        question: Self::Question,
+        answer: <Self::Question as Question>::Answer,
+        ctx: &mut Ctx<'_, Driver<Self>>,
+    ) {
+        let _ = (id, question, answer, ctx);
+    }
 }
 
 crate::config! {
@@ -66,6 +82,12 @@ pub struct Driver<C: Client> {
 }
 
 impl<C: Client> Driver<C> {
+    fn ask(&self, id: u64, to: To<C::Question>, question: C::Question, ctx: &mut Ctx<'_, Self>) {
+        let longest = self.pace.retry_longest.max(self.pace.retry_first);
+        let deadline = (!self.client.fallbacks().is_empty()).then_some(longest);
+        ctx.ask_as(id, to, question, Retry { first: self.pace.retry_first, longest, deadline });
+    }
+
     /// Sets the timer for the next question, or reports that the client is done.
     fn pause(&self, ctx: &mut Ctx<'_, Self>) {
         if self.issued < self.pace.requests {
@@ -90,8 +112,15 @@ impl<C: Client> Service for Driver<C> {
     }
 
     fn hear(&mut self, answer: Answer<C::Question>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let output = Value::from(format!("{:?}", answer.answer));
-        ctx.complete(Done { id: answer.id, outcome: Outcome::Ok, output });
+        let Answer { id, question, to, answer, .. } = answer;
+        let Some(answer) = answer else {
+            let all = self.client.fallbacks();
+            let next = all.iter().skip_while(|other| **other != to).nth(1).or(all.first());
+            self.ask(id, next.copied().unwrap_or(to), question, ctx);
+            return Ok(());
+        };
+        ctx.complete(Done { id, outcome: Outcome::Ok, output: Value::from(format!("{:?}", Some(&answer))) });
+        self.client.answered(id, question, answer, ctx);
         self.pause(ctx);
         Ok(())
     }
@@ -102,8 +131,7 @@ impl<C: Client> Service for Driver<C> {
             self.issued += 1;
             let (to, question) = self.client.next(ctx);
             ctx.invoke(Op { id, action: C::Question::ASKED, input: Value::from(format!("{question:?}")) });
-            let longest = self.pace.retry_longest.max(self.pace.retry_first);
-            ctx.ask_as(id, to, question, Retry { first: self.pace.retry_first, longest, deadline: None });
+            self.ask(id, to, question, ctx);
         }
         self.pause(ctx);
         Ok(())

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | ask another process, and handle its answer or a timeout | [`question!`], [`hears!`], [`Ctx::ask`] |
 //! | react to questions, answers, messages and timers | [`Service`] |
+//! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |
 //! | declare configuration: limits, intervals, sizes and addresses | [`config!`] |
 //! | generate load, as much and as fast as a scenario says | [`Client`] |
 //! | say which processes run on a node | [`roles!`] |
@@ -23,6 +24,7 @@ pub mod config;
 pub mod date;
 pub mod defects;
 pub mod facts;
+pub mod family;
 pub mod history;
 pub mod judge;
 pub mod metrics;
@@ -35,6 +37,7 @@ pub use ask::{Answer, Answered, Ask, Asked, Call, Question, To, once};
 pub use client::{Client, Driver};
 pub use config::Settings;
 pub use facts::{Facts, Unreadable};
+pub use family::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};
 pub use judge::{Judge, judge};
 pub use service::{Ctx, Service, Serving};
 

@@ -1,7 +1,8 @@
 //! Roles: which services run on a node.
 
 use crate::config::{Place, Settings, Source};
-use crate::service::{Service, Serving};
+use crate::family::{self, Planted};
+use crate::service::Service;
 use contract::Actor;
 use contract::cell::{Blueprint, blueprint};
 use contract::knobs::{Knob, Knobs};
@@ -24,7 +25,9 @@ impl Part {
     where
         S::Config: Settings,
     {
-        let build = |place: &Place<'_>| Ok(blueprint::<Serving<S>>(Arc::new(S::Config::read(place)?)));
+        let build = |place: &Place<'_>| {
+            Ok(family::blueprint::<S>(Arc::new(S::Config::read(place)?), Planted::among(place.site.defects)?))
+        };
         Part { process, several: None, knobs: S::Config::knobs, build }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::ask::{Answer, Asking, Heard, Question, To, once};
 use crate::facts::Facts;
+use crate::family::Supervision;
 use contract::calls::Retry;
 use contract::message::Refused;
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
@@ -18,6 +19,12 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     type Heard: Heard;
     /// Its timers, by name; setting one replaces it.
     type Timer: Copy + Ord + fmt::Debug + Send + 'static;
+
+    /// How it supervises its children. A service that has none leaves this out; see [`family`](crate::family).
+    fn supervision(config: &Self::Config) -> Option<Supervision> {
+        let _ = config;
+        None
+    }
 
     /// Called at the first start and at every restart. Recovery from disk happens here.
     fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt>;

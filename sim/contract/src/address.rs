@@ -16,23 +16,36 @@ pub struct ProcessId(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pid(pub u32);
 
-/// The address of a process that accepts messages of type `M`.
+/// The address of a process, or of a child in it, that accepts messages of type `M`.
 ///
 /// An address comes from [`crate::Context::addr`] (checked by the compiler), from [`crate::plan::Directory::addr`]
 /// (checked when the plan is built) or from decoding. [`crate::plan::Directory::known`] makes one without a check.
 pub struct Addr<M> {
     process: ProcessId,
+    /// 0 for the process itself.
+    child: u64,
     accepts: PhantomData<fn(M)>,
 }
 
 impl<M> Addr<M> {
     pub(crate) fn new(process: ProcessId) -> Self {
-        Addr { process, accepts: PhantomData }
+        Addr { process, child: 0, accepts: PhantomData }
     }
 
     /// The process behind this address.
     pub fn process(self) -> ProcessId {
         self.process
+    }
+
+    /// The child behind this address; see [`crate::Host::child`].
+    pub fn child(self) -> u64 {
+        self.child
+    }
+
+    /// The address of a child in the same process, without a check. For the layer that runs children.
+    #[must_use]
+    pub fn of_child(self, child: u64) -> Self {
+        Addr { child, ..self }
     }
 }
 
@@ -45,7 +58,7 @@ impl<M> Clone for Addr<M> {
 impl<M> Copy for Addr<M> {}
 impl<M> PartialEq for Addr<M> {
     fn eq(&self, other: &Self) -> bool {
-        self.process == other.process
+        self.cmp(other).is_eq()
     }
 }
 impl<M> Eq for Addr<M> {}
@@ -56,21 +69,30 @@ impl<M> PartialOrd for Addr<M> {
 }
 impl<M> Ord for Addr<M> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.process.cmp(&other.process)
+        (self.process, self.child).cmp(&(other.process, other.child))
     }
 }
 impl<M> fmt::Debug for Addr<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "@{}", self.process.0)
+        match self.child {
+            0 => write!(f, "@{}", self.process.0),
+            child => write!(f, "@{}/{child:x}", self.process.0),
+        }
     }
 }
+// One number of variable length, so that the address of a process costs no more than its id.
 impl<M> Serialize for Addr<M> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.process.serialize(serializer)
+        match self.child {
+            0 => self.process.serialize(serializer),
+            child => serializer.serialize_u128(u128::from(child) << 32 | u128::from(self.process.0)),
+        }
     }
 }
 impl<'de, M> Deserialize<'de> for Addr<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        ProcessId::deserialize(deserializer).map(Addr::new)
+        let both = u128::deserialize(deserializer)?;
+        let child = u64::try_from(both >> 32).map_err(serde::de::Error::custom)?;
+        Ok(Addr::new(ProcessId(both as u32)).of_child(child))
     }
 }

@@ -30,6 +30,12 @@ pub trait Cell: Send {
     fn inspect(&self) -> String;
 }
 
+impl Clone for Box<dyn Cell> {
+    fn clone(&self) -> Self {
+        self.clone_cell()
+    }
+}
+
 /// Why a delivery failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stop {

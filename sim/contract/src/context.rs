@@ -110,7 +110,10 @@ impl<'c, A: Actor> Context<'c, A> {
     /// }
     /// ```
     pub fn send<M: Message>(&mut self, to: Addr<M>, message: M) {
-        self.host.send(to.process(), Box::new(message));
+        match to.child() {
+            0 => self.host.send(to.process(), Box::new(message)),
+            child => self.host.send_to_child(to.process(), child, Box::new(message)),
+        }
     }
 
     /// Sets `timer` to fire once after `after`, replacing an earlier setting.

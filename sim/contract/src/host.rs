@@ -3,7 +3,7 @@
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
 use crate::mark::Mark;
-use crate::message::Payload;
+use crate::message::{ForChild, Payload};
 use crate::time::{Duration, Time, Wall};
 use crate::timer::Alarm;
 
@@ -58,4 +58,27 @@ pub trait Host {
     fn mark(&mut self, mark: Mark);
     /// Whether to take a rare but legal path at `site`; always `false` in production.
     fn choose(&mut self, site: &'static str) -> bool;
+
+    // The rest is for the layer that runs children inside a process, not for actors.
+
+    /// Sends a message to a child of a process; child 0 is the process itself.
+    fn send_to_child(&mut self, to: ProcessId, child: u64, message: Box<dyn Payload>) {
+        self.send(to, if child == 0 { message } else { Box::new(ForChild { child, message }) });
+    }
+    /// The child whose handler is running, or 0.
+    fn child(&self) -> u64 {
+        0
+    }
+    /// The state of that layer, if this process has children.
+    fn family(&mut self) -> Option<&mut dyn std::any::Any> {
+        None
+    }
+    /// Whether children may be run in batches, and all their panics go to their supervisors.
+    fn in_production(&self) -> bool {
+        false
+    }
+    /// Whether a child's panic with this message is part of the scenario, and not a finding.
+    fn expects_panic(&self, _message: &str) -> bool {
+        false
+    }
 }

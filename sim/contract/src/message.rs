@@ -74,6 +74,50 @@ impl<M: Message> Payload for M {
     }
 }
 
+/// A message on its way to a child in another process. On the wire, the child and the message's protocol come first.
+#[derive(Clone, Debug)]
+pub struct ForChild {
+    /// See [`crate::Addr::child`].
+    pub child: u64,
+    /// The message.
+    pub message: Box<dyn Payload>,
+}
+
+impl ForChild {
+    /// Its tag on the wire.
+    pub const PROTOCOL: Protocol = Protocol::of("actor.for_child/1");
+
+    /// The child, the protocol and the encoding of the message; `None` if the bytes are too few.
+    pub fn open(bytes: &[u8]) -> Option<(u64, Protocol, &[u8])> {
+        let (child, rest) = bytes.split_first_chunk()?;
+        let (protocol, rest) = rest.split_first_chunk()?;
+        Some((u64::from_le_bytes(*child), Protocol(u32::from_le_bytes(*protocol)), rest))
+    }
+}
+
+impl Payload for ForChild {
+    fn protocol(&self) -> Protocol {
+        Self::PROTOCOL
+    }
+    fn name(&self) -> &'static str {
+        self.message.name()
+    }
+    fn clone_box(&self) -> Box<dyn Payload> {
+        Box::new(self.clone())
+    }
+    fn touch(&self) {
+        self.message.touch();
+    }
+    fn encode(&self, out: &mut Vec<u8>) -> Result<(), CodecError> {
+        out.extend(self.child.to_le_bytes());
+        out.extend(self.message.protocol().0.to_le_bytes());
+        self.message.encode(out)
+    }
+    fn into_any(self: Box<Self>) -> Box<dyn Any> {
+        self
+    }
+}
+
 impl Clone for Box<dyn Payload> {
     fn clone(&self) -> Self {
         (**self).clone_box()

@@ -14,6 +14,13 @@ pub struct Alarm {
     pub generation: u32,
 }
 
+impl Alarm {
+    /// Slots from here on are no timers: they tell a process with children to do its next job.
+    pub const NEXT_JOB: u32 = 1 << 30;
+    /// The slot with which the simulator makes a child fail. The generation is a random number that chooses which.
+    pub const CHILD_CRASH: u32 = u32::MAX;
+}
+
 /// The timers of one process incarnation.
 #[derive(Clone, Debug)]
 pub struct Timers<T> {

@@ -97,6 +97,9 @@ impl Host for ProcessHost {
     fn choose(&mut self, _site: &'static str) -> bool {
         false
     }
+    fn in_production(&self) -> bool {
+        true
+    }
 }
 
 /// The actix actor around one process.

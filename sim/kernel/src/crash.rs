@@ -1,6 +1,6 @@
 //! Crashes, power losses and pauses, and the effects that each of them undoes or delays.
 
-use crate::draw::{StreamFor, index};
+use crate::draw::{Identity, StreamFor, index};
 use crate::event::Event;
 use crate::fault::{FaultKind, FaultSpec, Scope};
 use crate::process::Ambush;
@@ -8,6 +8,7 @@ use crate::queue::Revision;
 use crate::trace::What;
 use crate::world::World;
 use contract::time::nanos;
+use contract::timer::Alarm;
 use contract::{Mark, NodeId, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -85,6 +86,41 @@ impl World {
         self.storm.fired(slot);
         self.processes[victim.0 as usize].lost = true;
         self.end(victim, "lost", 0);
+    }
+
+    /// Makes a child fail in one of the target's processes that has any. The process itself chooses which.
+    pub(crate) fn crash_child(&mut self, slot: usize, target: NodeId, rng: &mut ChaCha8Rng) {
+        let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation: rng.next_u32() };
+        let has_child =
+            |id: &ProcessId| self.processes[id.0 as usize].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
+        let parents: Vec<ProcessId> = self.topology.on(target).iter().copied().filter(has_child).collect();
+        let Some(&process) = parents.get(index(rng.next_u64(), parents.len())) else { return };
+        self.storm.fired(slot);
+        let (incarnation, cause) = (self.processes[process.0 as usize].incarnation, self.trace.events());
+        self.queue
+            .push(self.now, Event::Alarm { process, incarnation, alarm, cause, identity: Identity(rng.next_u64()) });
+    }
+
+    /// Boots a node that has been missing since the start.
+    pub(crate) fn join(&mut self, slot: usize, target: NodeId) {
+        if std::mem::take(&mut self.nodes[target.0 as usize].absent) {
+            self.storm.fired(slot);
+            self.topology
+                .on(target)
+                .iter()
+                .for_each(|&process| self.queue.push(self.now, Event::Boot { process, after: 0 }));
+        }
+    }
+
+    /// Ends all processes of a node for good.
+    pub(crate) fn leave(&mut self, slot: usize, target: NodeId) {
+        self.storm.damages(target);
+        for &process in Arc::clone(self.topology.on(target)).iter() {
+            if !std::mem::replace(&mut self.processes[process.0 as usize].lost, true) {
+                self.storm.fired(slot);
+                self.end(process, "lost", 0);
+            }
+        }
     }
 
     /// Whether it is not lost yet, and not the last of its kind on its node.

@@ -72,6 +72,7 @@ impl World {
         let node = &mut self.nodes[target.0 as usize];
         node.ailments.end_all();
         node.users = None;
+        node.absent = false;
         node.clock.heal(self.now);
         node.off_until = self.now;
         for &process in processes.iter() {

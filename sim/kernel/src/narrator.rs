@@ -105,6 +105,9 @@ impl Host for Narrator<'_, '_> {
     fn mark(&mut self, mark: Mark) {
         self.scope.mark(mark);
     }
+    fn expects_panic(&self, message: &str) -> bool {
+        self.scope.expects_panic(message)
+    }
     fn choose(&mut self, site: &'static str) -> bool {
         let yes = self.scope.choose(site);
         if yes {

@@ -10,15 +10,6 @@ use contract::{NodeId, Pid};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// A running actor that can be cloned with its world.
-pub struct CellBox(pub Box<dyn Cell>);
-
-impl Clone for CellBox {
-    fn clone(&self) -> Self {
-        CellBox(self.0.clone_cell())
-    }
-}
-
 /// An open file of one incarnation.
 #[derive(Clone, Copy, Debug)]
 pub struct Handle {
@@ -48,7 +39,7 @@ pub struct Process {
     /// Counts its starts; 0 before the first.
     pub incarnation: u32,
     /// The running actor; `None` while it is down.
-    pub cell: Option<CellBox>,
+    pub cell: Option<Box<dyn Cell>>,
     /// When its last handler ends. It takes no event before that.
     pub busy_until: u64,
     /// When its last hung disk call returns.
@@ -114,6 +105,8 @@ pub struct Node {
     pub paused_until: u64,
     /// Whether it is without power. The next process to boot then also boots the machine.
     pub off: bool,
+    /// Whether it has yet to join the cluster.
+    pub absent: bool,
     /// When its power returns.
     pub off_until: u64,
     /// The fault slot that switched its processes to their other build, if one did.
@@ -133,6 +126,7 @@ impl Node {
             ailments: Ailments::default(),
             paused_until: 0,
             off: false,
+            absent: false,
             off_until: 0,
             skewed_by: None,
             users: None,

@@ -113,6 +113,8 @@ pub struct Settings {
     pub faults: Vec<FaultSpec>,
     /// Whether `Context::choose` may return `true`.
     pub choices: bool,
+    /// Panics of children whose message contains this go to their supervisors. All others end the run.
+    pub expected_panic: Option<String>,
     /// About one message in this many travels as bytes through the codec; 0 for none. Rounded up to a power of two.
     pub codec_sample: u64,
     /// A run with more events than this counts as stuck in a loop; see [`crate::Progress::Exhausted`].
@@ -143,6 +145,7 @@ impl Default for Settings {
             restart: Span::millis(50, 500),
             faults: Vec::new(),
             choices: false,
+            expected_panic: None,
             codec_sample: 64,
             events_max: u64::MAX,
             trace_capacity: 1024,

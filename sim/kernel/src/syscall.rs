@@ -246,6 +246,10 @@ impl Host for Scope<'_> {
         self.world.state(self.process, self.local, self.event, mark);
     }
 
+    fn expects_panic(&self, message: &str) -> bool {
+        self.world.settings.expected_panic.as_ref().is_some_and(|expected| message.contains(expected))
+    }
+
     fn choose(&mut self, site: &'static str) -> bool {
         const ACTIVE_PPM: u32 = 250_000;
         const FIRES_PPM: u32 = 250_000;

@@ -34,7 +34,7 @@ impl World {
 
     /// An actor's state as text; `None` while it is down.
     pub fn inspect(&self, process: ProcessId) -> Option<String> {
-        self.processes.get(process.0 as usize)?.cell.as_ref().map(|cell| cell.0.inspect())
+        self.processes.get(process.0 as usize)?.cell.as_ref().map(|cell| cell.inspect())
     }
 
     /// Whether a node's disk has no unsynced changes, so that a power loss now has only one possible result.

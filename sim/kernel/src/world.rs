@@ -11,14 +11,14 @@ use crate::fault::FaultKind;
 use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
-use crate::process::{CellBox, Node, Process};
+use crate::process::{Node, Process};
 use crate::queue::Queue;
 use crate::settings::Settings;
 use crate::storm::Storm;
 use crate::syscall::Scope;
 use crate::topology::Topology;
 use crate::trace::{Trace, What};
-use contract::cell::Stop;
+use contract::cell::{Cell, Stop};
 use contract::plan::Plan;
 use contract::time::nanos;
 use contract::{Halt, Mark, Observed, Payload, ProcessId, Time};
@@ -288,13 +288,13 @@ impl World {
             Event::Alarm { process, alarm, cause, identity, .. } => {
                 let it = &mut self.processes[process.0 as usize];
                 let Some(mut cell) = it.cell.take() else { return };
-                if !cell.0.is_live(alarm) {
+                if !cell.is_live(alarm) {
                     it.cell = Some(cell);
                     return;
                 }
                 let event = self.trace.record(What::Timer, self.now, cause, process.0, 0, alarm.slot, identity.0);
                 let mut scope = Scope::new(self, process, event, identity);
-                let result = scope.run(|host| cell.0.fire(alarm, host)).map(|_| ());
+                let result = scope.run(|host| cell.fire(alarm, host)).map(|_| ());
                 let local = scope.end();
                 self.finish(process, cell, local, result);
             }
@@ -318,9 +318,9 @@ impl World {
         let as_bytes = identity.0 & self.codec_mask == 0;
         let mut scope = Scope::new(self, to, event, identity);
         let result = if as_bytes {
-            scope.run(|host| cell.0.deliver_bytes(from, protocol, &bytes, host))
+            scope.run(|host| cell.deliver_bytes(from, protocol, &bytes, host))
         } else {
-            scope.run(|host| cell.0.deliver(from, payload, host))
+            scope.run(|host| cell.deliver(from, payload, host))
         };
         let mut local = scope.end();
         self.scratch = bytes;
@@ -334,7 +334,7 @@ impl World {
     }
 
     #[inline]
-    fn finish(&mut self, process: ProcessId, cell: CellBox, local: u64, result: Result<(), Stop>) {
+    fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
         let it = &mut self.processes[process.0 as usize];
         it.busy_until = local;
         match result {
@@ -386,7 +386,7 @@ impl World {
 
     fn boot(&mut self, process: ProcessId, after: u32) {
         let it = &mut self.processes[process.0 as usize];
-        if it.is_up() || it.lost || it.incarnation != after {
+        if it.is_up() || it.lost || it.incarnation != after || self.nodes[it.node.0 as usize].absent {
             return;
         }
         let node = &mut self.nodes[it.node.0 as usize];
@@ -416,7 +416,7 @@ impl World {
         let result = scope.run(|host| blueprint.boot(host));
         let local = scope.end();
         match result {
-            Ok(cell) => self.finish(process, CellBox(cell), local, Ok(())),
+            Ok(cell) => self.finish(process, cell, local, Ok(())),
             Err(halt) => {
                 self.processes[process.0 as usize].busy_until = local;
                 self.halt(process, local, &halt);

@@ -68,7 +68,7 @@ fn a_cut_around_a_node_inside_stays_only_towards_the_nodes_outside() {
 
 #[test]
 fn with_everybody_in_the_core_nothing_stays() {
-    for kind in FaultKind::ALL {
+    for kind in FaultKind::on_fixed_machines() {
         let (world, marks) = healed(fault(kind), &[0, 1, 2, 3, 4], MIDST);
         for process in 0..5 {
             assert!(count(&marks, process, "probe.heard") > 600, "{kind:?}: {:?}", world.waiting());
@@ -129,7 +129,7 @@ fn ailments_and_wrong_clocks_stay_outside_and_end_inside() {
 #[test]
 fn nothing_breaks_after_healing_whatever_was_broken_before() {
     for seed in 0..30 {
-        let all = FaultKind::ALL.into_iter().map(|kind| {
+        let all = FaultKind::on_fixed_machines().map(|kind| {
             let every = Span::millis(100, 900);
             FaultSpec { every, ..kind.usual((0..5).map(NodeId).collect()) }
         });

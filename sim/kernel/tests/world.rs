@@ -12,8 +12,7 @@ use std::sync::Arc;
 
 fn stormy() -> Settings {
     let everyone: Vec<NodeId> = (0..5).map(NodeId).collect();
-    let faults = FaultKind::ALL
-        .into_iter()
+    let faults = FaultKind::on_fixed_machines()
         .map(|kind| FaultSpec { every: Span::millis(100, 2_000), ..kind.usual(everyone.clone()) });
     Settings { faults: faults.collect(), choices: true, ..Settings::default() }
 }
@@ -246,8 +245,7 @@ fn marks_come_out_in_the_order_of_time_and_only_once_they_are_certain() {
 
 #[test]
 fn healing_ends_every_fault_and_brings_everyone_back() {
-    let faults: Vec<FaultSpec> = FaultKind::ALL
-        .into_iter()
+    let faults: Vec<FaultSpec> = FaultKind::on_fixed_machines()
         .map(|kind| FaultSpec { every: Span::millis(100, 900), ..kind.usual((0..4).map(NodeId).collect()) })
         .collect();
     for seed in 0..20 {

@@ -75,7 +75,7 @@ impl Rig {
 
     /// The knobs and the fault kinds of a seed. Each kind occurs in one of three seeds; limits are small or usual.
     fn swarm(&self, seed: u64) -> (Vec<(&'static str, u64)>, Vec<FaultKind>) {
-        let kinds = FaultKind::ALL.into_iter().enumerate().filter(|(_, kind)| (self.survives)(*kind));
+        let kinds = FaultKind::on_fixed_machines().enumerate().filter(|(_, kind)| (self.survives)(*kind));
         let kinds = kinds.filter(|(index, _)| bits(seed, *index as u64).is_multiple_of(3));
         let knob = |(name, of): &(&'static str, [u64; 2])| {
             (*name, of[bits(seed, name.len() as u64 + of[0].max(of[1])) as usize % 2])

@@ -10,6 +10,7 @@
 //! | check registers and transactions | [`linearizability`], [`causal`], [`sessions`], [`cycles`] |
 //! | check logs and streams | [`agreement`], [`durability`], [`prefix`], [`fold`] |
 //! | check locks, leaders and sizes | [`mutual_exclusion`], [`leadership`], [`bounded_growth`] |
+//! | check children and their supervisors | [`supervision`] |
 //! | check a run | [`Panel`], [`all`] |
 //! | check a real cluster | [`log`] |
 //! | export a history for Jepsen's checkers | [`edn`] |
@@ -30,7 +31,9 @@ mod panel;
 pub mod prefix;
 mod registry;
 pub mod sessions;
+pub mod supervision;
 
+pub use component::family::Outline;
 pub use component::oracle::{Oracle, OracleKind, Violation};
 pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};

@@ -12,6 +12,7 @@ use crate::linearizability::{Linearizability, LinearizationPoints};
 use crate::mutual_exclusion::MutualExclusion;
 use crate::prefix::Prefix;
 use crate::sessions::Sessions;
+use crate::supervision::Supervision;
 use component::judge;
 use component::oracle::OracleKind;
 
@@ -40,6 +41,7 @@ pub fn all() -> Vec<OracleKind> {
         judge::<Cycles>(),
         judge::<MutualExclusion>(),
         judge::<BoundedGrowth>(),
+        judge::<Supervision>(),
         judge::<Convergence>(),
     ]
 }

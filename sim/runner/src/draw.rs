@@ -50,6 +50,7 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
         zones,
         pid_max,
         choices: scenario.swarm.choices && draws.one_in("choices", 2),
+        expected_panic: scenario.expect.panic.clone(),
         codec_sample,
         events_max: scenario.limits.events,
         trace_capacity,

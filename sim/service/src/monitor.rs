@@ -138,7 +138,10 @@ impl MarkSink for Witness {
                 tracing::info!(target: "mark", process, to, "sent {}", message.unwrap_or_default());
             }
             "system.exit" => tracing::error!(target: "mark", process, "{mark}"),
-            "system.disk_error" | "system.refused" | "system.unsendable" => {
+            "system.disk_error" | "system.refused" | "system.unsendable" | "actor.decided" | "actor.refused" => {
+                tracing::warn!(target: "mark", process, "{mark}");
+            }
+            "actor.ended" if mark.text("why").is_some_and(|why| why.starts_with("failed")) => {
                 tracing::warn!(target: "mark", process, "{mark}");
             }
             // What an operator may have to do something about, in every component.

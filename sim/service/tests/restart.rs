@@ -1,10 +1,11 @@
 //! A node whose actor halts or panics is started again on the same data, and all nodes of a file can run in one program.
+//! A child that does so is restarted by its supervisor, and its node goes on.
 
 // The test asks the nodes' endpoints. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
-use component::{Ask, Ctx, Service};
-use contract::{DiskError, Halt, Open, mark};
+use component::{Answer, Ask, Ctx, Restart, Service, Supervision, To, once};
+use contract::{DiskError, Duration, Halt, Open, mark};
 use host::ReservedPort;
 use serde::{Deserialize, Serialize};
 use service::{Catalog, Cluster, Embedded, ExitStatus};
@@ -52,7 +53,58 @@ impl Service for Shaky {
     }
 }
 
+/// A child sends this to itself without end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Spin;
+contract::message!(Spin = "shaky.spin/1");
+component::hears! { enum Heard { Spin(Spin), Asked(Ask<Stands>), Answered(Answer<Stands>) } }
+component::config! {
+    /// Has a shaky child, and a busy one that asks the shaky child on the first node.
+    struct Parent {
+        first: To<Stands> = at("parent", "main"),
+    }
+}
+
+impl Service for Parent {
+    type Config = Parent;
+    type Heard = Heard;
+    type Timer = ();
+
+    fn supervision(_: &Parent) -> Option<Supervision> {
+        Some(Supervision::restart(Restart::One))
+    }
+
+    fn boot(config: &Arc<Parent>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        if ctx.myself().path() == "/" {
+            let busy = ctx.spawn::<Parent>("busy", Arc::clone(config))?;
+            ctx.send(busy.addr(), Spin);
+        }
+        Ok(Parent::clone(config))
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Spin(Spin) => {
+                let me = ctx.myself().addr();
+                ctx.send(me, Spin);
+                if ctx.open::<Stands>() == 0 {
+                    ctx.ask(self.first, Stands, once(Duration::from_secs(1)));
+                }
+            }
+            Heard::Asked(Ask { call, .. }) => {
+                let shaky = ctx.child_or_spawn::<Shaky>("shaky", &Arc::new(Config { failures: 2 }))?;
+                call.pass_on(shaky.to(), Stands, ctx);
+            }
+            Heard::Answered(Answer { answer, .. }) => {
+                ctx.mark(mark!("parent.answered", yes = u64::from(answer.is_some())));
+            }
+        }
+        Ok(())
+    }
+}
+
 component::roles! {
+    system "parent": "has children" { "main" => Parent }
     system "shaky": "fails at first" { "main" => Shaky }
 }
 
@@ -95,5 +147,23 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     let again = Embedded::start(cluster(), &catalog).map_err(|status| format!("{status:?}")).unwrap();
     assert!(get(metrics, "/metrics").contains("\nshaky_starts 3.0\n"), "the data is kept");
     drop(again);
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn children_fail_spin_and_talk_to_other_nodes_while_their_node_goes_on() {
+    const ANSWERED: &[component::metrics::Metric] =
+        &[component::metrics::last("parent_answered", "answered", &[("parent.answered", "yes")]).needed()];
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("parent-{}", std::process::id()));
+    let ports = [(); 2].map(|()| ReservedPort::on_loopback().unwrap());
+    let text =
+        format!("name = 't'\nnodes = {{ parent-0 = '{}', parent-1 = '{}' }}", ports[0].address(), ports[1].address());
+    let metrics = vec![component::metrics::Role { role: "parent", metrics: ANSWERED }];
+    let catalog = Catalog { roles: roles(), metrics, ..Catalog::default() };
+    let nodes =
+        Embedded::start(Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap(), &catalog).unwrap();
+    assert_eq!(nodes.stop(), ExitStatus::Stopped);
+    assert_eq!(std::fs::read_dir(folder.join("data/parent-0/disk/shaky")).unwrap().count(), 3, "the child's starts");
+    assert!(std::fs::read_to_string(folder.join("data/parent-0/node.toml")).unwrap().contains("incarnation = 1"));
     std::fs::remove_dir_all(&folder).unwrap();
 }

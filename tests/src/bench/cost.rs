@@ -55,9 +55,9 @@ fn cases() -> Vec<Case> {
         FaultKind::PhantomWrite => case("phantom_write+power", vec![kind, FaultKind::PowerLoss], &disks),
         _ => case(kind.name(), vec![kind], &disks),
     };
-    let mut cases: Vec<Case> = FaultKind::ALL.into_iter().map(alone).collect();
-    cases.push(case("all", FaultKind::ALL.to_vec(), &disks));
-    cases.push(case("all, no disk", FaultKind::ALL.to_vec(), &messages));
+    let mut cases: Vec<Case> = steady::kinds().into_iter().map(alone).collect();
+    cases.push(case("all", steady::kinds(), &disks));
+    cases.push(case("all, no disk", steady::kinds(), &messages));
     cases
 }
 
@@ -72,7 +72,7 @@ pub fn measure(options: Options, progress: &mut dyn FnMut(u64)) -> Vec<Row> {
             row.quiet.push(run(&case.plan, &[], seed, options.events).0);
             let (nanos, counts) = run(&case.plan, &case.kinds, seed, options.events);
             row.nanos.push(nanos);
-            let of_row = |kind: FaultKind| kind == case.kinds[0] || case.kinds.len() == FaultKind::ALL.len();
+            let of_row = |kind: FaultKind| kind == case.kinds[0] || case.kinds.len() == steady::kinds().len();
             for (_, count) in counts.iter().filter(|(kind, _)| of_row(*kind)) {
                 row.count.asked += count.asked;
                 row.count.fired += count.fired;

@@ -169,6 +169,11 @@ pub fn faults(kinds: &[FaultKind]) -> Vec<FaultSpec> {
     kinds.iter().map(|kind| kind.usual((0..NODES).map(NodeId).collect())).collect()
 }
 
+/// The kinds that can strike this workload again and again. It has no children.
+pub fn kinds() -> Vec<FaultKind> {
+    FaultKind::on_fixed_machines().filter(|kind| *kind != FaultKind::ChildCrash).collect()
+}
+
 /// A world that will run this workload with those faults.
 pub fn world(plan: &Arc<Plan>, faults: Vec<FaultSpec>, seed: u64) -> World {
     World::new(Arc::clone(plan), &Settings { faults, ..Settings::default() }, seed)

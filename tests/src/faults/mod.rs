@@ -10,6 +10,7 @@ mod keeper;
 mod links;
 pub mod neighbour;
 mod network;
+pub mod parent;
 #[path = "../../../sim/kernel/tests/probe/mod.rs"]
 mod probe;
 mod process;

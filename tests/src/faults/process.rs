@@ -1,7 +1,7 @@
 //! Experiments with faults of processes and machines.
 
 use super::run::SECOND;
-use super::{Experiment, Run, Shown, neighbour, usual};
+use super::{Experiment, Run, Shown, neighbour, parent, usual};
 use kernel::{FaultKind, FaultSpec, Span};
 use std::collections::BTreeSet;
 
@@ -13,6 +13,9 @@ pub const ALL: &[Experiment] = &[
     usual(FaultKind::VersionSkew, version_skew),
     usual(FaultKind::ProcessLoss, process_loss),
     usual(FaultKind::OtherUsers, other_users),
+    usual(FaultKind::ChildCrash, child_crash),
+    usual(FaultKind::NodeJoin, node_join),
+    usual(FaultKind::NodeLeave, node_leave),
 ];
 
 fn process_crash() -> Shown {
@@ -165,4 +168,31 @@ fn other_users() -> Shown {
     assert!(kept > 500 && seen > 500, "{kept} answers kept back, {seen} given");
     assert_eq!((0..3).map(|process| sum(process, "dead")).sum::<u64>(), 0, "nobody who runs is called dead");
     run.shown(format!("{kept} times `not permitted` about a process that runs, {seen} times its start"))
+}
+
+fn child_crash() -> Shown {
+    let run = Run::on(parent::plan(), FaultKind::ChildCrash, 1, |_| {}, |_| {});
+    let victims: Vec<&str> = run.marks(0, "actor.decided").filter_map(|seen| seen.mark.text("path")).collect();
+    assert_eq!((victims.len() as u64, BTreeSet::from_iter(&victims).len()), (run.count.fired, 3));
+    assert_eq!(run.marks(0, "system.boot").count(), 1, "their process goes on");
+    run.shown(format!("{} failures among 3 children, in one start of their process", victims.len()))
+}
+
+fn node_join() -> Shown {
+    let run = Run::of(FaultKind::NodeJoin, 1, |_| {});
+    let boots: Vec<u64> = run.marks(0, "probe.boot").map(|seen| seen.at.0).collect();
+    assert!(matches!(boots[..], [at] if at >= SECOND / 5) && run.count.fired == 1, "{boots:?}");
+    run.others_are_well();
+    run.shown(format!("the node starts for the first time after {} ms", boots[0] / 1_000_000))
+}
+
+fn node_leave() -> Shown {
+    let mut run = Run::of(FaultKind::NodeLeave, 1, |_| {});
+    run.world.heal();
+    run.world.run_until(contract::Time(30 * SECOND));
+    run.world.take_marks(&mut run.marks);
+    let last = run.marks(0, "probe.round").last().map_or(0, |seen| seen.at.0);
+    assert!((1..=SECOND).contains(&last) && run.count.fired == 1, "{last}");
+    run.others_are_well();
+    run.shown(format!("the node is last heard of after {} ms, and healing does not bring it back", last / 1_000_000))
 }

@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 35] = [
+const NAMES: [&str; 37] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -28,6 +28,7 @@ const NAMES: [&str; 35] = [
     "archives",
     "streams",
     "audits",
+    "names",
     "leadership",
     "agreement",
     "durability",
@@ -40,6 +41,7 @@ const NAMES: [&str; 35] = [
     "cycles",
     "mutual_exclusion",
     "bounded_growth",
+    "supervision",
     "convergence",
 ];
 

@@ -32,6 +32,7 @@ const EVERYONE: &[&str] = &[
     "runner",
     "host",
     "kit",
+    "names",
     "net",
     "service",
     "shared",

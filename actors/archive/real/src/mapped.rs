@@ -45,7 +45,10 @@ impl Mapped {
     pub fn anonymous(words: usize) -> io::Result<Mapped> {
         let bytes = words.checked_mul(WORD_BYTES).ok_or(io::ErrorKind::OutOfMemory)?;
         // Most of it may never be written, so the system need not set memory aside for all of it.
-        let map = MmapOptions::new().len(bytes).no_reserve_swap().map_anon()?;
+        let mut options = MmapOptions::new();
+        #[cfg(not(miri))]
+        options.no_reserve_swap();
+        let map = options.len(bytes).map_anon()?;
         Ok(Mapped::advised(map.into(), None))
     }
 
@@ -61,7 +64,7 @@ impl Mapped {
     /// With huge pages, searches in a large table are quicker. Where the system has none for this memory, nothing is
     /// lost.
     fn advised(map: MmapRaw, file: Option<File>) -> Mapped {
-        #[cfg(target_os = "linux")]
+        #[cfg(all(target_os = "linux", not(miri)))]
         let _ = map.advise(memmap2::Advice::HugePage);
         Mapped { map, _file: file }
     }
@@ -77,7 +80,7 @@ impl Mapped {
 
 impl Words for Mapped {
     /// Unlike a load, this does not hold up the instructions behind it.
-    #[cfg(target_arch = "x86_64")]
+    #[cfg(all(target_arch = "x86_64", not(miri)))]
     #[expect(unsafe_code, reason = "stable Rust has no safe prefetch")]
     #[inline]
     fn prefetch(&self, word: &Word) {
@@ -95,5 +98,25 @@ impl Words for Mapped {
         // this function, so all accesses are atomic. No other process changes or shortens the file as long as it
         // respects the lock, as every `Mapped` does.
         unsafe { std::slice::from_raw_parts(self.map.as_mut_ptr().cast::<Word>(), words) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Mapped, Words};
+    use std::sync::atomic::Ordering::Relaxed;
+
+    /// Small enough for `make miri`, which knows no mappings of files.
+    #[test]
+    fn threads_share_every_word_of_a_mapping() {
+        let memory = Mapped::anonymous(513).unwrap();
+        let add = || {
+            for word in memory.words() {
+                memory.prefetch(word);
+                word.fetch_add(1, Relaxed);
+            }
+        };
+        std::thread::scope(|scope| _ = (scope.spawn(add), scope.spawn(add)));
+        assert_eq!(memory.words().iter().map(|word| word.load(Relaxed)).collect::<Vec<_>>(), [2; 513]);
     }
 }

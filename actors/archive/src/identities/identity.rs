@@ -24,7 +24,7 @@ pub(super) type Packed = [u64; 5];
 pub struct Key {
     /// The curve in the upper two bits, the point's tag in the lower two.
     tag: u8,
-    x: [u8; POINT_BYTES - 1],
+    x: [u64; 4],
 }
 
 /// The number of a server in the caller's own list.
@@ -81,7 +81,7 @@ impl Key {
     pub fn public(&self) -> Option<PublicKey> {
         let mut point = [0; POINT_BYTES];
         point[0] = self.tag & 0b11;
-        point[1..].copy_from_slice(&self.x);
+        point[1..].copy_from_slice(self.x.map(u64::to_be_bytes).as_flattened());
         match u64::from(self.tag) & !0b11 {
             K256 => point[..].try_into().ok().map(PublicKey::K256),
             _ => point[..].try_into().ok().map(PublicKey::P256),
@@ -89,8 +89,7 @@ impl Key {
     }
 
     fn from_point(curve: u64, point: &[u8]) -> Key {
-        let mut x = [0; POINT_BYTES - 1];
-        x.copy_from_slice(&point[1..]);
+        let x = std::array::from_fn(|word| u64::from_be_bytes(point[1..].as_chunks().0[word]));
         Key { tag: curve as u8 | point[0], x }
     }
 }
@@ -114,9 +113,7 @@ impl Identity {
     pub(super) fn pack(&self) -> Packed {
         let mut words = [0; 5];
         if let Some(key) = &self.key {
-            for (word, bytes) in words.iter_mut().zip(key.x.as_chunks().0) {
-                *word = u64::from_be_bytes(*bytes);
-            }
+            words[..4].copy_from_slice(&key.x);
         }
         let expires = (self.expires.0 / NANOS).clamp(0, i64::from(u32::MAX)) as u64;
         let key = self.key.map_or(NO_KEY, |key| u64::from(key.tag));
@@ -126,11 +123,7 @@ impl Identity {
 
     #[inline]
     pub(super) fn unpack(words: &Packed) -> Identity {
-        let last = words[4];
-        let mut x = [0; POINT_BYTES - 1];
-        for (bytes, word) in x.as_chunks_mut().0.iter_mut().zip(words) {
-            *bytes = word.to_be_bytes();
-        }
+        let [x @ .., last] = *words;
         let tag = (last & 0xf) as u8;
         Identity {
             key: (u64::from(tag) != NO_KEY).then_some(Key { tag, x }),

@@ -13,7 +13,6 @@ use super::name::Name;
 use super::slot::{Record, SLOT_WORDS, Slot, mix};
 use crate::planted::Planted;
 use crate::words::{Ordering, Words};
-use std::collections::VecDeque;
 
 /// The first word of every table. Another layout will have another one.
 const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
@@ -21,10 +20,8 @@ const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
 /// Of 100 slots, at most so many may be in use. Beyond that, searches get long.
 const LOAD_MAX: usize = 70;
 
-/// How many searches go on together.
-const TOGETHER: usize = 16;
-/// How many slots a search looks at in one turn.
-const WINDOW: usize = 2;
+/// How many searches lie between two stages of one.
+const AHEAD: usize = 8;
 
 /// Which tables a reader has to look into.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,13 +116,19 @@ impl<W: Words> Table<W> {
     }
 
     pub(super) fn find(&self, name: Name) -> Option<(usize, Record)> {
-        let mut at = self.home(name);
+        self.find_from(name, self.home(name))
+    }
+
+    #[inline(always)]
+    fn find_from(&self, name: Name, mut at: usize) -> Option<(usize, Record)> {
+        let slots = &self.memory.words().as_chunks::<SLOT_WORDS>().0[1..];
         for _ in 0..self.slots {
-            match self.slot(at).name() {
+            let slot = Slot::new(&slots[at]);
+            match slot.name() {
                 Name::EMPTY => return None,
                 // It may have been removed meanwhile.
                 seen if seen == name => {
-                    return Some((at, self.slot(at).read())).filter(|(_, record)| record[..2] == name.0);
+                    return Some((at, slot.read())).filter(|(_, record)| Name([record[0], record[1]]) == name);
                 }
                 _ => at = self.after(at),
             }
@@ -133,30 +136,38 @@ impl<W: Words> Table<W> {
         None
     }
 
-    /// Finds many names, and calls `each` with their places in `names`, in any order.
+    /// Finds many names, and calls `each` for them in order.
     ///
-    /// The searches take turns. Each prefetches its next slots and then lets the others go on until these have arrived.
-    pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(usize, Option<Record>)) {
+    /// Each search has three stages, some searches apart, so that nothing waits for memory: its first slots are
+    /// prefetched; if it does not end there, the next ones are; then it is done.
+    pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(Option<&Record>)) {
         let slots = &self.memory.words().as_chunks::<SLOT_WORDS>().0[1..];
-        let window = |at: usize| &slots[at..slots.len().min(at + WINDOW)];
-        let start = |index: usize, at: usize| {
-            window(at).iter().for_each(|slot| self.memory.prefetch(&slot[0]));
-            (index, at)
-        };
-        let mut waiting = names.iter().enumerate().map(|(index, name)| start(index, self.home(*name)));
-        let mut searches: VecDeque<(usize, usize)> = waiting.by_ref().take(TOGETHER).collect();
-        while let Some((index, at)) = searches.pop_front() {
-            let (name, window) = (names[index], window(at));
-            let Some(slot) = window.iter().map(Slot::new).find(|slot| [name, Name::EMPTY].contains(&slot.name()))
-            else {
-                searches.push_back(start(index, self.after(at + window.len() - 1)));
-                continue;
-            };
-            if let Some(next) = waiting.next() {
-                searches.push_back(next);
+        let prefetch = |from: usize, count: usize| {
+            if let Some(slots) = slots.get(from..from + count) {
+                slots.iter().for_each(|slot| self.memory.prefetch(&slot[0]));
             }
-            // With another name, the slot was unused, or its record has been removed meanwhile.
-            each(index, Some(slot.read()).filter(|record| record[..2] == name.0));
+        };
+        let mut places: Vec<usize> = names.iter().map(|name| self.home(*name)).collect();
+        places.iter().take(2 * AHEAD).for_each(|home| prefetch(*home, 2));
+        for (index, name) in names.iter().enumerate() {
+            if let Some(home) = places.get(index + 2 * AHEAD) {
+                prefetch(*home, 2);
+            }
+            if let Some((at, name)) = places.get_mut(index + AHEAD).zip(names.get(index + AHEAD))
+                && let Some([first, second, _]) = slots[*at..].first_chunk()
+            {
+                // Without branches, which the processor could not predict. Half a name tells when to go on.
+                let passes = |slot| {
+                    let seen = Slot::new(slot).name().0[1];
+                    (seen != name.0[1]) & (seen != Name::EMPTY.0[1])
+                };
+                let (first, second) = (passes(first), passes(second));
+                *at += usize::from(first) + usize::from(first & second);
+                if first & second {
+                    prefetch(*at, 4);
+                }
+            }
+            each(self.find_from(*name, places[index]).as_ref().map(|(_, record)| record));
         }
     }
 

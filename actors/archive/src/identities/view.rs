@@ -23,13 +23,11 @@ impl<W: Words> View<W> {
     }
 
     pub(super) fn get_many(&self, names: &[Name], now: Wall, found: &mut Vec<Option<Identity>>) {
-        let older = self.older();
         found.clear();
-        found.resize(names.len(), None);
-        self.newest.find_many(names, |index, record| {
-            let record = record.or_else(|| older?.find(names[index]).map(|(_, record)| record));
-            found[index] = record.and_then(|record| identity(&record, now));
-        });
+        match self.older() {
+            None => self.newest.find_many(names, |record| found.push(record.and_then(|record| identity(record, now)))),
+            Some(_) => found.extend(names.iter().map(|name| self.get(*name, now))),
+        }
     }
 
     /// The older table, if it is still needed.

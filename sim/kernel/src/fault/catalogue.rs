@@ -417,6 +417,29 @@ pub static CATALOGUE: [Facts; FaultKind::ALL.len()] = [
         lasts: Span::millis(2_000, 20_000),
         ..USUAL
     },
+    Facts {
+        kind: FaultKind::ChildCrash,
+        name: "child_crash",
+        about: "a child actor fails; its supervisor decides what follows",
+        every: Span::millis(10, 2_000),
+        lasts: Span::millis(1, 1),
+        ..USUAL
+    },
+    Facts {
+        kind: FaultKind::NodeJoin,
+        name: "node_join",
+        about: "a node that was missing since the start joins",
+        lasts: Span::millis(1, 1),
+        ..USUAL
+    },
+    Facts {
+        kind: FaultKind::NodeLeave,
+        name: "node_leave",
+        about: "a node leaves for good, with its disk",
+        damages: true,
+        lasts: Span::millis(1, 1),
+        ..USUAL
+    },
 ];
 
 #[cfg(test)]

@@ -118,6 +118,12 @@ pub enum FaultKind {
     /// The target's processes are split between two users (drawn) for `lasts`. Of another user's
     /// process, the process table shows only that it is running. Fires when a process looks one up.
     OtherUsers,
+    /// A running child of one of the target's processes fails between two of its events. Its supervisor decides what follows.
+    ChildCrash,
+    /// All targets are missing at the start of the run. Each occurrence lets its target join, and healing lets the rest.
+    NodeJoin,
+    /// The target leaves with its disk and never returns, not even after healing.
+    NodeLeave,
 }
 
 /// What a fault strikes.
@@ -190,7 +196,7 @@ pub struct FaultCount {
 
 impl FaultKind {
     /// Every kind, in the order of the book's table.
-    pub const ALL: [FaultKind; 41] = [
+    pub const ALL: [FaultKind; 44] = [
         FaultKind::ProcessCrash,
         FaultKind::PowerLoss,
         FaultKind::DiskFull,
@@ -232,6 +238,9 @@ impl FaultKind {
         FaultKind::LeapSecond,
         FaultKind::ProcessLoss,
         FaultKind::OtherUsers,
+        FaultKind::ChildCrash,
+        FaultKind::NodeJoin,
+        FaultKind::NodeLeave,
     ];
 
     fn facts(self) -> &'static Facts {
@@ -257,6 +266,11 @@ impl FaultKind {
     /// scenario's budget limits how many nodes of a role may suffer such faults.
     pub fn damages(self) -> bool {
         self.facts().damages
+    }
+
+    /// All kinds but those that change which machines there are, and so suit only a system with machines to spare.
+    pub fn on_fixed_machines() -> impl Iterator<Item = FaultKind> {
+        Self::ALL.into_iter().filter(|kind| !matches!(kind, FaultKind::NodeJoin | FaultKind::NodeLeave))
     }
 
     /// The kind with that name.

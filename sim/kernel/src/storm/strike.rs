@@ -28,6 +28,9 @@ impl World {
             if !spec.targets.is_empty() && spec.limit > 0 {
                 let wait = draw_span(&mut self.occurrence_stream(slot, 0), spec.every);
                 self.queue.push(wait, Event::Strike(slot as u32));
+                if spec.kind == FaultKind::NodeJoin {
+                    spec.targets.iter().for_each(|target| self.nodes[target.0 as usize].absent = true);
+                }
             }
         }
     }
@@ -141,6 +144,9 @@ impl World {
             F::VersionSkew => self.change_builds(slot, target),
             F::Pause => self.pause(slot, target, lasts),
             F::ProcessLoss => self.lose_process(slot, target, rng),
+            F::ChildCrash => self.crash_child(slot, target, rng),
+            F::NodeJoin => self.join(slot, target),
+            F::NodeLeave => self.leave(slot, target),
             F::OtherUsers => self.nodes[target.0 as usize].users = Some((slot, rng.next_u64())),
             F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
                 let clock = &mut self.nodes[target.0 as usize].clock;

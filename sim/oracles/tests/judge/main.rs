@@ -18,6 +18,7 @@ mod logs;
 mod mutual_exclusion;
 mod prefix;
 mod sessions;
+mod supervision;
 
 /// The oracle with that name.
 fn kind(name: &str) -> oracles::OracleKind {

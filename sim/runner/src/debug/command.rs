@@ -7,7 +7,7 @@ use contract::time::nanos;
 use contract::{NodeId, ProcessId, Time};
 
 /// The syntax of each command, and what it does.
-pub const HELP: [(&str, &str); 24] = [
+pub const HELP: [(&str, &str); 25] = [
     ("next [N]", "N moves forward (1): an event, or the end of a phase"),
     ("back [N]", "N moves back (1); undoes acts by hand on the way"),
     ("mark [KIND]", "forward to the next mark whose kind contains KIND"),
@@ -17,6 +17,7 @@ pub const HELP: [(&str, &str); 24] = [
     ("trace [N]", "the last N events (20)"),
     ("processes", "who is up, down, busy or paused"),
     ("state PROCESS", "an actor's state"),
+    ("tree [PROCESS]", "children, and what their supervisors decided"),
     ("disk NODE [FILE]", "files and unsynced changes, or a file's bytes"),
     ("queue [PROCESS]", "messages on their way"),
     ("clocks", "each node's clocks beside the truth"),

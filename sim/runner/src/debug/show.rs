@@ -34,6 +34,10 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
             let process = second.map(|name| process(plan, name)).transpose()?;
             (queue(world, process), "no message is on its way")
         }
+        "tree" => {
+            let process = second.map(|name| process(plan, name)).transpose()?;
+            (debugger.timeline.here.outline.lines(plan, process), "no children")
+        }
         "clocks" => (clocks(world), "no node"),
         "oracles" => (oracles(debugger), "no oracle waits for anything"),
         "faults" => (faults(debugger), "no fault in this run"),

@@ -7,6 +7,7 @@
 use super::act::act;
 use crate::engine::{Engine, Phase};
 use contract::{Observed, Time};
+use oracles::Outline;
 use std::collections::BTreeMap;
 
 /// Moves between recent checkpoints. A step back replays at most this many moves.
@@ -23,6 +24,8 @@ pub struct Moment {
     pub moves: u64,
     /// The marks stated during the last move.
     pub marks: Vec<Observed>,
+    /// The children so far.
+    pub outline: Outline,
 }
 
 /// Where to go.
@@ -61,6 +64,7 @@ impl Moment {
             None => {
                 self.engine.step();
                 self.marks = self.engine.take_history();
+                self.marks.iter().for_each(|seen| self.outline.see(seen));
             }
         }
         true
@@ -94,7 +98,7 @@ impl Target {
 impl Timeline {
     /// A timeline that starts at the engine's current state.
     pub fn new(engine: Engine) -> Timeline {
-        let here = Moment { engine: engine.recording(), moves: 0, marks: Vec::new() };
+        let here = Moment { engine: engine.recording(), moves: 0, marks: Vec::new(), outline: Outline::default() };
         Timeline { checkpoints: vec![here.clone()], here, acts: BTreeMap::new() }
     }
 

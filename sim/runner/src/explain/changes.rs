@@ -88,7 +88,8 @@ fn values(state: &str) -> BTreeMap<String, String> {
 
 /// The path and value of a line inside `within`.
 fn placed<'l>(line: &'l str, within: &mut Open) -> (String, &'l str) {
-    let is_field = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    // The members of a family are named by their paths.
+    let is_field = |name: &str| name.starts_with('/') || name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     let (name, value) = match line.split_once(": ").filter(|(name, _)| is_field(name)) {
         Some((name, value)) => (Some(name), value),
         None => (None, line),

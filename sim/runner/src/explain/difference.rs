@@ -4,6 +4,7 @@
 use super::causes::{Near, Slice};
 use super::model::{Deed, Effect, Event, Run};
 use contract::Time;
+use contract::timer::Alarm;
 use kernel::{Family, What};
 
 /// A difference between a failing run and another one.
@@ -213,6 +214,8 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Drop if event.process.is_some() => format!("{}: it is down", message("never gets")),
         What::Drop => message("never gets"),
         What::Refuse => format!("refuses the message: {}", event.text),
+        What::Timer if event.tag == Alarm::CHILD_CRASH => "has a child that crashes".to_owned(),
+        What::Timer if event.tag >= Alarm::NEXT_JOB => "does the next job of its family".to_owned(),
         What::Timer => format!("timer {} fires", event.tag),
         What::Boot => format!("starts for the {} time", ordinal(event.tag)),
         What::Halt => format!("halts: {}", event.text),

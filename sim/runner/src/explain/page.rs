@@ -78,6 +78,7 @@ pub fn data(report: &Report) -> Value {
         "nodes": failing.nodes,
         "processes": failing.processes.iter().map(|it| json!({"name": it.name, "node": it.node})).collect::<Vec<_>>(),
         "faults": faults.iter().map(|it| json!({"event": it.event, "did": it.did})).collect::<Vec<_>>(),
+        "tree": failing.tree,
         "spots": spots.iter().map(|it| spot(it, failing)).collect::<Vec<_>>(),
         "sites": sites.iter().map(site).collect::<Vec<_>>(),
         "failing": run(failing, Some(slice)),

@@ -79,7 +79,9 @@ impl Places {
         let mut all = Vec::new();
         for &address in &*origin.0 {
             let found = self.known.entry(address).or_insert_with(|| resolve(address));
-            if !all.is_empty() && found.iter().any(|(owner, _)| *owner == Owner::Kernel) {
+            // What the framework states by itself has no line of a component, so the search also ends at the event loop.
+            let is_outside = |place: &Place| !all.is_empty() || place.function == "dispatch";
+            if found.iter().any(|(owner, place)| *owner == Owner::Kernel && is_outside(place)) {
                 break;
             }
             all.extend(found.iter().filter(|(owner, _)| *owner == Owner::Component).map(|(_, place)| place.clone()));

@@ -24,9 +24,11 @@ pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let mut drawn = drawn.clone();
     (drawn.settings.trace_capacity, drawn.settings.narrate) = (EVENTS_MAX, true);
     drawn.settings.finder = kernel::Finder(super::places::here);
-    let mut engine = run::checked(scenario, registry, &drawn);
+    let mut engine = run::checked(scenario, registry, &drawn).recording();
+    let mut outline = oracles::Outline::default();
     while !matches!(engine.phase(), Phase::Over(_)) {
         engine.advance();
+        engine.take_history().iter().for_each(|seen| outline.see(seen));
     }
     let healed = engine.healed_at().map(|at| at.0);
     let Finished { verdict, world, .. } = run::finished(scenario, drawn.seed, engine.run());
@@ -36,6 +38,7 @@ pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
         taken.event(&happening);
     }
     let mut run = taken.run;
+    run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);
     windows(&mut run, &drawn, &world);
     taken_back(&mut run);
@@ -59,6 +62,7 @@ fn empty(verdict: crate::verdict::Verdict, plan: &Plan, healed: Option<u64>, end
         healed,
         end: end.0,
         left_out: 0,
+        tree: Vec::new(),
     }
 }
 

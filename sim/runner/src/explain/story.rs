@@ -33,6 +33,9 @@ pub fn text(report: &Report) -> String {
         }
         let _ = writeln!(out);
     }
+    if !run.tree.is_empty() {
+        let _ = writeln!(out, "supervision\n  {}\n", run.tree.join("\n  "));
+    }
     tell(&mut out, run, &report.slice);
     compare(&mut out, report);
     let _ = writeln!(out, "replay: {}", run.verdict.replay());

@@ -221,6 +221,7 @@ pub const EXPECT: &[Key] = keys! {
     oracles: Form::Names(Vocabulary::Oracle), "The judges of this scenario; every known one if left out.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
+    panic: Form::Text, "A panic of a child whose message contains this goes to its supervisor, and is no finding.";
     signature: Form::Text, "The failure that this file reproduces; `replay` compares.";
 };
 

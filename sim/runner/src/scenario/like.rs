@@ -110,7 +110,7 @@ fn read_expect(top: &Section<'_>, sound: &Scenario) -> Expect {
         section.push(format!("`{name}` does not judge the sound scenario"), place, "not there", Some(help));
     }
     let oracles = if expect.oracles.is_empty() { sound.expect.oracles.clone() } else { expect.oracles };
-    Expect { oracles, ..expect }
+    Expect { oracles, panic: expect.panic.or(sound.expect.panic.clone()), ..expect }
 }
 
 #[cfg(test)]

@@ -193,6 +193,8 @@ pub struct Expect {
     pub defect: Option<&'static str>,
     /// The oracle that must catch it.
     pub caught_by: Option<&'static str>,
+    /// Part of the message of the panics in children that are no finding.
+    pub panic: Option<String>,
     /// The failure that this file reproduces.
     pub signature: Option<String>,
 }

@@ -67,6 +67,7 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         ("oracles", (!expect.oracles.is_empty()).then(|| names(&expect.oracles))),
         ("defect", expect.defect.map(quoted)),
         ("caught_by", expect.caught_by.map(quoted)),
+        ("panic", expect.panic.as_deref().map(quoted)),
         ("signature", expect.signature.as_deref().map(quoted)),
     ];
     table(&mut text, "[expect]", rows);

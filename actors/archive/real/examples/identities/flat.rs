@@ -63,10 +63,18 @@ impl Table for Flat<'_> {
             self.slots[self.home(question.bits)..].iter().take(2).for_each(|slot| self.memory.prefetch(&slot[0]));
         };
         questions.iter().take(AHEAD).for_each(prefetch);
-        let found = questions.iter().enumerate().filter_map(|(index, question)| {
-            questions.get(index + AHEAD).into_iter().for_each(prefetch);
-            black_box(self.find(question))
-        });
-        Some(found.count())
+        let mut found = Vec::with_capacity(questions.len());
+        for (index, question) in questions.iter().enumerate() {
+            if let Some(ahead) = questions.get(index + AHEAD) {
+                prefetch(ahead);
+            }
+            // As much as an identity has.
+            let ([_, _, a, b, c, d, e, _], is_found) = self.probe(question.bits);
+            found.push((
+                is_found,
+                [a.load(Relaxed), b.load(Relaxed), c.load(Relaxed), d.load(Relaxed), e.load(Relaxed)],
+            ));
+        }
+        Some(black_box(found).iter().filter(|(is_found, _)| *is_found).count())
     }
 }

@@ -19,7 +19,7 @@ struct InMemory(HashTable<(u128, Value)>);
 
 struct OnDisk(ReadOnlyTable<u128, Value>);
 
-struct Lmdb<'e>(heed::Database<Bytes, Bytes>, heed::RoTxn<'e, heed::WithTls>);
+struct Lmdb<'e>(heed::Database<'e, Bytes, Bytes>, heed::RoTxn<'e, heed::WithTls>);
 
 /// Fills them and searches them. Nobody writes meanwhile: the first one does not allow it.
 pub fn measure(accounts: &Accounts, folder: &Path) -> Result<(), Box<dyn Error>> {
@@ -48,8 +48,10 @@ fn lmdb(accounts: &Accounts, path: &Path) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     // SAFETY: The folder is new, and nobody else knows it.
     let env = unsafe { heed::EnvOpenOptions::new().map_size(8 << 30).open(path)? };
-    let mut writing = env.write_txn()?;
-    let table: heed::Database<Bytes, Bytes> = env.create_database(&mut writing, None)?;
+    let created = env.create_databases_and_commit(env.write_txn()?, |opener, writing| {
+        opener.create_database::<Bytes, Bytes>(writing, None).map(heed::CommitOrAbort::<_, ()>::Commit)
+    });
+    let (table, mut writing) = (created?.unwrap_commit(), env.write_txn()?);
     let mut entries: Vec<_> = entries(accounts).collect();
     entries.sort_unstable();
     for (bits, value) in entries {

@@ -81,7 +81,10 @@ fn row(table: &impl Table, questions: &[Question]) -> f64 {
 
 fn together(table: &impl Table, questions: &[Question]) -> f64 {
     match table.find_many(&questions[..1]) {
-        Some(_) => each(questions, |batch| _ = black_box(table.find_many(batch))),
+        // These rounds are short, so other work on the machine may cover a whole one.
+        Some(_) => {
+            (0..ROUNDS).map(|_| each(questions, |batch| _ = black_box(table.find_many(batch)))).fold(f64::MAX, f64::min)
+        }
         None => f64::MAX,
     }
 }

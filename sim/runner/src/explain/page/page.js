@@ -138,7 +138,7 @@ function fillHead() {
     ["Events", (RUNS.failing.events.length + RUNS.failing.left_out).toLocaleString("en")], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
   ];
   by("meta").replaceChildren(...pairs.filter(([, value]) => value).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
-  by("cards").replaceChildren(...spots(), ...faults(), ...code(), ...comparison());
+  by("cards").replaceChildren(...spots(), ...faults(), ...tree(), ...code(), ...comparison());
 }
 
 /// The places to look at first, with their code; lines that ran are marked with a bar.
@@ -162,6 +162,17 @@ function faults() {
     return element("li", {}, fault.did + " ", element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, "event " + event.n));
   };
   return [element("div", { class: "card" }, element("h2", {}, "What went wrong on the way"), element("ul", { class: "faults" }, ...DATA.faults.map(one)))];
+}
+
+/// The children of each process, with their failures and what their supervisors decided.
+function tree() {
+  if (!DATA.tree.length) return [];
+  const part = (text, nth) => {
+    const event = nth % 2 && RUNS.failing.events.find((event) => "event " + event.n === text);
+    return event ? element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, text) : text;
+  };
+  const line = (text) => element("span", { class: text.includes("│  ! ") ? "here" : "" }, ...(text + "\n").split(/(event \d+)/).map(part));
+  return [element("div", { class: "card" }, element("h2", {}, "Supervision"), element("pre", { class: "code tree" }, ...DATA.tree.map(line)))];
 }
 
 /// The lines that stated the facts, each with its callers, its code, and what changed in the actor.

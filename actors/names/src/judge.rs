@@ -1,0 +1,89 @@
+//! At most one incarnation of a name acts (N1), and what it has answered stays true (N2).
+//!
+//! N1 goes by the revisions of the routing service, not by when a fact is stated: the answer to a commit that was in
+//! time may arrive long after the next claim. N2 rests on the word of clients alone.
+
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+use std::collections::BTreeMap;
+
+component::facts! {
+    /// Facts about named actors.
+    pub enum Fact {
+        /// A name was claimed at the revision `token`.
+        Claimed { name: String, token: u64 } = "names.claimed",
+        /// The incarnation with that token wrote its state at `revision`.
+        Committed { name: String, token: u64, revision: u64 } = "names.committed",
+        /// A client was told the number of its order.
+        Numbered { name: String, order: u64, number: u64 } = "names.numbered",
+    }
+}
+
+/// The judge.
+#[derive(Clone, Debug, Default)]
+pub struct Names {
+    /// For each name and revision, the token that wrote then, and the event that said so.
+    writes: BTreeMap<String, BTreeMap<u64, (u64, u64)>>,
+    /// For each name and number, its order and the event.
+    numbers: BTreeMap<(String, u64), (u64, u64)>,
+}
+
+impl Judge for Names {
+    type Fact = Fact;
+    const NAME: &'static str = "names";
+    const ABOUT: &'static str = "at most one incarnation of a named actor acts (N1), and its answers stay true (N2)";
+    const INVARIANTS: &'static [&'static str] = &["N1", "N2", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        let (name, token, revision) = match fact {
+            Fact::Claimed { name, token } => (name, token, token),
+            Fact::Committed { name, token, revision } => (name, token, revision),
+            Fact::Numbered { name, order, number } => {
+                let (first, event) = *self.numbers.entry((name.clone(), number)).or_insert((order, seen.event));
+                if first == order {
+                    return Ok(());
+                }
+                let facts = format!("{name} gave number {number} to the orders {first} and {order}");
+                return Err(Self::broken("N2", "a named actor forgot what it had answered", facts).seen_in(&[event]));
+            }
+        };
+        let writes = self.writes.entry(name.clone()).or_default();
+        let newer_before = writes.range(..revision).next_back().filter(|(_, (other, _))| *other > token);
+        if let Some((at, (other, event))) =
+            newer_before.or(writes.range(revision..).next().filter(|(_, (other, _))| *other < token))
+        {
+            let facts =
+                format!("{name}: incarnation {token} wrote at revision {revision}, and incarnation {other} at {at}");
+            return Err(Self::broken("N1", "a replaced incarnation has acted", facts).seen_in(&[*event]));
+        }
+        writes.insert(revision, (token, seen.event));
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use component::trial::check;
+
+    #[test]
+    fn revisions_decide_which_incarnation_may_act() {
+        let start = "
+            a names.claimed name=x token=2
+            b names.claimed name=x token=5
+            a names.committed name=x token=2 revision=4
+            b names.committed name=x token=5 revision=9
+            a names.claimed name=y token=6
+            client names.numbered name=x order=1 number=0
+            client names.numbered name=y order=2 number=0
+        ";
+        for end in [
+            "finish",
+            "a names.committed name=x token=2 revision=7 <- N1",
+            "a names.claimed name=x token=8 <- N1",
+            "client names.numbered name=x order=3 number=0 <- N2",
+        ] {
+            check(component::judge::<super::Names>(), &format!("{start}{end}"));
+        }
+    }
+}

@@ -1,0 +1,366 @@
+//! The process on each node that finds, starts, fences and retires the named actors of one type.
+//!
+//! ```text
+//!   unknown --question--> Claiming --free, or ours--> Here --idle: stopped; failed or fenced--> released, unknown
+//!                            +--owned--> Elsewhere --its owner is silent, or sends the question back--> unknown
+//! ```
+//!
+//! Whatever cannot be served now is dropped, and its client asks again. If the outcome of a commit is unknown, the
+//! actor is killed, and the next claim fences that commit or finds it. So safety does not depend on any clock.
+
+use crate::judge::Fact;
+use crate::keys::{NameKeys, claimed};
+use crate::{Activation, Addressed, Commit, Defect, Named, Planted, Withheld};
+use component::config::Place;
+use component::family::is_name;
+use component::{Answer, Ask, Call, Ctx, Ended, Handle, Question, Restart, Service, Settings, Supervision, To, once};
+use consensus::rcs::client::{self, Client, Outcome};
+use consensus::rcs::lease::Lease;
+use consensus::rcs::message::{self as rcs, Done, Operation, Refusal, StepDone};
+use contract::knobs::Knob;
+use contract::plan::PlanError;
+use contract::{Blob, Duration, Halt, Time, mark};
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+
+/// How much faster than ours the clock of the routing service may run, in millionths.
+const DRIFT_PPM: u64 = 100_000;
+
+component::config! {
+    /// The knobs of a registry.
+    pub struct Limits {
+        node: u32 = index(),
+        service: Arc<client::Config> = part(),
+        ttl: Duration = millis(5_000, 1_000..=60_000, "silence after which the names of a node are free for others"),
+        sleep_after: Duration = millis(60_000, 200..=86_400_000, "time without a question after which a named actor is stopped"),
+        relay_within: Duration = millis(2_000, 500..=60_000, "wait for a name's owner; after that, the name is looked up again"),
+        names: u32 = count(100_000, 1..=10_000_000, "names that a node runs or remembers, and questions that it relays"),
+        waiting: usize = count(1_024, 1..=65_536, "questions that wait for one name's claim, and answers for its commit"),
+        planted: Planted = planted(),
+    }
+}
+
+/// Configuration of a registry.
+#[derive(Debug)]
+pub struct Config<A: Named> {
+    limits: Limits,
+    /// The same process on all nodes of the role.
+    nodes: Vec<To<A::Question>>,
+    settings: Arc<A::Settings>,
+}
+
+impl<A: Named> Settings for Config<A> {
+    fn knobs() -> Vec<Knob> {
+        [Limits::knobs(), A::Settings::knobs()].concat()
+    }
+
+    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
+        let directory = place.site.directory;
+        let nodes = (0..directory.count(place.role)).map(|node| directory.addr(place.role, node, place.site.process));
+        Ok(Config {
+            limits: Limits::read(place)?,
+            nodes: nodes.collect::<Result<_, _>>()?,
+            settings: Settings::read(place)?,
+        })
+    }
+}
+
+component::hears! {
+    /// Messages that a registry receives.
+    pub enum Heard<Q: Addressed> {
+        /// From clients and other registries.
+        Asked(Ask<Q>),
+        /// From the owner of a name.
+        Relayed(Answer<Q>),
+        /// From named actors.
+        Commit(Commit<Q>),
+        /// A named actor is gone.
+        Ended(Ended),
+        /// From the routing service.
+        Service(Answer<rcs::Ask>),
+    }
+}
+
+/// The registry of one node.
+#[derive(Clone, Debug)]
+pub struct Registry<A: Named> {
+    config: Arc<Config<A>>,
+    service: Client,
+    lease: Option<Lease>,
+    /// Whether a grant or a renewal is on its way.
+    is_leasing: bool,
+    /// What is known of each name, and when it was last asked for.
+    names: BTreeMap<String, (Whereabouts<A>, Time)>,
+    /// Open writes, by ticket.
+    writes: BTreeMap<u64, Write<A::Question>>,
+    relayed: BTreeMap<u64, Call<A::Question>>,
+}
+
+#[derive(Clone, Debug)]
+enum Whereabouts<A: Named> {
+    Claiming(Vec<Ask<A::Question>>),
+    Here(Incarnation<A>),
+    Elsewhere(To<A::Question>),
+}
+
+#[derive(Clone, Debug)]
+struct Incarnation<A: Named> {
+    actor: Handle<A>,
+    token: u64,
+    /// One commit is written at a time, so that an older state cannot overtake a newer one.
+    is_writing: bool,
+    /// The newest state that is not on its way yet, and the answers that wait for it.
+    unwritten: Option<Blob>,
+    answers: Vec<Withheld<A::Question>>,
+}
+
+#[derive(Clone, Debug)]
+enum Write<Q: Question> {
+    Lease,
+    /// A name, under this lease.
+    Claim(String, u64),
+    /// A name, with this token.
+    Commit(String, u64, Vec<Withheld<Q>>),
+}
+
+/// What a registry waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Timer {
+    /// Time to get or renew the lease.
+    Renew,
+    /// The lease may have ended.
+    Expire,
+    /// Time to look for idle names.
+    Sleep,
+}
+
+impl<A: Named> Service for Registry<A> {
+    type Config = Config<A>;
+    type Heard = Heard<A::Question>;
+    type Timer = Timer;
+
+    /// A restart would begin with the state of the last claim. The next question claims the name anew instead.
+    fn supervision(config: &Config<A>) -> Option<Supervision> {
+        Some(Supervision { children: config.limits.names, ..Supervision::restart(Restart::Never) })
+    }
+
+    fn boot(config: &Arc<Config<A>>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        [Timer::Renew, Timer::Sleep].into_iter().for_each(|timer| ctx.set_timer(timer, Duration::ZERO));
+        let (service, (names, writes, relayed)) =
+            (Client::new(Arc::clone(&config.limits.service), ctx), Default::default());
+        Ok(Registry { config: Arc::clone(config), service, lease: None, is_leasing: false, names, writes, relayed })
+    }
+
+    fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Asked(ask) => {
+                // Two nodes with outdated owners would send a question back and forth.
+                if self.config.nodes.iter().any(|node| node.process() == ask.call.from) {
+                    self.forget_owner(ask.question.name());
+                }
+                self.route(ask, ctx);
+            }
+            Heard::Relayed(Answer { id, question, answer, .. }) => match self.relayed.remove(&id).zip(answer) {
+                Some((call, answer)) => call.answer(answer, ctx),
+                None => self.forget_owner(question.name()),
+            },
+            Heard::Commit(Commit { name, token, state, answer }) => {
+                let most = self.config.limits.waiting;
+                if let Some(here) = self.here(&name, token) {
+                    here.unwritten = Some(state);
+                    here.answers.extend((here.answers.len() < most).then_some(answer));
+                    self.commit(name, token, ctx);
+                }
+            }
+            Heard::Ended(ended) => {
+                let Some((Whereabouts::Here(here), _)) = self.names.remove(ended.name()) else { return Ok(()) };
+                // If this is lost, others send us the next question, and we claim the name again.
+                self.service.write(
+                    Operation::Transact(NameKeys::of(A::KIND, ended.name()).release(here.token)),
+                    0,
+                    ctx,
+                );
+            }
+            Heard::Service(answer) => {
+                self.service.hear(answer, ctx).into_iter().for_each(|ended| self.on_written(ended, ctx));
+            }
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let (Limits { ttl, sleep_after, .. }, now) = (&self.config.limits, ctx.now());
+        match timer {
+            Timer::Renew => {
+                ctx.set_timer(timer, *ttl / 4);
+                let grant = Operation::Grant { ttl_ms: ttl.as_millis() as u64 };
+                if !std::mem::replace(&mut self.is_leasing, true) {
+                    self.write(
+                        self.lease.map_or(grant, |lease| Operation::Renew { lease: lease.number }),
+                        Write::Lease,
+                        ctx,
+                    );
+                }
+            }
+            Timer::Expire => self.lose_lease(ctx),
+            Timer::Sleep => {
+                ctx.set_timer(timer, *sleep_after / 2);
+                self.names.retain(|_, (whereabouts, asked)| match whereabouts {
+                    Whereabouts::Here(here) if now.since(*asked) >= *sleep_after && !here.is_writing => {
+                        *asked = now;
+                        ctx.stop(&here.actor);
+                        true
+                    }
+                    Whereabouts::Elsewhere(_) => now.since(*asked) < *sleep_after,
+                    Whereabouts::Here(_) | Whereabouts::Claiming(_) => true,
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<A: Named> Registry<A> {
+    fn route(&mut self, ask: Ask<A::Question>, ctx: &mut Ctx<'_, Self>) {
+        let (limits, name) = (&self.config.limits, ask.question.name().to_owned());
+        let Some((whereabouts, asked)) = self.names.get_mut(&name) else {
+            if !is_name(&name) || self.names.len() >= limits.names as usize {
+                return ctx.mark(mark!("names.refused"));
+            }
+            return self.claim(name, 0, vec![ask], ctx);
+        };
+        *asked = ctx.now();
+        match whereabouts {
+            Whereabouts::Here(here) => ask.call.pass_on(here.actor.to(), ask.question, ctx),
+            Whereabouts::Claiming(asks) if asks.len() < limits.waiting => asks.push(ask),
+            // A repetition is not relayed, or it would put off the deadline for ever.
+            Whereabouts::Elsewhere(owner) if self.relayed.len() < limits.names as usize => {
+                if self.relayed.insert(ask.call.id, ask.call).is_none() {
+                    ctx.ask_as(ask.call.id, *owner, ask.question, once(limits.relay_within));
+                }
+            }
+            Whereabouts::Claiming(_) | Whereabouts::Elsewhere(_) => ctx.mark(mark!("names.busy")),
+        }
+    }
+
+    fn forget_owner(&mut self, name: &str) {
+        if let Some((Whereabouts::Elsewhere(_), _)) = self.names.get(name) {
+            self.names.remove(name);
+        }
+    }
+
+    fn claim(&mut self, name: String, last: u64, asks: Vec<Ask<A::Question>>, ctx: &mut Ctx<'_, Self>) {
+        let Some(lease) = self.lease else { return };
+        let claim = NameKeys::of(A::KIND, &name).claim(last, self.config.limits.node, lease.number);
+        let before = self.names.insert(name.clone(), (Whereabouts::Claiming(asks), ctx.now()));
+        assert!(before.is_none(), "only an unknown name is claimed");
+        self.write(Operation::Transact(claim), Write::Claim(name, lease.number), ctx);
+    }
+
+    fn on_claimed(&mut self, name: String, result: Option<(bool, Vec<StepDone>)>, ctx: &mut Ctx<'_, Self>) {
+        let Some((Whereabouts::Claiming(asks), _)) = self.names.remove(&name) else {
+            unreachable!("only its answer ends a claim")
+        };
+        let Some((is_ours, (owner, token, state))) = result.and_then(|(held, steps)| Some((held, claimed(steps)?)))
+        else {
+            return;
+        };
+        let whereabouts = if is_ours {
+            ctx.state(Fact::Claimed { name: format!("{}/{name}", A::KIND), token });
+            let (settings, registry) = (Arc::clone(&self.config.settings), ctx.myself().addr());
+            let activation = Activation { name: name.clone(), token, state, settings, registry };
+            let Ok(actor) = ctx.spawn::<A>(&name, Arc::new(activation)) else {
+                return ctx.mark(mark!("names.refused"));
+            };
+            ctx.watch(&actor);
+            Whereabouts::Here(Incarnation { actor, token, is_writing: false, unwritten: None, answers: Vec::new() })
+        } else if owner == self.config.limits.node {
+            // We do not run it, so that incarnation has ended, and there is no need to wait for its lease.
+            return self.claim(name, token, asks, ctx);
+        } else {
+            let Some(owner) = self.config.nodes.get(owner as usize) else { return ctx.mark(mark!("names.stranger")) };
+            Whereabouts::Elsewhere(*owner)
+        };
+        self.names.insert(name, (whereabouts, ctx.now()));
+        asks.into_iter().for_each(|ask| self.route(ask, ctx));
+    }
+
+    fn here(&mut self, name: &str, token: u64) -> Option<&mut Incarnation<A>> {
+        match self.names.get_mut(name)? {
+            (Whereabouts::Here(here), _) if here.token == token => Some(here),
+            _ => None,
+        }
+    }
+
+    /// Writes an incarnation's newest state, unless a write of it is on its way.
+    fn commit(&mut self, name: String, token: u64, ctx: &mut Ctx<'_, Self>) {
+        let Some(here) = self.here(&name, token).filter(|here| !here.is_writing) else { return };
+        let Some(state) = here.unwritten.take() else { return };
+        here.is_writing = true;
+        let (answers, mut commit) = (take(&mut here.answers), NameKeys::of(A::KIND, &name).commit(token, state));
+        if self.config.limits.planted.has(Defect::P76) {
+            commit.compare.clear();
+        }
+        self.write(Operation::Transact(commit), Write::Commit(name, token, answers), ctx);
+    }
+
+    fn write(&mut self, operation: Operation, write: Write<A::Question>, ctx: &mut Ctx<'_, Self>) {
+        self.writes.insert(self.service.write(operation, 0, ctx), write);
+    }
+
+    fn on_written(&mut self, client::Ended { ticket, sent, outcome }: client::Ended, ctx: &mut Ctx<'_, Self>) {
+        let Some(write) = self.writes.remove(&ticket) else { return };
+        self.is_leasing &= !matches!(write, Write::Lease);
+        let done = match outcome {
+            Outcome::Answered(rcs::Answer::Done { revision, done }) => Some((revision, done)),
+            Outcome::Answered(rcs::Answer::Refused(Refusal::Invalid(why))) => {
+                ctx.mark(mark!("names.write_refused", why = why));
+                None
+            }
+            _ => None,
+        };
+        match (write, done) {
+            (Write::Lease, Some((_, done))) => {
+                match done {
+                    Done::Granted { lease, ttl_ms } => {
+                        self.lease =
+                            Some(Lease::granted(lease, ttl_ms, sent, ctx.wall(), DRIFT_PPM, Default::default()));
+                    }
+                    _ => self.lease.iter_mut().for_each(|lease| lease.renewed(sent, ctx.wall())),
+                }
+                ctx.wake_at(Timer::Expire, self.lease.map(|lease| lease.until()));
+            }
+            (Write::Lease, None) => {}
+            (Write::Claim(name, lease), Some((_, Done::Transacted { held, steps })))
+                if self.lease.is_some_and(|ours| ours.number == lease) =>
+            {
+                self.on_claimed(name, Some((held, steps)), ctx);
+            }
+            (Write::Claim(name, _), _) => self.on_claimed(name, None, ctx),
+            (Write::Commit(name, token, answers), Some((revision, Done::Transacted { held: true, .. }))) => {
+                assert!(token < revision, "a commit comes after its claim");
+                ctx.state(Fact::Committed { name: format!("{}/{name}", A::KIND), token, revision });
+                answers.into_iter().for_each(|(to, answer)| ctx.send(to, answer));
+                self.here(&name, token).into_iter().for_each(|here| here.is_writing = false);
+                self.commit(name, token, ctx);
+            }
+            // It stays marked as writing, so nothing more of this incarnation is written.
+            (Write::Commit(name, token, _), _) => {
+                ctx.mark(mark!("names.fenced"));
+                self.here(&name, token).into_iter().for_each(|here| ctx.kill(&here.actor));
+            }
+        }
+    }
+
+    /// Others may own our names by now. The fence would stop our commits, but not our actors' timers.
+    fn lose_lease(&mut self, ctx: &mut Ctx<'_, Self>) {
+        self.lease = None;
+        ctx.mark(mark!("names.lease_lost"));
+        for (whereabouts, _) in self.names.values() {
+            if let Whereabouts::Here(here) = whereabouts {
+                ctx.kill(&here.actor);
+            }
+        }
+    }
+}

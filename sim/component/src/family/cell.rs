@@ -1,0 +1,174 @@
+//! A family as its host sees it: one cell.
+//!
+//! Jobs are done in the order in which they were queued. Production does many in each turn. The simulator makes an event
+//! of each, so that messages, timers and faults can come between any two, and reports can show what caused it.
+
+use super::Planted;
+use super::tree::{Due, Kind, Mail, NEXT_JOB, ROOT, Task, Tree, mix};
+use crate::{Service, Serving, Supervision};
+use contract::cell::{Blueprint, Cell, Stop};
+use contract::message::{ForChild, Refused};
+use contract::timer::Alarm;
+use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};
+use std::any::TypeId;
+use std::sync::Arc;
+
+/// The most jobs in a turn. Then messages from other processes and timers get theirs.
+const TURN: usize = 256;
+/// The simulated time until a job is done, and the same when the simulator chooses to be slow.
+const JOB_TIMES: [Duration; 2] = [Duration::from_micros(2), Duration::from_millis(2)];
+/// The most members whose state the debugger shows.
+const INSPECTED: usize = 200;
+
+/// The blueprint of a process that runs `S`: a family if it declares a [`Supervision`].
+pub fn blueprint<S: Service>(config: Arc<S::Config>, planted: Planted) -> Arc<dyn Blueprint> {
+    match (S::supervision(&config), contract::cell::blueprint::<Serving<S>>(config)) {
+        (Some(rules), root) => Arc::new(Family { root: (TypeId::of::<S>(), root), rules, planted }),
+        (None, alone) => alone,
+    }
+}
+
+struct Family {
+    root: Kind,
+    rules: Supervision,
+    planted: Planted,
+}
+
+impl Blueprint for Family {
+    fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
+        let mut tree = Tree::new(self.root.clone(), self.rules, self.planted, host);
+        match tree.boot(ROOT, host).and_then(|()| tree.go_on(host)) {
+            Err(Stop::Halt(halt)) => Err(halt),
+            Ok(()) | Err(Stop::Refused(_)) => Ok(Box::new(tree)),
+        }
+    }
+
+    fn accepts(&self, protocol: Protocol) -> bool {
+        protocol == ForChild::PROTOCOL || self.root.1.accepts(protocol)
+    }
+}
+
+impl Tree {
+    /// Puts a message into a member's mailbox.
+    pub(super) fn post(&mut self, id: u64, from: ProcessId, mail: Mail, host: &mut dyn Host) {
+        if !self.queue(id, Task::Hear(from, mail)) {
+            host.mark(match self.nodes.get(id) {
+                Some(node) => mark!("actor.mailbox_full", path = &*node.path),
+                None => mark!("actor.absent"),
+            });
+        }
+    }
+
+    fn next_job(&mut self, host: &mut dyn Host) -> Result<(), Stop> {
+        match self.jobs.pop_front().map_or(Ok(()), |job| self.work(job, host)) {
+            // The host would blame the message that it has just delivered, and the other jobs must go on.
+            Err(Stop::Refused(why)) => host.mark(mark!("actor.refused", path = "/", why = format!("{why:?}"))),
+            done => done?,
+        }
+        Ok(())
+    }
+
+    /// Makes sure that the queued jobs get done.
+    fn go_on(&mut self, host: &mut dyn Host) -> Result<(), Stop> {
+        if !self.in_production {
+            let is_slow = !self.unarmed.is_empty() && host.choose("actor.slow");
+            // The kernel's queue is slow with very many events of the same moment, so the others are armed later.
+            while self.jobs.len() < self.unarmed.len() + TURN
+                && let Some(slot) = self.unarmed.pop_front()
+            {
+                host.arm(Alarm { slot, generation: 0 }, JOB_TIMES[usize::from(is_slow)]);
+            }
+            return Ok(());
+        }
+        for _ in 0..TURN {
+            if self.jobs.is_empty() {
+                return Ok(());
+            }
+            self.next_job(host)?;
+        }
+        host.arm(Alarm { slot: NEXT_JOB, generation: 0 }, Duration::ZERO);
+        Ok(())
+    }
+
+    /// The running child that a crash with this random number strikes.
+    fn victim(&self, random: u32) -> Option<u64> {
+        let running = self.nodes.keys(|node| node.life.number != 0).into_iter().filter(|id| *id != ROOT);
+        running.min_by_key(|id| mix(*id, random.into()))
+    }
+
+    fn due(&self, alarm: Alarm) -> Option<(u64, Due)> {
+        let (id, due, generation) = self.alarms.peek(alarm.slot.into(), |armed| *armed)?;
+        let is_set = match due {
+            Due::Own(own) => {
+                self.nodes.peek(id, |node| node.life.cell.as_ref().is_some_and(|cell| cell.is_live(own)))?
+            }
+            Due::Restart | Due::Deadline => true,
+        };
+        (is_set && generation == alarm.generation).then_some((id, due))
+    }
+}
+
+impl Cell for Tree {
+    fn deliver(&mut self, from: ProcessId, payload: Box<dyn Payload>, host: &mut dyn Host) -> Result<(), Stop> {
+        if payload.protocol() == ForChild::PROTOCOL {
+            let unknown = |_| Stop::Refused(Refused::UnknownProtocol(ForChild::PROTOCOL));
+            let ForChild { child, message } = *payload.into_any().downcast().map_err(unknown)?;
+            self.post(child, from, Mail::Value(message), host);
+        } else {
+            self.hear(ROOT, from, Mail::Value(payload), host)?;
+        }
+        self.go_on(host)
+    }
+
+    fn deliver_bytes(
+        &mut self,
+        from: ProcessId,
+        protocol: Protocol,
+        bytes: &[u8],
+        host: &mut dyn Host,
+    ) -> Result<(), Stop> {
+        if protocol == ForChild::PROTOCOL {
+            let (child, protocol, bytes) =
+                ForChild::open(bytes).ok_or(Stop::Refused(Refused::UnknownProtocol(protocol)))?;
+            self.post(child, from, Mail::Bytes(protocol, bytes.into()), host);
+        } else {
+            self.hear(ROOT, from, Mail::Bytes(protocol, bytes.into()), host)?;
+        }
+        self.go_on(host)
+    }
+
+    fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
+        let done = match alarm.slot {
+            Alarm::CHILD_CRASH => self.victim(alarm.generation).map(|id| self.fail(id, "child_crash".to_owned(), host)),
+            NEXT_JOB.. => Some(self.next_job(host)),
+            _ => self.due(alarm).map(|(id, due)| self.on_due(id, due, host)),
+        };
+        done.map_or(Ok(false), |done| done.and_then(|()| self.go_on(host)).map(|()| true))
+    }
+
+    fn is_live(&self, alarm: Alarm) -> bool {
+        match alarm.slot {
+            Alarm::CHILD_CRASH => self.victim(alarm.generation).is_some(),
+            NEXT_JOB.. => true,
+            _ => self.due(alarm).is_some(),
+        }
+    }
+
+    fn clone_cell(&self) -> Box<dyn Cell> {
+        Box::new(self.clone())
+    }
+
+    /// One field for each member, so that reports can name what has changed in which.
+    fn inspect(&self) -> String {
+        let (mut text, mut waiting) = (format!("Family {{\n    members: {},\n", self.nodes.len()), vec![ROOT]);
+        for _ in 0..INSPECTED {
+            let Some(id) = waiting.pop() else { break };
+            text.extend(self.nodes.peek(id, |node| {
+                let state = node.life.cell.as_ref().map_or_else(|| format!("{:?}", node.state), |cell| cell.inspect());
+                format!("    {}: {},\n", node.path, state.replace('\n', "\n    "))
+            }));
+            waiting.extend(self.children(id));
+        }
+        text + "}"
+    }
+}

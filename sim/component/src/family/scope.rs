@@ -1,0 +1,160 @@
+//! The host as one member of a family sees it: its own address, timers, random numbers and directory.
+
+use super::tree::{Due, Mail, ROOT, Tree, mix};
+use contract::disk::{Stat, Storage};
+use contract::host::{Host, Identity, Liveness};
+use contract::timer::Alarm;
+use contract::{DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use std::any::Any;
+use std::sync::Arc;
+
+pub(super) struct Scope<'s> {
+    pub(super) tree: &'s mut Tree,
+    pub(super) host: &'s mut dyn Host,
+    pub(super) id: u64,
+}
+
+impl Host for Scope<'_> {
+    fn me(&self) -> ProcessId {
+        self.host.me()
+    }
+    fn identity(&self) -> Identity {
+        self.host.identity()
+    }
+    fn liveness(&self, pid: Pid) -> Liveness {
+        self.host.liveness(pid)
+    }
+    fn now(&self) -> Time {
+        self.host.now()
+    }
+    fn wall(&self) -> Wall {
+        self.host.wall()
+    }
+    /// Production keeps the host's generator, whose numbers cannot be predicted from earlier ones.
+    fn random(&mut self) -> u64 {
+        if self.tree.in_production {
+            return self.host.random();
+        }
+        let counter = &mut self.tree.node(self.id).life.random;
+        *counter = counter.wrapping_add(1);
+        mix(self.id, *counter)
+    }
+    fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
+        self.send_to_child(to, ROOT, payload);
+    }
+    fn send_to_child(&mut self, to: ProcessId, child: u64, payload: Box<dyn Payload>) {
+        if to == self.host.me() {
+            self.tree.post(child, to, Mail::Value(payload), self.host);
+        } else {
+            self.host.send_to_child(to, child, payload);
+        }
+    }
+    fn arm(&mut self, alarm: Alarm, after: Duration) {
+        self.tree.arm(self.id, Due::Own(alarm), after, self.host);
+    }
+    fn storage(&mut self) -> &mut dyn Storage {
+        if self.id == ROOT { self.host.storage() } else { self }
+    }
+    fn mark(&mut self, mark: Mark) {
+        self.host.mark(if self.id == ROOT { mark } else { mark.with("actor", &*self.tree.node(self.id).path) });
+    }
+    fn choose(&mut self, site: &'static str) -> bool {
+        self.host.choose(site)
+    }
+    fn child(&self) -> u64 {
+        self.id
+    }
+    fn family(&mut self) -> Option<&mut dyn Any> {
+        Some(self.tree)
+    }
+}
+
+impl Scope<'_> {
+    /// The path in the node's directory. A child that never uses the disk gets no directory.
+    fn path(&mut self, path: &str) -> Result<String, DiskError> {
+        if path.starts_with('/') {
+            return Err(DiskError::Invalid);
+        }
+        let folder = self.folder(self.id)?;
+        Ok([&folder[1..], if path.is_empty() { "" } else { "/" }, path].concat())
+    }
+
+    /// Makes a member's directory durable before anything is put into it, so only an empty one can be in doubt.
+    fn folder(&mut self, id: u64) -> Result<Arc<str>, DiskError> {
+        let node = self.tree.node(id);
+        let (path, parent) = (Arc::clone(&node.path), node.parent);
+        if node.has_folder {
+            return Ok(path);
+        }
+        let (above, folder, random) = (self.folder(parent)?, &path[1..], self.random());
+        let disk = self.host.storage();
+        match disk.list(folder) {
+            Ok(names) if !names.is_empty() => {}
+            // If an earlier sync has failed, another one would report success and write nothing. So the name is made anew.
+            Ok(_) => {
+                let aside = format!("{folder}~{random:x}");
+                disk.rename(folder, &aside)?;
+                disk.rename(&aside, folder)?;
+                disk.sync_dir(&above[1..])?;
+            }
+            Err(DiskError::NotFound) => disk.mkdir(folder).and_then(|()| disk.sync_dir(&above[1..]))?,
+            Err(error) => return Err(error),
+        }
+        self.tree.node(id).has_folder = true;
+        Ok(path)
+    }
+}
+
+impl Storage for Scope<'_> {
+    fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
+        let file = self.path(path).and_then(|path| self.host.storage().open(&path, mode))?;
+        self.tree.node(self.id).life.files.push(file);
+        Ok(file)
+    }
+    /// Only its own files: the number of one that it has closed already may be a sibling's by now.
+    fn close(&mut self, file: File) {
+        let own = self.tree.node(self.id).life.files.extract_if(.., |open| *open == file);
+        own.for_each(|file| self.host.storage().close(file));
+    }
+    fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
+        self.host.storage().append(file, bytes)
+    }
+    fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
+        self.host.storage().read_at(file, offset, into)
+    }
+    fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
+        self.host.storage().write_at(file, offset, bytes)
+    }
+    fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
+        self.host.storage().truncate(file, len)
+    }
+    fn len(&mut self, file: File) -> Result<u64, DiskError> {
+        self.host.storage().len(file)
+    }
+    fn sync(&mut self, file: File) -> Result<(), DiskError> {
+        self.host.storage().sync(file)
+    }
+    fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.path(path).and_then(|path| self.host.storage().sync_dir(&path))
+    }
+    fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        let (from, to) = (self.path(from)?, self.path(to)?);
+        self.host.storage().rename(&from, &to)
+    }
+    fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
+        let (existing, to) = (self.path(existing)?, self.path(to)?);
+        self.host.storage().link(&existing, &to)
+    }
+    fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
+        self.path(path).and_then(|path| self.host.storage().unlink(&path))
+    }
+    fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.path(path).and_then(|path| self.host.storage().mkdir(&path))
+    }
+    fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
+        self.path(path).and_then(|path| self.host.storage().list(&path))
+    }
+    fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
+        self.path(path).and_then(|path| self.host.storage().stat(&path))
+    }
+}

@@ -1,0 +1,201 @@
+//! Families in the simulator, told by a script what to do. Each test compares all that they state.
+#![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
+
+use component::{Answer, Ask, Beyond, Ctx, Ended, Restart, Service, Stopping, Supervision, family, once};
+use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
+use contract::{Duration, Halt, NodeId, Open, ProcessId, Time, mark};
+use kernel::{Settings, World};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Commands, separated by commas. `a: spawn x` tells the child `a` to spawn `x`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Do(String);
+contract::message!(Do = "test.do/1");
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Ping;
+component::question!(Ping => () = "test.ping/1");
+component::hears! { enum Heard { Do(Do), Ended(Ended), Stopping(Stopping), Ping(Ask<Ping>), Pong(Answer<Ping>) } }
+
+/// Does one step of its script a second. One with the name `slow` never finishes stopping.
+#[derive(Clone, Debug)]
+struct Puppet(Supervision, Vec<&'static str>);
+
+fn say(what: impl std::fmt::Display, ctx: &mut Ctx<'_, Puppet>) {
+    ctx.mark(mark!("test.says", why = what.to_string()));
+}
+
+impl Puppet {
+    fn obey(&self, command: &str, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let (verb, rest) = command.split_once(' ').unwrap_or((command, ""));
+        match (verb, ctx.child::<Puppet>(verb.strip_suffix(':').unwrap_or(rest))) {
+            ("spawn", _) => {
+                _ = ctx
+                    .spawn::<Puppet>(rest, Arc::new(Puppet(self.0, Vec::new())))
+                    .map_err(|it| say(format!("{it:?}"), ctx));
+            }
+            ("stop", Some(child)) => ctx.stop(&child),
+            ("watch", Some(child)) => ctx.watch(&child),
+            ("fail", _) => return Err(Halt::new("told to")),
+            ("panic", _) => panic!("{rest}"),
+            ("say", _) => say(rest, ctx),
+            ("draw", _) => say(ctx.random(), ctx),
+            ("timer", _) => ctx.set_timer(false, Duration::from_millis(500)),
+            ("ping", _) => _ = ctx.ask(Directory::known(ProcessId(1)), Ping, once(Duration::from_secs(1))),
+            ("create", _) => say(format!("{:?}", ctx.disk().open(rest, Open::CreateNew)), ctx),
+            ("list", _) => say(ctx.disk().list(rest)?.join(" "), ctx),
+            (_, child) => ctx.send(child.unwrap().addr(), Do(rest.to_owned())),
+        }
+        Ok(())
+    }
+}
+
+impl Service for Puppet {
+    type Config = Puppet;
+    type Heard = Heard;
+    /// Whether it is time for the next step.
+    type Timer = bool;
+
+    fn supervision(config: &Puppet) -> Option<Supervision> {
+        Some(config.0)
+    }
+
+    fn boot(config: &Arc<Puppet>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.set_timer(true, Duration::from_secs(1));
+        Ok(Puppet::clone(config))
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Do(Do(command)) => self.obey(&command, ctx)?,
+            Heard::Ended(Ended { path, why, restarts }) => say(format!("saw {path} {why} {restarts}"), ctx),
+            Heard::Stopping(_) if ctx.myself().path().ends_with("slow") => {}
+            Heard::Stopping(_) => ctx.exit(),
+            Heard::Ping(ask) => ask.call.answer((), ctx),
+            Heard::Pong(answer) => say(answer.answer.is_some(), ctx),
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, is_step: bool, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if !is_step {
+            say("rings", ctx);
+        } else if let Some(step) = self.1.pop() {
+            ctx.set_timer(true, Duration::from_secs(1));
+            step.split(", ").try_for_each(|command| self.obey(command, ctx))?;
+        }
+        Ok(())
+    }
+}
+
+/// What happens after the first step, until the process ends. A copy of the world must do the same.
+fn run(rules: Supervision, script: &'static str) -> String {
+    let mut plan = Plan::default();
+    plan.nodes.push(NodePlan { name: "n".to_owned(), role: "n", kind: RoleKind::System });
+    for steps in [script.rsplit("; ").collect(), Vec::new()] {
+        let blueprint = family::blueprint::<Puppet>(Arc::new(Puppet(rules, steps)), Default::default());
+        plan.processes.push(ProcessPlan { name: "p".to_owned(), node: NodeId(0), blueprint });
+    }
+    let settings = Settings { expected_panic: Some("expected".to_owned()), codec_sample: 1, ..Settings::default() };
+    let mut world = World::new(Arc::new(plan), &settings, 1);
+    world.run_until(Time(1_900_000_000));
+    world.take_marks(&mut Vec::new());
+    let [marks, copied] = [world.clone(), world].map(|mut world| {
+        let mut marks = Vec::new();
+        world.run_until(Time(20_000_000_000));
+        world.take_marks(&mut marks);
+        marks
+    });
+    assert_eq!(marks, copied);
+    let said = marks.iter().map(|seen| &seen.mark).take_while(|mark| mark.kind != "system.boot").filter_map(|mark| {
+        let kind = mark.kind.strip_prefix("actor.").filter(|kind| ["started", "mailbox_full"].contains(kind));
+        let what = mark.text("why").or(mark.text("decision")).or(kind)?;
+        Some(format!("{} {what}", mark.text("path").or(mark.text("actor")).unwrap_or("/")))
+    });
+    said.collect::<Vec<_>>().join(", ")
+}
+
+const ONE: Supervision = Supervision::restart(Restart::One);
+
+#[test]
+fn each_strategy_restarts_its_children_in_order() {
+    for (restart, expected) in [
+        (Restart::Never, "give_up"),
+        (Restart::One, "restart_one, /b started"),
+        (Restart::Later, "restart_later, /c ended with a sibling, /b started, /c started"),
+        (
+            Restart::All,
+            "restart_all, /c ended with a sibling, /a ended with a sibling, /a started, /b started, /c started",
+        ),
+    ] {
+        let said = run(Supervision::restart(restart), "spawn a, spawn b, spawn c, b: spawn x; b: fail");
+        assert_eq!(said, format!("/b/x ended with its parent, /b failed: told to, /b {expected}"));
+    }
+}
+
+#[test]
+fn restarts_are_counted_within_their_time_and_then_escalate() {
+    let (once, script) = (Supervision { times: 1, ..ONE }, "spawn a, a: fail; a: fail");
+    assert_eq!(run(once, script), "/a failed: told to, /a escalate, / no restarts left for /a: told to");
+    assert_eq!(run(Supervision { then: Beyond::GiveUp, ..once }, script), "/a failed: told to, /a give_up");
+    assert!(run(Supervision { within: Duration::from_millis(900), ..once }, script).ends_with("/a started"));
+    assert!(run(once, "spawn a, a: spawn x, a: x: fail; a: x: fail").ends_with("/a restart_one, /a started"));
+}
+
+#[test]
+fn a_restart_keeps_mail_and_watchers_and_ends_timers() {
+    assert_eq!(
+        run(ONE, "spawn a, watch a; a: timer, a: panic expected, a: say 1, a: say 2; a: timer; stop a"),
+        "/a failed: panic: expected, /a restart_one, / saw /a failed: panic: expected true, /a started, /a 1, /a 2, /a rings, \
+         /a stopped, / saw /a stopped false"
+    );
+}
+
+#[test]
+#[should_panic = "a surprise"]
+fn any_other_panic_is_a_finding() {
+    run(ONE, "spawn a; a: panic a surprise");
+}
+
+#[test]
+fn a_stop_comes_after_the_mail_and_takes_children_first_within_its_time() {
+    assert_eq!(run(ONE, "spawn a, a: spawn x; a: x: say last, stop a"), "/a/x last, /a/x stopped, /a stopped");
+    assert_eq!(
+        run(ONE, "spawn a, a: spawn slow; stop a; spawn a"),
+        "/ Taken, /a/slow ended with its parent, /a killed"
+    );
+    assert_eq!(run(ONE, "spawn a; a: fail, stop a"), "/a failed: told to, /a give_up");
+}
+
+#[test]
+fn names_children_and_mailboxes_have_limits() {
+    let rules = Supervision { children: 1, mailbox: 1, ..ONE };
+    let script = "spawn a; spawn .., spawn a, spawn b, a: say 1, a: say 2; a: say 3";
+    assert_eq!(run(rules, script), "/ Name, / Taken, / Full, /a mailbox_full, /a 1, /a 3");
+}
+
+#[test]
+fn a_child_has_a_directory_of_its_own_and_its_files_are_closed_for_it() {
+    let script =
+        "spawn a, spawn b, spawn c, a: create f, a: fail; b: create f, a: create f, a: create ../g; list, list a";
+    assert_eq!(run(ONE, script), "/b Ok(File(0)), /a Err(Exists), /a Err(Invalid), / a b, / f");
+}
+
+#[test]
+fn an_answer_from_another_process_finds_the_child() {
+    assert_eq!(run(ONE, "spawn a, a: spawn x; a: x: ping"), "/a/x true");
+}
+
+#[test]
+fn random_numbers_depend_on_the_path_and_the_incarnation_alone() {
+    let alone = run(ONE, "spawn a; a: draw");
+    assert_eq!(alone, run(ONE, "spawn b, b: draw, draw, spawn a; a: draw"));
+    assert!(!run(ONE, "spawn a, stop a; spawn a, a: draw").ends_with(&alone));
+}
+
+#[test]
+fn many_children_keep_their_own_timers() {
+    let each =
+        |command: &str| (0..500).map(|child| command.replace('N', &child.to_string())).collect::<Vec<_>>().join(", ");
+    assert_eq!(run(ONE, format!("{}; {}", each("spawn N"), each("N: timer")).leak()), each("/N rings"));
+}
