@@ -11,8 +11,8 @@ OPENAI, ANTHROPIC = openai.OpenAI(), anthropic.Anthropic()
 
 def ask(request):
     if sys.argv[1] == "openai":
-        chunks = OPENAI.chat.completions.create(**request, stream=True, stream_options={"include_usage": True})
-        return "".join(choice.delta.content or "" for chunk in chunks for choice in chunk.choices)
+        chunks = OPENAI.chat.completions.create(**request, stream=True)
+        return "".join(chunk.choices[0].delta.content or "" for chunk in chunks)
     with ANTHROPIC.messages.stream(**request) as stream:
         return stream.get_final_text()
 

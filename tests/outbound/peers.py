@@ -65,7 +65,7 @@ def compare():
         assert request["id"] in ledger, f"{request['id']} arrived twice, or without evidence"
         row = ledger.pop(request["id"])
         assert not row["refused"], row
-        assert row["tokens"] >= request["tokens"] if row["cost_estimated"] else row["tokens"] == request["tokens"], row
+        assert row["tokens"] >= request["tokens"] if row["unknown"] else row["tokens"] == request["tokens"], row
         assert not any(private in request["body"] for private in (SECRET, ADDRESS, "metadata")), request
         rig.outbound("show", request["id"], "--payload", "/dev/stdin", given=request["body"])
     assert not any(row["answered"] for row in ledger.values()), ledger

@@ -3,11 +3,11 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-function* openai(model, tokens, input) {
+function* openai(model, tokens, input, options) {
   const chunk = (choices, usage) => `data: ${JSON.stringify({ id: "1", object: "chat.completion.chunk", created: 1, model, choices, usage })}`;
   for (const content of tokens) yield chunk([{ index: 0, delta: { role: "assistant", content } }]);
   yield chunk([{ index: 0, delta: {}, finish_reason: "stop" }]);
-  yield chunk([], { prompt_tokens: input, completion_tokens: tokens.length, total_tokens: input + tokens.length });
+  if (options?.include_usage) yield chunk([], { prompt_tokens: input, completion_tokens: tokens.length, total_tokens: input + tokens.length });
   yield "data: [DONE]";
 }
 
@@ -25,12 +25,12 @@ function* anthropic(model, tokens, input) {
 createServer(async (request, response) => {
   const body = await text(request).catch(() => null);
   if (body === null) return;
-  const { model, messages } = JSON.parse(body);
+  const { model, messages, stream_options } = JSON.parse(body);
   const [tokens, input] = [messages.at(-1).content.match(/.{1,3}/gs), body.length >> 2];
   console.log(JSON.stringify({ id: request.headers["x-outbound-id"], body, tokens: input + tokens.length }));
   await sleep(20);
   response.writeHead(200, { "content-type": "text/event-stream" });
-  for (const event of (request.url.endsWith("/messages") ? anthropic : openai)(model, tokens, input)) {
+  for (const event of (request.url.endsWith("/messages") ? anthropic : openai)(model, tokens, input, stream_options)) {
     response.write(`${event}\n\n`);
     await sleep(3);
   }

@@ -171,6 +171,25 @@ fn the_most_that_a_request_can_cost_is_reserved() {
 }
 
 #[test]
+fn a_stream_reports_its_tokens_without_its_sender_noticing() {
+    let payload = br#"{"model":"m","stream":true}"#;
+    let prepared = under(POLICY, "paid", "/v1/chat/completions", payload);
+    assert_eq!(prepared.payload, br#"{"model":"m","stream":true,"stream_options":{"include_usage":true}}"#);
+    assert!(!under(POLICY, "paid", "/v1/chat/completions", &prepared.payload).adds_usage);
+    assert!(
+        !under(POLICY, "paid", "/v1/messages", payload).adds_usage
+            && !under(POLICY, "any", "/completions", payload).adds_usage
+    );
+    let mut reply = Reply::new(200, "text/event-stream", prepared.placeholders).hiding_usage(prepared.adds_usage);
+    assert_eq!(
+        reply.push(b"data: {\"choices\":[],\"usage\":{\"prompt_tokens\":9}}\n\ndata: [DONE]\n"),
+        b"\ndata: [DONE]\n"
+    );
+    assert_eq!(prepared.declaration.cost(&reply.outcome()).tokens, 9);
+    assert_eq!(under(POLICY, "paid", "/v1/messages/count_tokens?beta", payload).declaration.most.money, 0);
+}
+
+#[test]
 fn the_longest_evidence_fits_a_record() {
     let long = "x".repeat(5_000);
     let policy = Policy::read(&format!("version = 1\ndestinations.{long:.100}.url = 'http://a'")).unwrap();

@@ -1,7 +1,7 @@
 //! Reads a destination's answer while it passes: notes the tokens that it reports, and puts addresses back.
 //!
 //! A model streams a placeholder as several tokens, each in an event of its own. So events are held back while their
-//! text ends in what may become a placeholder. If the request had no address, every byte is passed on at once.
+//! text ends in what may become a placeholder. If there is nothing to undo, every byte is passed on at once.
 
 use super::cost::Usage;
 use super::json::{Document, Edit, Joined, apply};
@@ -35,12 +35,14 @@ pub struct Reply {
     back: u64,
     usage: Option<Usage>,
     is_complete: bool,
+    hides_usage: bool,
 }
 
 /// Where the OpenAI and Anthropic interfaces report tokens.
 #[derive(Deserialize)]
 struct Reported {
     usage: Option<Value>,
+    choices: Option<Vec<serde::de::IgnoredAny>>,
     #[serde(alias = "response")]
     message: Option<Box<Reported>>,
 }
@@ -52,12 +54,28 @@ impl Reply {
         let is_text = content_type.starts_with("text/") || content_type.contains("json");
         let addresses = placeholders.into_iter().filter(|_| is_text).map(|(address, name)| (name, address)).collect();
         let (unread, held) = Default::default();
-        Reply { status, has_lines, addresses, unread, held, back: 0, usage: None, is_complete: false }
+        Reply {
+            status,
+            has_lines,
+            addresses,
+            unread,
+            held,
+            back: 0,
+            usage: None,
+            is_complete: false,
+            hides_usage: false,
+        }
+    }
+
+    /// Leaves out the event with the count of tokens; see [`adds_usage`](super::request::Prepared::adds_usage).
+    #[must_use]
+    pub fn hiding_usage(self, hides: bool) -> Reply {
+        Reply { hides_usage: hides && self.has_lines, ..self }
     }
 
     /// Whether the sender may get other bytes than the destination sent.
     pub fn restores(&self) -> bool {
-        !self.addresses.is_empty()
+        !self.addresses.is_empty() || self.hides_usage
     }
 
     /// Takes the next bytes, and returns those for the sender.
@@ -87,15 +105,18 @@ impl Reply {
     }
 
     fn read(&mut self) -> Vec<u8> {
-        let line = take(&mut self.unread);
+        let mut line = take(&mut self.unread);
         let json = data(&line);
         // Clients hang up at this line, before the end of the stream reaches us.
         self.is_complete |= json.trim_ascii() == b"[DONE]";
         if memchr::memmem::find(json, b"\"usage\"").is_some()
-            && let Ok(Reported { usage, message }) = serde_json::from_slice(json)
+            && let Ok(Reported { usage, choices, message }) = serde_json::from_slice(json)
             && let Some(usage) = usage.or_else(|| message?.usage)
         {
             self.count(&usage);
+            if self.hides_usage && choices.is_none_or(|choices| choices.is_empty()) {
+                line.clear();
+            }
         }
         if !self.restores() {
             return Vec::new();

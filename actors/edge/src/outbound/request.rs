@@ -20,6 +20,8 @@ const URL_BYTES: usize = 1_024;
 const OUTPUT_TOKENS: u64 = 128_000;
 /// No reservation is larger, so that sums of them cannot overflow.
 const OUTPUT_TOKENS_MAX: u64 = 100_000_000;
+/// Endpoints that take a model, cost nothing and report no tokens.
+const FREE: [&str; 3] = ["count_tokens", "input_tokens", "moderations"];
 /// Input tokens that destinations add on their own, for example to explain tools.
 const ADDED_TOKENS: u64 = 1_000;
 
@@ -53,6 +55,8 @@ pub struct Prepared {
     pub payload: Vec<u8>,
     /// The placeholder of each address. Only the sender keeps them, to restore the answer.
     pub placeholders: BTreeMap<String, String>,
+    /// Whether the payload was changed to ask for a count of tokens, which its sender does not expect.
+    pub adds_usage: bool,
 }
 
 /// The fields of the OpenAI and Anthropic interfaces that bound the cost.
@@ -63,6 +67,7 @@ struct Limits {
     max_completion_tokens: Option<u64>,
     max_output_tokens: Option<u64>,
     n: Option<u64>,
+    stream: Option<bool>,
 }
 
 /// Applies a policy to a request.
@@ -77,8 +82,13 @@ pub fn prepare(policy: &Policy, request: &Request<'_>, planted: Planted) -> Prep
         wanted: request.payload.len() as u64,
         ..Declaration::default()
     });
-    let mut prepared =
-        Prepared { declaration, accounts: Ok(Vec::new()), payload: Vec::new(), placeholders: BTreeMap::new() };
+    let mut prepared = Prepared {
+        declaration,
+        accounts: Ok(Vec::new()),
+        payload: Vec::new(),
+        placeholders: BTreeMap::new(),
+        adds_usage: false,
+    };
     prepared.accounts = prepared.admit(policy, request, planted);
     prepared
 }
@@ -98,7 +108,7 @@ impl Prepared {
         let rules = policy.rules(&declared.destination, &declared.sender, &declared.purpose)?;
         let accounts = policy.accounts(&declared.destination, &declared.sender, &declared.purpose, request.at)?;
         let mut reducer = Reducer::new(rules.trust, policy.salt.as_deref());
-        let payload = match reducer.json(request.payload, &rules.drop) {
+        let mut payload = match reducer.json(request.payload, &rules.drop) {
             Some(reduced) => reduced,
             // The destination's parser may be more lenient than ours, and find the fields.
             None if !rules.drop.is_empty() && !request.payload.is_empty() => {
@@ -110,14 +120,39 @@ impl Prepared {
             None => reducer.text(request.payload),
         };
         declared.url = url(rules, request.path, &mut reducer)?;
+        let limits: Limits = serde_json::from_slice(&payload).unwrap_or_default();
+        let endpoint = request.path.split('?').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+        let is_metered =
+            limits.model.as_ref().and_then(|model| rules.price(model)).is_some() || metered(&accounts).is_some();
+        self.adds_usage =
+            is_metered && endpoint == "completions" && limits.stream == Some(true) && add_usage(&mut payload);
         let evident = if planted.has(Defect::P73) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();
         declared.removed = reducer.removed;
-        estimate(declared, rules, &payload, &accounts)?;
+        declared.most.bytes = payload.len() as u64;
+        estimate(declared, rules, limits, &accounts)?;
+        if FREE.contains(&endpoint) {
+            (declared.most.tokens, declared.most.money) = (0, 0);
+        }
         declared.chunks = Sample::of(&payload);
         (self.payload, self.placeholders) = (payload, reducer.placeholders);
         Ok(accounts)
     }
+}
+
+/// An account that counts tokens or money.
+fn metered(accounts: &[Account]) -> Option<&Account> {
+    accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX)
+}
+
+/// OpenAI's streams report their tokens only on request. Adds that to a JSON object, unless it has options of its own.
+fn add_usage(payload: &mut Vec<u8>) -> bool {
+    let Some(fields) = payload.trim_ascii_end().strip_suffix(b"}") else { return false };
+    let is_missing = memchr::memmem::find(fields, br#""stream_options""#).is_none();
+    if is_missing {
+        *payload = [fields, br#","stream_options":{"include_usage":true}}"#].concat();
+    }
+    is_missing
 }
 
 /// UTF-16 is valid UTF-8 with zeros in it.
@@ -141,14 +176,12 @@ fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<Str
 fn estimate(
     declared: &mut Declaration,
     rules: &Destination,
-    payload: &[u8],
+    limits: Limits,
     accounts: &[Account],
 ) -> Result<(), String> {
-    let bytes = payload.len() as u64;
-    declared.most.bytes = bytes;
-    let limits: Limits = serde_json::from_slice(payload).unwrap_or_default();
+    let bytes = declared.most.bytes;
     let Some(model) = limits.model else {
-        return match accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX) {
+        return match metered(accounts) {
             Some(Account { name, .. }) if bytes > 0 => Err(format!(
                 "the budget `{name}` counts tokens or money, and the payload has no `model` with readable limits"
             )),

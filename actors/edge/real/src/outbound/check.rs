@@ -15,6 +15,9 @@ pub(super) struct Arguments {
     /// The destination's name; by default, the first one in alphabetical order.
     #[arg(long, value_name = "DESTINATION")]
     to: Option<String>,
+    /// The path below the destination's address, such as /v1/chat/completions.
+    #[arg(long, default_value = "/")]
+    path: String,
     /// Who sends it.
     #[arg(long, default_value = UNNAMED)]
     sender: String,
@@ -35,7 +38,7 @@ pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;
     let (sender, purpose, payload) = (&args.sender, &args.purpose, &read(&args.payload)?);
-    let request = Request { destination, sender, purpose, method: "POST", path: "", payload, at: now() };
+    let request = Request { destination, sender, purpose, method: "POST", path: &args.path, payload, at: now() };
     let Prepared { declaration, accounts, payload, .. } = prepare(&policy, &request, Default::default());
     accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
     // An error means that the reader has closed the pipe.

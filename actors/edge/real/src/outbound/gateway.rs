@@ -114,11 +114,11 @@ impl Gateway {
                 headers::outgoing(&policy, &policy.destinations[&*prepared.declaration.destination], &head.headers);
             *outgoing.method_mut() = head.method;
         }
-        let placeholders = std::mem::take(&mut prepared.placeholders);
+        let undo = (std::mem::take(&mut prepared.placeholders), prepared.adds_usage);
         let (id, permit) = self.permits.ask(prepared).await;
         let id = HeaderValue::try_from(format!("{id:016x}")).unwrap_or_else(|_| unreachable!("digits are valid"));
         outgoing.headers_mut().insert(ID, id.clone());
-        let answer = async { self.send(outgoing, permit?, placeholders, room).await };
+        let answer = async { self.send(outgoing, permit?, undo, room).await };
         let mut answer = answer.await.unwrap_or_else(Rejection::answer);
         answer.headers_mut().insert(ID, id);
         Ok(answer)
@@ -146,7 +146,7 @@ impl Gateway {
         &self,
         outgoing: Request<()>,
         mut permit: Permit,
-        placeholders: BTreeMap<String, String>,
+        (placeholders, adds_usage): (BTreeMap<String, String>, bool),
         room: OwnedSemaphorePermit,
     ) -> Result<Answer, Rejection> {
         permit.outcome = Outcome::Unknown;
@@ -162,7 +162,7 @@ impl Gateway {
             }
         };
         let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
-        let reply = Reply::new(head.status.as_u16(), content_type, placeholders);
+        let reply = Reply::new(head.status.as_u16(), content_type, placeholders).hiding_usage(adds_usage);
         permit.outcome = reply.outcome();
         // The client would follow it and send the unreduced payload there by itself.
         if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {

@@ -65,8 +65,10 @@ fn matches(declared: &Declaration, payload: &Path, policy: Option<&Path>) -> Res
         let error = format!("this is version {} of the policy", policy.version);
         return Err(failure(USAGE, error, format!("name version {}, which was in force", declared.policy)));
     }
-    let Declaration { destination, sender, purpose, .. } = declared;
-    let request = Request { destination, sender, purpose, payload, ..Request::default() };
+    let Declaration { destination, sender, purpose, url, .. } = declared;
+    let path =
+        policy.destinations.get(&**destination).and_then(|rules| url.strip_prefix(&rules.url.0)).unwrap_or_default();
+    let request = Request { destination, sender, purpose, path, payload, ..Request::default() };
     let prepared = prepare(&policy, &request, Default::default());
     Ok(prepared.accounts.is_ok() && prepared.declaration.hash == declared.hash)
 }
