@@ -269,6 +269,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(12, record("rls.shown"));
         a_change_of_a_graph(id).into_iter().chain(a_record(id)).for_each(|mark| tell(13, mark));
         a_commit(id).into_iter().chain(a_lookup(id)).zip(14..).for_each(|(mark, process)| tell(process, mark));
+        a_child(id).into_iter().for_each(|mark| tell(30, mark));
         // Ten transactions append to each key, and each of them also reads it.
         let list_key = Value::from(1_000 + id / 10);
         let seen: Value = (id / 10 * 10..=id).filter(|value| *value > 0).collect();
@@ -282,10 +283,16 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     for client in [6, 7, 8] {
         tell(client, Mark::new("workload.done").with("client", u64::from(client)));
     }
-    assert_eq!(facts, 472_005);
+    assert_eq!(facts, 488_005);
     let of_records = ["custody", "exactly_once", "outbound", "bounded_growth"];
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle, of_records, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
+}
+
+/// The first is the root of a family. Each of the others is its child, and claims a name.
+fn a_child(id: u64) -> [Mark; 2] {
+    let path = if id == 1 { "/".to_owned() } else { format!("/{id}") };
+    [Mark::new("actor.started").with("path", path), Mark::new("names.claimed").with("name", "n").with("token", id)]
 }
