@@ -280,9 +280,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(8, invoke(id * 3 + 2, "txn", micros(list(vec![]))));
         tell(8, complete(id * 3 + 2, micros(seen)));
     }
-    for client in [6, 7, 8] {
-        tell(client, Mark::new("workload.done").with("client", u64::from(client)));
-    }
+    (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
     assert_eq!(facts, 488_005);
     let of_records = ["custody", "exactly_once", "outbound", "bounded_growth"];
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
