@@ -60,6 +60,15 @@ impl World {
         }
     }
 
+    /// Lets the times of messages and disk calls vary from now on, even if the settings or healing made them exact.
+    pub fn loosen(&mut self) {
+        let crate::Settings { network, disk, .. } = std::sync::Arc::make_mut(&mut self.settings);
+        for span in [&mut network.latency, &mut network.local, &mut disk.read, &mut disk.write, &mut disk.sync] {
+            span.loosen();
+        }
+        self.net.retime(network);
+    }
+
     /// Draws all further random choices from another seed: latencies, disk times, choice sites,
     /// the streams of processes and of later fault occurrences. Scheduled events keep their time.
     /// [`World::lasting`] is then right only for decisions made after this.

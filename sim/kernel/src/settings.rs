@@ -26,6 +26,12 @@ impl Span {
     pub const fn exactly(exactly: Duration) -> Span {
         Span { least: exactly, most: exactly }
     }
+    /// Lets an exact time vary by half in both directions. Leaves other spans as they are.
+    pub fn loosen(&mut self) {
+        if self.least == self.most {
+            *self = Span { least: self.least - self.least / 2, most: self.most + self.most / 2 };
+        }
+    }
 }
 
 /// How the network behaves without faults.

@@ -129,6 +129,11 @@ impl Net {
         Net { latency, local, windows: Vec::new(), cuts: Vec::new(), slow: Vec::new() }
     }
 
+    /// Changes the latencies, and keeps the faults.
+    pub fn retime(&mut self, settings: &NetworkSettings) {
+        Net { latency: self.latency, local: self.local, .. } = Net::new(settings);
+    }
+
     pub fn open(&mut self, window: Window) {
         let reads_slowly = window.kind == FaultKind::SlowReceiver;
         if reads_slowly { self.slow.push(window) } else { self.windows.push(window) }
