@@ -38,6 +38,7 @@ const EVERYONE: &[&str] = &[
     "shared",
     "stormproof",
     "trail",
+    "triage",
     "scenarios",
     "consensus",
     "dss",
@@ -65,7 +66,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 19] = [
+const LAYERS: [Layer; 20] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -74,11 +75,12 @@ const LAYERS: [Layer; 19] = [
     Layer { folder: "sim/kernel", may_know: &["contract"], tests_may_know: &["conformance"], real: false },
     Layer { folder: "sim/oracles", may_know: &["component", "contract"], tests_may_know: &[], real: false },
     Layer { folder: "sim/kit", may_know: &["contract", "kernel", "oracles"], tests_may_know: &[], real: false },
+    Layer { folder: "sim/triage", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/runner",
         may_know: &["contract", "kernel", "oracles", "trail"],
-        tests_may_know: &[],
+        tests_may_know: &["triage"],
         real: false,
     },
     Layer { folder: "sim/net", may_know: &["contract"], tests_may_know: &[], real: true },

@@ -27,6 +27,7 @@ const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
+const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
 
@@ -44,12 +45,12 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
-        allowed: &[MODELS, TRAIL, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS],
+        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS],
     },
     Ban {
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
         instead: "Context::send, Context::disk, and the configuration that boot is given",
-        allowed: &[TRAIL, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS],
+        allowed: &[TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS],
     },
     Ban {
         words: &["thread_rng", "rand::rng", "rand::random", "OsRng", "getrandom", "from_entropy"],

@@ -1,0 +1,113 @@
+//! Issues on GitHub, through its REST API, and webhooks.
+//!
+//! Issues are found by listing their label: the search index lags behind, and strangers cannot set labels. No request
+//! is repeated, because one whose answer was lost may have filed an issue. A job that runs again lists them first.
+
+use crate::{Issue, State, Tracker};
+use serde_json::{Value, json};
+use std::time::Duration;
+use ureq::Agent;
+use ureq::http::{Request, request::Builder};
+
+const LABEL: &str = "stormproof";
+const PAGE: usize = 100;
+/// A page of the longest issues fits.
+const ANSWER_MAX: u64 = 64 << 20;
+
+/// The issues of one repository.
+pub struct GitHub {
+    agent: Agent,
+    issues: String,
+    token: String,
+}
+
+impl GitHub {
+    /// `api` is `https://api.github.com` or that of an enterprise server; `repository` is `OWNER/NAME`.
+    pub fn new(api: &str, repository: &str, token: &str) -> GitHub {
+        let issues = format!("{}/repos/{repository}/issues", api.trim_end_matches('/'));
+        GitHub { agent: agent(), issues, token: token.to_owned() }
+    }
+
+    fn ask(&self, method: &str, rest: &str, body: Option<&Value>) -> Result<Value, String> {
+        let address = format!("{}{rest}", self.issues);
+        let request = (Request::builder().method(method).uri(&address))
+            .header("Authorization", format!("Bearer {}", self.token))
+            .header("Accept", "application/vnd.github+json")
+            .header("X-GitHub-Api-Version", "2022-11-28");
+        let failed = |why| format!("{method} {address}: {why}");
+        let (status, answer) = send(&self.agent, request, body).map_err(|error| failed(error.to_string()))?;
+        let remedy = match status {
+            200..300 => return Ok(answer),
+            300..405 => "; check the repository's name, and that GITHUB_TOKEN has the permission `issues: write`",
+            _ => "",
+        };
+        Err(failed(format!("{status} {}{remedy}", answer["message"].as_str().unwrap_or_default())))
+    }
+}
+
+impl Tracker for GitHub {
+    fn issues(&self) -> Result<Vec<Issue>, String> {
+        let mut issues = Vec::new();
+        for page in 1.. {
+            // Oldest first, so that an issue filed meanwhile moves no other to a different page.
+            let query = format!("?labels={LABEL}&state=all&sort=created&direction=asc&per_page={PAGE}&page={page}");
+            let listed = self.ask("GET", &query, None)?;
+            let listed = listed.as_array().ok_or_else(|| format!("{} is not a list of issues", self.issues))?;
+            issues.extend(listed.iter().filter(|it| it["pull_request"].is_null()).filter_map(issue));
+            if listed.len() < PAGE {
+                break;
+            }
+        }
+        Ok(issues)
+    }
+
+    fn write(&self, issue: &Issue) -> Result<u64, String> {
+        let Some(number) = issue.number else {
+            let new = json!({ "title": issue.title, "body": issue.body(), "labels": [LABEL] });
+            let filed = self.ask("POST", "", Some(&new))?;
+            // GitHub silently drops the labels of those who may not set any. The next night would file it again.
+            let number = filed["number"].as_u64().filter(|_| !filed["labels"][0].is_null());
+            return number
+                .ok_or_else(|| format!("the new issue lacks the label {LABEL}: the token needs write access"));
+        };
+        let (state, reason) = match issue.state {
+            State::Open => ("open", "reopened"),
+            State::Closed => ("closed", "completed"),
+            State::Muted => ("closed", "not_planned"),
+        };
+        let change = json!({ "body": issue.body(), "state": state, "state_reason": reason });
+        self.ask("PATCH", &format!("/{number}"), Some(&change)).map(|_| number)
+    }
+}
+
+fn issue(listed: &Value) -> Option<Issue> {
+    let state = match (listed["state"].as_str()?, listed["state_reason"].as_str()) {
+        ("open", _) => State::Open,
+        (_, Some("not_planned" | "duplicate")) => State::Muted,
+        _ => State::Closed,
+    };
+    Issue::parse(listed["number"].as_u64()?, listed["title"].as_str()?, state, listed["body"].as_str()?)
+}
+
+/// Posts to a webhook. Errors leave out its address, which is often a secret.
+pub fn post(address: &str, body: &Value) -> Result<(), String> {
+    match send(&agent(), Request::post(address), Some(body)) {
+        Ok((200..300, _)) => Ok(()),
+        Ok((status, _)) => Err(format!("the webhook answered {status}")),
+        Err(error) => Err(format!("cannot reach the webhook: {}", error.to_string().replace(address, "its address"))),
+    }
+}
+
+fn agent() -> Agent {
+    let config = Agent::config_builder().user_agent("stormproof-triage").timeout_global(Some(Duration::from_secs(60)));
+    config.http_status_as_error(false).max_redirects(0).build().into()
+}
+
+fn send(agent: &Agent, request: Builder, body: Option<&Value>) -> Result<(u16, Value), ureq::Error> {
+    let mut answer = match body {
+        Some(body) => agent.run(request.header("Content-Type", "application/json").body(body.to_string())?)?,
+        None => agent.run(request.body(())?)?,
+    };
+    let bytes = answer.body_mut().with_config().limit(ANSWER_MAX).read_to_vec()?;
+    Ok((answer.status().as_u16(), serde_json::from_slice(&bytes).unwrap_or_default()))
+}

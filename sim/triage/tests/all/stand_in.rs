@@ -1,0 +1,83 @@
+//! GitHub's issues on loopback. It can hang up before or after it carries out a request, which leaves behind the same
+//! as a job that is killed there.
+
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+
+#[derive(Default)]
+pub struct Hub {
+    pub issues: Vec<Value>,
+    /// What the webhook received.
+    pub posts: Vec<Value>,
+    /// Steps until it hangs up; each request has two.
+    pub fuse: Option<u64>,
+}
+
+pub fn start() -> (String, Arc<Mutex<Hub>>) {
+    let (listener, hub) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Hub>>::default());
+    let started = (format!("http://{}", listener.local_addr().unwrap()), hub.clone());
+    std::thread::spawn(move || listener.incoming().for_each(|stream| hub.lock().unwrap().serve(stream.unwrap())));
+    started
+}
+
+impl Hub {
+    fn hangs_up(&mut self) -> bool {
+        let is_due = self.fuse == Some(0);
+        self.fuse = self.fuse.and_then(|steps| steps.checked_sub(1));
+        is_due
+    }
+
+    fn serve(&mut self, mut stream: TcpStream) {
+        let mut reader = BufReader::new(&stream);
+        let head: Vec<String> =
+            reader.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+        let mut body = vec![0; header("content-length").map_or(0, |length| length.parse().unwrap())];
+        reader.read_exact(&mut body).unwrap();
+        if self.hangs_up() {
+            return;
+        }
+        let words: Vec<&str> = head[0].split(' ').collect();
+        let body = serde_json::from_slice(&body).unwrap_or_default();
+        let (status, answer) = self.answer((words[0], words[1]), header("authorization"), body);
+        if !self.hangs_up() {
+            let answer = answer.to_string();
+            let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", answer.len());
+            stream.write_all((head + &answer).as_bytes()).unwrap();
+        }
+    }
+
+    fn answer(&mut self, (method, path): (&str, &str), token: Option<&str>, mut body: Value) -> (u16, Value) {
+        let length = |name: &str| body[name].as_str().map_or(0, |text| text.chars().count());
+        match (method, path.strip_prefix("/repos/acme/store/issues")) {
+            ("POST", None) if path == "/hook" => {
+                self.posts.push(body);
+                (200, Value::Null)
+            }
+            _ if token != Some("Bearer good") => (401, json!({ "message": "Bad credentials" })),
+            _ if length("title") > 256 || length("body") > 65_536 => (422, json!({ "message": "Validation Failed" })),
+            ("GET", Some(query)) => {
+                let asked = |name| query.split(['?', '&']).find_map(|pair| pair.strip_prefix(name));
+                let number = |name, usual| asked(name).map_or(usual, |number| number.parse().unwrap());
+                let listed = (self.issues.iter())
+                    .filter(|issue| asked("state=") == Some("all") || issue["state"] == "open")
+                    .filter(|issue| asked("labels=").is_none_or(|label| issue["labels"][0] == label));
+                let size = number("per_page=", 30).min(100);
+                (200, listed.skip((number("page=", 1) - 1) * size).take(size).cloned().collect())
+            }
+            ("POST", Some("")) => {
+                (body["number"], body["state"]) = (json!(self.issues.len() + 1), json!("open"));
+                self.issues.push(body.clone());
+                (201, body)
+            }
+            ("PATCH", Some(number)) => {
+                let issue = &mut self.issues[number[1..].parse::<usize>().unwrap() - 1];
+                issue.as_object_mut().unwrap().append(body.as_object_mut().unwrap());
+                (200, issue.clone())
+            }
+            _ => (404, json!({ "message": "Not Found" })),
+        }
+    }
+}
