@@ -42,6 +42,7 @@ fingerprints: ## Writes the fingerprints of runs anew, after a change that is me
 
 sweep: ## Compares the release build's fingerprints, runs the scenarios that once failed, sweeps the sound ones over SEEDS (0..10000) and writes target/sweep/results.jsonl.
 	cargo test --release --locked -p stormproof-tests --test determinism
+	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
 	$(STORMPROOF) sweep scenarios/regress
 	$(STORMPROOF) crash-points scenarios/fast/archive_seals.toml --second 4000
 	$(STORMPROOF) crash-points scenarios/fast/outbound_one.toml
@@ -186,6 +187,9 @@ survival: ## Builds the last COMMITS (10) commits and says how many of the failu
 places: ## Says for each planted defect whether the explanation of its first failure names the line.
 	cargo build --quiet --release --locked && cargo run --quiet --release --locked -p stormproof-tests --example places-table
 
+deciding: ## Prints for twenty planted defects the event that `explain` says decides, beside the one that was expected.
+	cargo build --quiet --release --locked && tests/deciding.sh $(TARGET)/release/stormproof $(TARGET)/deciding
+
 audit-table: ## Says how well the audit of an AT Protocol relay finds what the relay hides, over a thousand runs.
 	cargo run --quiet --release --locked -p stormproof-tests --example audit-table
 
@@ -215,4 +219,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook`.
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs places deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

@@ -41,7 +41,7 @@ pub struct Engine {
     /// Copies made for liveness checks, which still have to run.
     copies: Vec<Engine>,
     /// The liveness check that this engine was copied for, if any.
-    check: Option<Check>,
+    pub(crate) check: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
     warnings: Vec<String>,
@@ -333,6 +333,30 @@ impl Engine {
     pub fn fork(&mut self, seed: u64) {
         self.copies.clear();
         self.world.reseed(seed);
+    }
+
+    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made.
+    pub(crate) fn follow(&mut self, check: Option<&Check>, events: u64) {
+        while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
+            self.step();
+            if let Some(copy) = self.copies.pop().filter(|copy| copy.check.as_ref() == check) {
+                *self = copy;
+            }
+        }
+    }
+
+    /// Ends the storm now and continues under another seed. Heals the core of `check`, or everything.
+    pub(crate) fn calm(&mut self, seed: u64, check: Option<&Check>) {
+        self.fork(seed);
+        if let Phase::Storm(until) = self.phase {
+            (self.check, self.slice) = (check.cloned(), None);
+            self.heal();
+            // It has more work left than the run had, so it also gets the rest of the storm's time.
+            if let Phase::Calm(deadline) = &mut self.phase {
+                *deadline = until + self.scenario.limits.liveness;
+            }
+        }
+        self.world.loosen();
     }
 
     /// Makes a copy for a liveness check, to run later: heals the check's core and leaves the rest broken for good.

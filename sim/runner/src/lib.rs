@@ -3,6 +3,7 @@
 //! A program registers its roles, oracles and planted defects in a [`Registry`] and passes it to [`main`] together with
 //! its arguments. The runner itself depends on no component and no host.
 
+mod checkout;
 pub mod cli;
 mod console;
 mod crash_points;
@@ -54,6 +55,7 @@ pub fn main(registry: &Registry, real: Option<&dyn RealWorld>, args: impl IntoIt
     if let Some(extra) = registry.extras.iter().find(named) {
         return (extra.main)(&args);
     }
+    let _ = std::env::current_exe().map(|file| program::FILE.set(file));
     let (stdout, stderr) = (std::io::stdout(), std::io::stderr());
     let live = stderr.is_terminal();
     // https://no-color.org: any non-empty value turns colours off.

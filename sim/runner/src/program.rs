@@ -1,8 +1,12 @@
 //! How to call this program again, for the commands that reports contain.
 
+use std::path::PathBuf;
 use std::sync::OnceLock;
 
 static CALLED: OnceLock<String> = OnceLock::new();
+
+/// The file of this program, if the command line is its `main`. A test that calls commands cannot be started with one.
+pub(crate) static FILE: OnceLock<PathBuf> = OnceLock::new();
 
 /// Remembers how this program was called. Only the first call counts: a process has one name.
 pub(crate) fn is_called(name: &str) {

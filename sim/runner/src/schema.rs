@@ -46,6 +46,7 @@ fn object<'a>(properties: impl Iterator<Item = (&'a str, Value)>) -> Value {
 fn property(key: &Key, registry: &Registry) -> Value {
     let mut schema = match key.form {
         Form::Text | Form::File => json!({ "type": "string" }),
+        Form::Marks => json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] }),
         Form::Integer(least, most) => json!({ "type": "integer", "minimum": least, "maximum": most }),
         Form::Occurrences => {
             json!({ "type": "array", "items": { "type": "integer", "minimum": 1, "maximum": u32::MAX } })

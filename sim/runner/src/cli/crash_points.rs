@@ -57,7 +57,7 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
 }
 
 /// The command that repeats these crashes, or the whole certificate if there are none.
-fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
+pub(super) fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
     let Subject { scenario, seed, background, .. } = base.subject;
     let mut command = format!("crash-points {} --seed {seed}", scenario.path);
     if background != Background::usual(scenario) {

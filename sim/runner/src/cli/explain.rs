@@ -53,7 +53,9 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
                 console.note(format!("looking for the nearest passing run: {nth} tried"));
             }
         };
-        Report::new(&scenario, session.registry, &drawn, &mut tick).with_spots(args.as_twin().as_ref())
+        Report::new(&scenario, session.registry, &drawn, &mut tick)
+            .with_curve(&scenario, session.registry, &drawn)
+            .with_spots(args.as_twin().as_ref())
     };
     let default = (args.perfetto.is_none() && !args.text).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {

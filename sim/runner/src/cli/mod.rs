@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
+mod bisect;
 mod crash_points;
 mod debug;
 mod defects;
@@ -11,6 +12,7 @@ mod history;
 mod know;
 mod new;
 mod progress;
+mod prove;
 mod real_run;
 mod record;
 mod replay;
@@ -114,6 +116,18 @@ On the terminal, `?` shows the keys. A script ends with the exit code of the run
   stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 7 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
     Shrink(shrink::ShrinkArgs),
+    /// Finds the commit that made a scenario fail. Builds in a clone of its own; your files stay as they are.
+    #[command(after_help = "Examples:
+  stormproof bisect lost_ack.toml
+  stormproof bisect lost_ack.toml --good v1.2.0 --seeds 0..2000 -- --release
+Exit 0 if it names one commit, 6 if it can only narrow them down.")]
+    Bisect(bisect::BisectArgs),
+    /// Checks a fix: the failure is gone, also with other seeds, schedules and crashes, and no judge has changed.
+    #[command(after_help = "Examples:
+  stormproof prove lost_ack.toml
+  stormproof prove lost_ack.toml --before origin/main --runs 10000
+Run it from a build that has the fix. Exit 6 if nothing fails but the evidence is too weak.")]
+    Prove(prove::ProveArgs),
     /// Checks that a run recovers from a crash at every effect boundary, and from a second crash during recovery.
     #[command(after_help = "Examples:
   stormproof crash-points scenarios/fast/edge_custody.toml
@@ -232,6 +246,8 @@ pub fn execute(
         Command::Explain(args) => explain::explain(&mut session, &args),
         Command::Debug(args) => debug::debug(&mut session, &args),
         Command::Shrink(args) => shrink::shrink(&mut session, &args),
+        Command::Bisect(args) => bisect::bisect(&mut session, &args),
+        Command::Prove(args) => prove::prove(&mut session, &args),
         Command::CrashPoints(args) => crash_points::crash_points(&mut session, &args),
         Command::History(args) => history::history(&mut session, &args),
         Command::Exhaust(args) => exhaust::exhaust(&mut session, &args),

@@ -15,7 +15,7 @@ use crate::sweep::journal::{self, Past};
 use crate::sweep::options::{Options, time_or_zero};
 use crate::sweep::queue::Posting;
 use crate::sweep::tally::{Counts, Tally};
-use crate::sweep::{self, reports};
+use crate::sweep::{self, night, reach, reports};
 use crate::token;
 use clap::Args;
 use contract::time::Duration;
@@ -30,8 +30,8 @@ pub struct SweepArgs {
     paths: Vec<String>,
     #[command(flatten)]
     options: Options,
-    /// Writes to this folder: results.jsonl, with one JSON object per run, and failures/, with a folder per signature
-    /// that holds its smallest scenario, report, token and facts.
+    /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
+    /// signature that holds its smallest scenario, report, token and facts.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Resumes the sweep whose results are in --out, or starts it if there is none. --time starts from zero again.
@@ -79,7 +79,15 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let swept = swept.and_then(|tallies| Ok((tallies, ended?)));
     let (tallies, wall) = swept.map_err(|why| session.broken(why))?;
     let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
-    let kept = keep(session, args, &scenarios, &tallies, &interrupt);
+    let kept = keep(session, args, &scenarios, &tallies, &interrupt).and_then(|()| learn(session, args, &tallies));
+    let kept = kept.and_then(|()| match &args.out {
+        Some(folder) if !options.interrupted.load(Relaxed) => {
+            night::write(folder, reports::json(&tallies, wall, exit), &tallies, &findings::all(&scenarios, &tallies))?;
+            session.console.note(format!("wrote {}", folder.join(journal::INDEX).display()));
+            Ok(())
+        }
+        _ => Ok(()),
+    });
     report(session, args, &tallies, wall, exit);
     if options.interrupted.load(Relaxed) {
         how_to_go_on(session, args);
@@ -144,6 +152,17 @@ fn keep(
             Err(why) => format!("no regression saved: {why}"),
         };
         session.console.note(note);
+    }
+    Ok(())
+}
+
+/// Keeps what the scenarios reached, if that was asked for.
+fn learn(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), String> {
+    for tally in tallies.iter().filter(|_| args.options.learn) {
+        session.console.note(match tally.is_typical() {
+            true => format!("{}: {} marks of {}", reach::learn(tally)?.display(), tally.reached.len(), tally.path),
+            false => format!("nothing learned from {}: that takes a whole sweep without failures", tally.path),
+        });
     }
     Ok(())
 }

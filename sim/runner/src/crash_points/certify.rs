@@ -29,7 +29,7 @@ pub struct Options {
     pub variants: u32,
     /// Worker threads; by default one per core. Results do not depend on it.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
-    jobs: Option<u16>,
+    pub jobs: Option<u16>,
     /// Stops after this long; an incomplete certificate exits 6.
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     limit_time: Option<Duration>,

@@ -6,6 +6,7 @@
 
 pub mod causes;
 pub mod changes;
+pub mod deciding;
 pub mod difference;
 pub mod faults;
 pub mod model;

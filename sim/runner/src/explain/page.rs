@@ -48,7 +48,7 @@ pub fn html(report: &Report) -> String {
 }
 
 /// JSON that is safe inside a script element: nothing in it can end the element or start a comment.
-fn embeddable(data: &Value) -> String {
+pub(crate) fn embeddable(data: &Value) -> String {
     data.to_string().replace('<', "\\u003c").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029")
 }
 
@@ -58,7 +58,7 @@ fn escape(text: &str) -> String {
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.
 pub fn data(report: &Report) -> Value {
-    let Report { title, sentence, about, failing, slice, faults, spots, sites, passing, alone } = report;
+    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone } = report;
     let verdict = &failing.verdict;
     json!({
         "format": 1,
@@ -78,6 +78,10 @@ pub fn data(report: &Report) -> Value {
         "nodes": failing.nodes,
         "processes": failing.processes.iter().map(|it| json!({"name": it.name, "node": it.node})).collect::<Vec<_>>(),
         "faults": faults.iter().map(|it| json!({"event": it.event, "did": it.did})).collect::<Vec<_>>(),
+        "curve": curve.as_ref().map(|it| json!({
+            "forks": it.forks, "points": it.points, "words": it.words(failing),
+            "event": it.deciding(failing).map(|(event, ..)| event),
+        })),
         "tree": failing.tree,
         "spots": spots.iter().map(|it| spot(it, failing)).collect::<Vec<_>>(),
         "sites": sites.iter().map(site).collect::<Vec<_>>(),

@@ -1,6 +1,7 @@
 //! The content of a report, before it is rendered.
 
 use super::causes::{self, Slice};
+use super::deciding::Curve;
 use super::difference::{self, Difference};
 use super::faults::{self, Fault};
 use super::model::Run;
@@ -31,6 +32,8 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// Where in the code to look first; empty if the run could not be traced line by line.
     pub spots: Vec<Spot>,
+    /// How the chance to fail grew, if that was measured.
+    pub curve: Option<Curve>,
     /// The code that stated the facts behind the verdict.
     pub sites: Vec<Site>,
     /// The nearest run that passes.
@@ -77,6 +80,12 @@ impl Report {
         Report { spots: spots.unwrap_or_default(), ..self }
     }
 
+    /// Adds the event that decides a failure.
+    pub fn with_curve(self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+        let curve = self.failing.verdict.failed().then(|| Curve::of(scenario, registry, drawn)).flatten();
+        Report { curve, ..self }
+    }
+
     /// Runs `drawn` without searching for a run to compare with.
     pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
         let failing = record::record(scenario, registry, drawn);
@@ -96,6 +105,7 @@ impl Report {
             failing,
             slice,
             spots: Vec::new(),
+            curve: None,
             sites,
             passing: None,
             alone: None,

@@ -22,7 +22,7 @@ pub fn text(report: &Report) -> String {
         let _ = writeln!(out, "  {} promises: {about}", run.verdict.oracle.as_deref().unwrap_or("the oracle"));
     }
     let _ = writeln!(out);
-    if !report.spots.is_empty() {
+    if !report.spots.is_empty() || report.curve.is_some() {
         let _ = writeln!(out, "{}\n", look(report).join("\n"));
     }
     code(&mut out, report);
@@ -42,7 +42,7 @@ pub fn text(report: &Report) -> String {
     out
 }
 
-/// Where to look first: each place with its line of code and the reason; empty if no place was found.
+/// Where to look first: the deciding event, and each place with its line of code and the reason.
 pub fn look(report: &Report) -> Vec<String> {
     let spot = |spot: &Spot| {
         let Place { file, line, function } = &spot.place;
@@ -52,7 +52,8 @@ pub fn look(report: &Report) -> Vec<String> {
         format!("  {file}:{line}{function}{}\n    {}", code.collect::<String>(), spot.why(&report.failing))
     };
     let title = (!report.spots.is_empty()).then(|| "look first at".to_owned());
-    title.into_iter().chain(report.spots.iter().map(spot)).collect()
+    let deciding = report.curve.iter().flat_map(|curve| curve.words(&report.failing));
+    deciding.chain(title).chain(report.spots.iter().map(spot)).collect()
 }
 
 /// The code that stated the facts, and what it changed.
@@ -119,7 +120,7 @@ fn beginning(run: &Run, slice: &Slice, told: &[usize]) -> usize {
 }
 
 /// Successful reads are left out: they explain little, and there are many.
-fn matters(effect: &Effect) -> bool {
+pub(super) fn matters(effect: &Effect) -> bool {
     match &effect.deed {
         Deed::Disk(call) => call.outcome.is_err() || call.is_change() || call.is_durable_point(),
         _ => true,

@@ -45,7 +45,7 @@ pub type Trails = BTreeMap<u64, Vec<Vec<Line>>>;
 impl Twin {
     /// A twin of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Twin> {
-        std::env::current_exe().ok().map(|program| Twin::of(program, subject))
+        crate::program::FILE.get().map(|program| Twin::of(program.clone(), subject))
     }
 
     /// A twin of the run that `program` explains when given these arguments.

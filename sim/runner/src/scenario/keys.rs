@@ -23,6 +23,8 @@ pub struct Key {
 #[derive(Clone, Copy)]
 pub enum Form {
     Text,
+    /// A kind of mark, or a list of them.
+    Marks,
     File,
     /// A whole number between these two.
     Integer(u64, u64),
@@ -219,6 +221,7 @@ pub const BUDGET: &[Key] = keys! {
 /// `[expect]`
 pub const EXPECT: &[Key] = keys! {
     oracles: Form::Names(Vocabulary::Oracle), "The judges of this scenario; every known one if left out.";
+    reached: Form::Marks, "Kinds of marks that some run must reach; otherwise the sweep proves nothing.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
     panic: Form::Text, "A panic of a child whose message contains this goes to its supervisor, and is no finding.";
@@ -243,6 +246,7 @@ impl Form {
                 return (format!("a whole number from {least} or a span of them"), "\"100..5000\"");
             }
             Form::Occurrences => ("a list of whole numbers from 1", "[1, 4]"),
+            Form::Marks => ("a kind of mark or a list of them", "[\"leader.elected\"]"),
             Form::Identities => ("one identity of 16 hexadecimal digits or a list of them", "[\"0123456789abcdef\"]"),
             Form::Time => ("a duration", "\"120s\""),
             Form::Span => ("a duration or a span of durations", "\"5s..20s\""),

@@ -189,6 +189,8 @@ pub struct Budget {
 pub struct Expect {
     /// The judges; empty for all.
     pub oracles: Vec<&'static str>,
+    /// Kinds of marks that some run of a sweep must reach.
+    pub reached: Vec<String>,
     /// The planted defect that is switched on.
     pub defect: Option<&'static str>,
     /// The oracle that must catch it.

@@ -65,6 +65,7 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
     let expect = &scenario.expect;
     let rows = [
         ("oracles", (!expect.oracles.is_empty()).then(|| names(&expect.oracles))),
+        ("reached", (!expect.reached.is_empty()).then(|| names(&expect.reached))),
         ("defect", expect.defect.map(quoted)),
         ("caught_by", expect.caught_by.map(quoted)),
         ("panic", expect.panic.as_deref().map(quoted)),

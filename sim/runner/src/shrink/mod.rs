@@ -110,6 +110,7 @@ pub fn shrink(
     };
     let before = Size::of(scenario, &drawn, &first);
     let mut start = explicit::explicit(scenario, &drawn);
+    start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     let search = Search::new(start, registry, &first.verdict, options, tell);
     let mut search = search.ok_or_else(|| Refusal {

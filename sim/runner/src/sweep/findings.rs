@@ -35,11 +35,14 @@ pub struct Finding<'a> {
     signature: &'a str,
 }
 
-/// The first failure of each signature, in the order of the scenarios and of the seeds.
+/// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
+/// that they hide no real one.
 pub fn all<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
     let mut seen = BTreeMap::new();
     let mut findings = Vec::new();
-    for (scenario, tally) in scenarios.iter().zip(tallies) {
+    let mut swept: Vec<_> = scenarios.iter().zip(tallies).collect();
+    swept.sort_by_key(|(scenario, _)| scenario.is_negative());
+    for (scenario, tally) in swept {
         for (signature, group) in tally.failures() {
             if seen.insert(signature, ()).is_none() {
                 findings.push(Finding { scenario, verdict: &group.first, signature });
@@ -125,11 +128,27 @@ impl Finding<'_> {
         write().map_err(|error| format!("cannot write {}: {error}", path.display()))
     }
 
+    /// What the folder of a sweep has about it, for the summary; `None` if it has nothing.
+    pub fn kept(&self, out: &Path) -> Option<serde_json::Value> {
+        let folder = format!("{}/{}", super::journal::FAILURES, self.name());
+        let text = std::fs::read_to_string(out.join(&folder).join("facts.txt")).ok()?;
+        let mut facts: Vec<&str> = text.strip_prefix(self.signature)?.trim().lines().collect();
+        let replay = facts.pop();
+        let files: Vec<_> =
+            [MINIMAL, "report.html"].into_iter().filter(|it| out.join(&folder).join(it).exists()).collect();
+        Some(serde_json::json!({
+            "signature": self.signature, "negative": self.scenario.is_negative(), "folder": folder, "files": files,
+            "facts": facts, "replay": replay,
+        }))
+    }
+
     fn facts(&self, not_shrunk: Option<&String>, report: Option<&Report>) -> Vec<String> {
         let Verdict { seed, facts, .. } = self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
         lines.extend(not_shrunk.cloned());
+        let smallest = report.filter(|_| not_shrunk.is_none());
+        lines.extend(smallest.map(|report| format!("The smallest run has {} events.", report.failing.verdict.events)));
         lines.extend(report.into_iter().flat_map(story::look));
         lines
     }
@@ -156,7 +175,11 @@ impl Finding<'_> {
             Some(_) => now.join(MINIMAL).to_string_lossy().into_owned(),
             None => self.verdict.token().to_string(),
         };
-        Some(Report::new(scenario, registry, &drawn, |_| {}).with_spots(twin(subject).as_ref()))
+        Some(
+            Report::new(scenario, registry, &drawn, |_| {})
+                .with_curve(scenario, registry, &drawn)
+                .with_spots(twin(subject).as_ref()),
+        )
     }
 
     /// Saves the smallest scenario among the regressions, never over another; `None` if this failure is already there.

@@ -21,13 +21,19 @@ use std::path::{Path, PathBuf};
 
 const RESULTS: &str = "results.jsonl";
 const HEADER: &str = "sweep.json";
+/// Written last: its presence says that the sweep has finished.
+pub const SUMMARY: &str = "summary.json";
+/// The same as a page.
+pub const INDEX: &str = "index.html";
 /// Holds a folder for each signature.
 pub const FAILURES: &str = "failures";
 
 /// The options that decide which runs a sweep does and in which order. All other options may change when it is resumed.
 pub fn header(scenarios: &[Scenario], options: &Options) -> Value {
-    let scenarios: Vec<Value> =
-        scenarios.iter().map(|scenario| json!({ "path": scenario.path, "hash": hex(scenario.hash) })).collect();
+    let scenarios: Vec<Value> = scenarios
+        .iter()
+        .map(|it| json!({ "path": it.path, "hash": hex(it.hash), "negative": it.is_negative() }))
+        .collect();
     json!({
         "format": 2,
         "build": build(),
@@ -85,6 +91,7 @@ impl Past {
 pub fn begin(folder: &Path, header: &Value) -> Result<BufWriter<File>, String> {
     let start = || -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
+        unfinish(folder)?;
         absent(std::fs::remove_file(folder.join(RESULTS)))?;
         absent(std::fs::remove_dir_all(folder.join(FAILURES)))?;
         let temporary = folder.join("sweep.json.new");
@@ -105,6 +112,7 @@ pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<
     check(folder, &said, header)?;
     let path = folder.join(RESULTS);
     let open = || -> io::Result<(File, File)> {
+        unfinish(folder)?;
         let out = OpenOptions::new().append(true).create(true).open(&path)?;
         Ok((OpenOptions::new().read(true).write(true).open(&path)?, out))
     };
@@ -131,6 +139,23 @@ fn check(folder: &Path, said: &str, header: &Value) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// When the sweep in the folder was first started, in milliseconds since 1970.
+pub fn began(folder: &Path) -> Option<u64> {
+    let written = std::fs::metadata(folder.join(HEADER)).ok()?.modified().ok()?;
+    written.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
+/// Replaces a file, so that a kill leaves the old text or the new one.
+pub fn replace(path: &Path, text: &str) -> Result<(), String> {
+    let temporary = path.with_added_extension("new");
+    let written = std::fs::write(&temporary, text).and_then(|()| std::fs::rename(&temporary, path));
+    written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+}
+
+fn unfinish(folder: &Path) -> io::Result<()> {
+    [SUMMARY, INDEX].into_iter().try_for_each(|name| absent(std::fs::remove_file(folder.join(name))))
 }
 
 /// Treats a missing file or folder as removed.

@@ -8,9 +8,11 @@
 pub mod findings;
 pub mod interrupt;
 pub mod journal;
+pub mod night;
 pub mod novelty;
 pub mod options;
 pub mod queue;
+pub mod reach;
 mod recipe;
 pub mod reports;
 mod source;
@@ -117,7 +119,7 @@ pub fn sweep(
         interrupted: &options.interrupted,
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
-    let tallies = sweep.recipes.iter().map(|recipe| Tally::new(recipe, options)).collect();
+    let tallies = sweep.recipes.iter().map(|recipe| Tally::new(recipe, options)).collect::<Result<_, _>>()?;
     let mut sums = Sums { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
     let start = past.map_or(Ok(Some(Position::default())), |past| sums.recall(past))?;
     let Some(start) = start else { return Ok(sums.tallies) };
@@ -167,7 +169,9 @@ impl Sums<'_> {
 
     fn add_all(&mut self, done: Done, watcher: &mut dyn Watcher) -> Result<bool, String> {
         self.tallies[done.file].wall += done.wall;
-        for verdict in done.verdicts? {
+        let verdicts = done.verdicts?;
+        self.tallies[done.file].timed += verdicts.len() as u64;
+        for verdict in verdicts {
             if self.tallies[done.file].is_over() {
                 break;
             }

@@ -56,6 +56,10 @@ pub struct Options {
     /// Runs every N-th seed twice and compares the runs; 0 for none.
     #[arg(long, value_name = "N", default_value_t = 256)]
     pub recheck: u64,
+    /// Writes what each scenario reached to reach.txt beside it. Later sweeps fail (exit 6) if one of these marks falls
+    /// silent.
+    #[arg(long, conflicts_with = "strategy")]
+    pub learn: bool,
     /// The queue, once connected.
     #[arg(skip)]
     pub posting: Option<Posting>,

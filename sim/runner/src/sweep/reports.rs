@@ -38,12 +38,12 @@ fn scenario(tally: &Tally) -> Value {
     let (traits, seen_once) = tally.novelty.seen_and_once();
     let Counts { runs, events, faults, coverage } = &tally.counts;
     json!({
-        "scenario": tally.path, "verdict": exit, "why": why,
+        "scenario": tally.path, "verdict": exit, "why": why, "negative": tally.is_negative(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,
         "time_under_faults": tally.time_under_faults as f64 / 1e9,
-        "faults": faults.iter().map(count).collect::<Value>(), "coverage": coverage,
+        "faults": faults.iter().map(count).collect::<Value>(), "coverage": coverage, "reached": tally.reached,
         "novelty": { "traits": traits, "seen_once": seen_once, "chance": tally.novelty.chance() },
         "exploration": tally.explored.as_ref().map(explored),
         "failures": tally.failures().into_iter().map(failure).collect::<Vec<_>>(),

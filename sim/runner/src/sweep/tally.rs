@@ -6,6 +6,7 @@ use crate::explore::lessons::RUNS;
 use crate::explore::states::Seen;
 use crate::scenario::Strategy;
 use crate::sweep::novelty::Novelty;
+use crate::sweep::reach::{self, Reach, Share};
 use crate::sweep::{Options, Recipe};
 use crate::verdict::Verdict;
 use contract::mark::Name;
@@ -62,6 +63,13 @@ pub struct Tally {
     pub time_under_faults: u128,
     /// Real time, summed over the threads.
     pub wall: Duration,
+    /// The runs that took this time: those since the sweep was last resumed.
+    pub timed: u64,
+    /// In how many runs each kind of mark was seen.
+    pub reached: BTreeMap<Name, u64>,
+    /// The marks that the scenario demands, and those that it normally reaches.
+    demanded: Vec<String>,
+    usual: Reach,
     idle: BTreeMap<Name, u64>,
     asks: BTreeSet<FaultKind>,
     /// How long faults may strike in a run.
@@ -146,8 +154,8 @@ impl Counts {
 }
 
 impl Tally {
-    /// An empty tally.
-    pub(super) fn new(recipe: &Recipe<'_>, options: &Options) -> Tally {
+    /// An empty tally. Fails if what was learned about the scenario cannot be read.
+    pub(super) fn new(recipe: &Recipe<'_>, options: &Options) -> Result<Tally, String> {
         let scenario = &recipe.scenario;
         let asks: BTreeSet<FaultKind> = scenario.faults.iter().map(|fault| fault.kind).collect();
         let catcher = scenario.expect.caught_by;
@@ -160,7 +168,11 @@ impl Tally {
             new: Seen::default(),
         };
         let faults = asks.iter().map(|&kind| (kind, FaultCount::default())).collect();
-        Tally {
+        // A strategy changes how often marks are reached.
+        let is_comparable = !options.learn && options.strategy.is_none();
+        Ok(Tally {
+            demanded: scenario.expect.reached.clone(),
+            usual: if is_comparable { reach::usual(&scenario.path)? } else { Reach::new() },
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
@@ -171,7 +183,7 @@ impl Tally {
             quiet_below: options.until_quiet,
             negative: scenario.expect.defect.map(negative),
             ..Tally::default()
-        }
+        })
     }
 
     /// Adds the next run.
@@ -179,6 +191,7 @@ impl Tally {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
         self.counts.add((1, verdict.effort()), verdict.faults.iter().copied(), &verdict.coverage);
+        verdict.coverage.keys().for_each(|mark| *self.reached.entry(mark.clone()).or_default() += 1);
         self.virtual_time += u128::from(verdict.virtual_time);
         self.time_under_faults += u128::from(verdict.time_under_faults);
         if let (Some(sum), Some(explored)) = (&mut self.explored, &verdict.explored) {
@@ -326,6 +339,27 @@ impl Tally {
         }
     }
 
+    /// Whether its runs show what the scenario normally reaches.
+    pub fn is_typical(&self) -> bool {
+        !self.saved && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
+    }
+
+    /// Names the marks that should have been reached, and were not.
+    fn silences(&self) -> impl Iterator<Item = String> {
+        let (runs, is_silent) = (self.counts.runs, |mark: &str| !self.reached.contains_key(mark));
+        let demanded = self.demanded.iter().filter(move |mark| is_silent(mark)).map(move |mark| {
+            let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
+            let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
+            format!("mark {mark} of `expect.reached` was not reached in {runs} runs{hint}")
+        });
+        let usual = self.usual.iter().filter(move |(mark, share)| is_silent(mark) && share.is_missed_in(runs));
+        demanded.chain(usual.map(move |(mark, Share { seen, of })| {
+            format!(
+                "mark {mark} has fallen silent: in {seen} of {of} runs before, in 0 of {runs} now; --learn accepts that"
+            )
+        }))
+    }
+
     fn interruption(&self) -> String {
         format!("interrupted after {} runs, in which nothing failed", self.counts.runs)
     }
@@ -350,7 +384,7 @@ impl Tally {
         });
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
         let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {runs} runs"));
-        let why: Vec<String> = unmet.chain(idle).collect();
+        let why: Vec<String> = unmet.chain(idle).chain(self.silences()).collect();
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 }

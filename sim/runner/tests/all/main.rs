@@ -17,6 +17,7 @@ mod history;
 mod like;
 mod listing;
 mod liveness;
+mod night;
 mod queue;
 mod quorum;
 mod recording;

@@ -138,7 +138,7 @@ function fillHead() {
     ["Events", (RUNS.failing.events.length + RUNS.failing.left_out).toLocaleString("en")], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
   ];
   by("meta").replaceChildren(...pairs.filter(([, value]) => value).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
-  by("cards").replaceChildren(...spots(), ...faults(), ...tree(), ...code(), ...comparison());
+  by("cards").replaceChildren(...spots(), ...curve(), ...faults(), ...tree(), ...code(), ...comparison());
 }
 
 /// The places to look at first, with their code; lines that ran are marked with a bar.
@@ -152,6 +152,25 @@ function spots() {
     element("p", { class: spot.decides ? "decides" : "why" }, spot.why),
     element("pre", { class: "code" }, ...spot.code.map(line(spot, indent(spot)))));
   return [element("div", { class: "card look" }, element("h2", {}, "Look here first"), element("div", { class: "spots" }, ...DATA.spots.map(one)))];
+}
+
+/// The share of forks that fail after each event, and the event that decides.
+function curve() {
+  if (!DATA.curve) return [];
+  const { forks, points, words, event } = DATA.curve;
+  const deciding = RUNS.failing.events[event];
+  const bar = ([number, failed], index) => element("span", {
+    class: deciding?.n === number ? "here" : "",
+    style: `flex: ${(points[index + 1]?.[0] ?? number + 1) - number}; --share: ${(100 * failed) / forks}%`,
+    title: `after event ${number}, ${failed} of ${forks} forks fail`,
+    onclick: () => select(RUNS.failing.events.find((it) => it.n >= number), "always"),
+  });
+  const link = deciding ? [element("button", { class: "link", type: "button", onclick: () => select(deciding, "always") }, "event " + deciding.n)] : [];
+  const axis = ["start", "chance to fail if the faults end here, 0 to 100 %", "event " + points.at(-1)[0]];
+  return [element("div", { class: "card" }, element("h2", {}, "The point of no return"),
+    element("p", {}, element("b", {}, words[0]), " " + words[1] + " ", ...link),
+    element("div", { class: "curve" }, ...points.map(bar)),
+    element("div", { class: "axis" }, ...axis.map((text) => element("span", {}, text))))];
 }
 
 /// The faults that may have mattered, with what each did.

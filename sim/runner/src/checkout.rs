@@ -1,0 +1,164 @@
+//! Builds this program at other commits, and runs a scenario there.
+//!
+//! The work happens in a clone below Cargo's target folder. The user's files, index and branches are never touched, and
+//! the clone's own build is kept, so that Cargo compiles only what differs from the commit before.
+
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
+
+use crate::scenario::Scenario;
+use crate::scenario::write::{Comments, write};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::process::{Command, Output};
+
+/// A clone of the repository around the current folder.
+pub struct Checkout {
+    root: PathBuf,
+    /// What the current folder is in the clone.
+    here: PathBuf,
+    cargo: Vec<String>,
+    /// Two commands in one clone would test each other's commits.
+    _lock: File,
+}
+
+/// The program at one commit. Valid until the next build.
+pub struct Built {
+    program: PathBuf,
+    scenario: PathBuf,
+}
+
+/// The files that a build has read, as the rule for `make` that Cargo writes; `None` if it has written none.
+pub struct Inputs(Option<String>);
+
+/// Runs git in the current folder, and returns the lines that it prints.
+pub fn git(arguments: &[&str]) -> Result<Vec<String>, String> {
+    let printed = succeeds(Command::new("git").args(["-c", "core.quotePath=false"]).args(arguments))?;
+    Ok(printed.lines().map(str::to_owned).collect())
+}
+
+/// The hash of the commit that `name` names.
+pub fn commit(name: &str) -> Result<String, String> {
+    let found = git(&["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{commit}}")]);
+    found.map(|lines| lines.concat()).map_err(|why| format!("`{name}` is no commit here; {why}"))
+}
+
+/// Our folder below Cargo's target folder.
+pub fn scratch() -> Result<PathBuf, String> {
+    let printed = succeeds(Command::new("cargo").args(["metadata", "--no-deps", "--format-version=1"]))?;
+    let metadata: Value = serde_json::from_str(&printed).unwrap_or_default();
+    let folder = PathBuf::from(metadata["target_directory"].as_str().unwrap_or("target")).join("stormproof");
+    fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
+    Ok(folder)
+}
+
+fn output(command: &mut Command) -> Result<Output, String> {
+    // Git sets the first three for its hooks. They would lead from the clone back to the user's repository.
+    for name in ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE", "STORMPROOF_SEED"] {
+        command.env_remove(name);
+    }
+    command.output().map_err(|error| format!("cannot run {}: {error}", command.get_program().display()))
+}
+
+fn succeeds(command: &mut Command) -> Result<String, String> {
+    let output = output(command)?;
+    if output.status.success() {
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    } else {
+        Err(complaint(&output))
+    }
+}
+
+/// The first error that a program printed.
+fn complaint(output: &Output) -> String {
+    let text = String::from_utf8_lossy(&output.stderr);
+    let line = text.lines().find(|line| line.starts_with("error")).or(text.lines().next());
+    line.map_or_else(|| output.status.to_string(), str::to_owned)
+}
+
+impl Checkout {
+    /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
+    pub fn open(scenario: &Scenario, cargo: &[String]) -> Result<Checkout, String> {
+        let folder = scratch()?.join("commits");
+        let broken = |error| format!("cannot write to {}: {error}", folder.display());
+        fs::create_dir_all(&folder).map_err(broken)?;
+        let lock = File::create(folder.join("lock")).map_err(broken)?;
+        lock.try_lock().map_err(|_| format!("another `bisect` or `prove` uses {}; wait for it", folder.display()))?;
+        // Older commits understand the file best as it is written, but a `like` would lead nowhere.
+        let text = match scenario.like {
+            Some(_) => write(scenario, &Comments::default()),
+            None => fs::read_to_string(&scenario.path).map_err(|error| format!("{}: {error}", scenario.path))?,
+        };
+        fs::write(folder.join("scenario.toml"), text).map_err(broken)?;
+        let root = folder.join("clone");
+        if !root.join(".git").exists() {
+            let origin = git(&["rev-parse", "--show-toplevel"])?.concat();
+            git(&["clone", "--quiet", "--shared", "--no-checkout", &origin, &root.to_string_lossy()])?;
+        }
+        let here = root.join(git(&["rev-parse", "--show-prefix"])?.concat());
+        Ok(Checkout { root, here, cargo: cargo.to_vec(), _lock: lock })
+    }
+
+    /// Switches to a commit.
+    pub fn switch(&self, commit: &str) -> Result<(), String> {
+        // If the clone were damaged, git would otherwise look further up, and find the user's repository.
+        let root = self.root.to_string_lossy();
+        let done = git(&["-C", &root, "--git-dir=.git", "checkout", "--quiet", "--force", "--detach", commit]);
+        done.map(drop).map_err(|why| format!("{why}; delete {root} and try again"))
+    }
+
+    /// Builds the current commit; an error is the compiler's first.
+    pub fn build(&self) -> Result<Built, String> {
+        let mut cargo = Command::new("cargo");
+        cargo.current_dir(&self.here).env("CARGO_TARGET_DIR", self.root.with_file_name("target"));
+        cargo.args(["build", "--color=never", "--message-format=json-render-diagnostics"]).args(&self.cargo);
+        let program = |line| Some(PathBuf::from(serde_json::from_str::<Value>(line).ok()?["executable"].as_str()?));
+        let printed = succeeds(&mut cargo)?;
+        let programs: Vec<PathBuf> = printed.lines().filter_map(program).collect();
+        let own = std::env::current_exe().unwrap_or_default();
+        let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
+        let program = program.ok_or("it is not clear which program to run: add `-- --bin NAME`")?.clone();
+        Ok(Built { program, scenario: self.root.with_file_name("scenario.toml") })
+    }
+}
+
+impl Built {
+    /// Sweeps the scenario, and counts the failures of each signature. An error says why the program refused.
+    pub fn failures(&self, seeds: &Range<u64>) -> Result<BTreeMap<String, u64>, String> {
+        let seeds = format!("--seeds={}..{}", seeds.start, seeds.end);
+        let output =
+            output(Command::new(&self.program).arg("sweep").arg(&self.scenario).args([&seeds, "--all", "--json"]))?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default();
+        let failures = summary["scenarios"][0]["failures"].as_array().ok_or_else(|| complaint(&output))?;
+        Ok(failures
+            .iter()
+            .filter_map(|it| Some((it["signature"].as_str()?.to_owned(), it["count"].as_u64()?)))
+            .collect())
+    }
+
+    /// What it was built from.
+    pub fn inputs(&self) -> Inputs {
+        Inputs(fs::read_to_string(self.program.with_extension("d")).ok().map(|rule| rule.replace("\\ ", " ")))
+    }
+}
+
+impl Inputs {
+    /// Whether a change of this file may change the program. In doubt, it may.
+    pub fn has(&self, file: &str) -> bool {
+        let Some(rule) = &self.0 else { return true };
+        let name = file.rsplit('/').next().unwrap_or(file);
+        match name.rsplit('.').next() {
+            // A path with `..` in it would not be found as a whole.
+            Some("rs") if name != "build.rs" => {
+                rule.split_whitespace().any(|path| path.contains("..") && path.ends_with(name))
+                    || rule.replace('\\', "/").contains(file)
+            }
+            Some("md" | "png" | "svg" | "yml") => rule.contains(name),
+            // Cargo does not list manifests, or what build scripts read.
+            _ => true,
+        }
+    }
+}

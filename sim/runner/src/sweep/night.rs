@@ -1,0 +1,50 @@
+//! What a finished sweep adds to its folder: `summary.json` for programs, `index.html` for people, and a line in
+//! `nights.jsonl`, the only file that the next sweep in that folder keeps.
+
+use super::findings::Finding;
+use super::journal::{self, INDEX, SUMMARY};
+use super::tally::Tally;
+use crate::explain::page::embeddable;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::Path;
+
+const PAGE: &str = include_str!("night.html");
+const NIGHTS_MAX: usize = 365;
+
+/// Writes the three files. `summary` is the sweep as `--json` prints it.
+pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[Finding<'_>]) -> Result<(), String> {
+    summary["kept"] = findings.iter().filter_map(|finding| finding.kept(folder)).collect();
+    let mut failures = BTreeMap::<&str, u64>::new();
+    for (signature, group) in tallies.iter().filter(|tally| !tally.is_negative()).flat_map(Tally::failures) {
+        *failures.entry(signature).or_default() += group.count;
+    }
+    let tonight = json!({
+        "began": journal::began(folder), "sweep": summary["sweep"], "runs": summary["runs"], "failures": failures,
+    });
+    let nights = remember(&folder.join("nights.jsonl"), tonight)?;
+    // Speed is known only of the runs since the sweep was last resumed.
+    let speeds: Vec<f64> = tallies.iter().map(|tally| tally.timed as f64 / tally.wall.as_secs_f64()).collect();
+    let data = json!({ "summary": summary, "nights": nights, "speeds": speeds });
+    journal::replace(&folder.join(INDEX), &PAGE.replace("{{data}}", &embeddable(&data)))?;
+    journal::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
+}
+
+/// Adds a night to the history, and returns all of it. A resumed sweep replaces its own line.
+fn remember(file: &Path, tonight: Value) -> Result<Vec<Value>, String> {
+    let text = match std::fs::read_to_string(file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+        text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+    };
+    let night = |(line, number)| {
+        let night = serde_json::from_str::<Value>(line).ok().filter(|night| night["failures"].is_object());
+        night.ok_or_else(|| format!("{}:{number}: this is no night; delete the line", file.display()))
+    };
+    let mut nights: Vec<Value> = text.lines().zip(1..).map(night).collect::<Result<_, _>>()?;
+    nights.retain(|night| night["began"] != tonight["began"]);
+    nights.push(tonight);
+    nights.drain(..nights.len().saturating_sub(NIGHTS_MAX));
+    journal::replace(file, &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
+    Ok(nights)
+}

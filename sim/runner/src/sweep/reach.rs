@@ -1,0 +1,107 @@
+//! What scenarios normally reach, and what has fallen silent since.
+//!
+//! `reach.txt` lies beside the scenario files and belongs in the repository. Each line says in how many runs of a
+//! scenario a kind of mark was seen: `edge_custody.toml edge.requeued 412/1000`.
+
+#![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
+
+use super::tally::Tally;
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+const HEAD: &str = "# In how many runs each scenario reached each kind of mark. Written by `sweep --learn`.\n";
+
+/// A silence counts if luck explains it less often than this: with a thousand marks, once in a million sweeps.
+const LUCK: f64 = 1e-9;
+
+/// What one scenario reaches, by the kind of mark.
+pub type Reach = BTreeMap<String, Share>;
+
+/// In how many runs a mark was seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Share {
+    /// The runs with the mark.
+    pub seen: u64,
+    /// All runs.
+    pub of: u64,
+}
+
+impl Share {
+    /// Whether `runs` further runs without the mark are more than bad luck. This is Fisher's exact test: the chance
+    /// that all sightings fall into the earlier runs although nothing has changed.
+    pub fn is_missed_in(self, runs: u64) -> bool {
+        let mut chance = 1.0;
+        (1..=runs).any(|run| {
+            chance *= 1.0 - self.seen as f64 / (self.of as f64 + run as f64);
+            chance < LUCK
+        })
+    }
+}
+
+/// What was learned about a scenario; empty if nothing was.
+pub fn usual(scenario: &str) -> Result<Reach, String> {
+    let (file, name) = place(scenario);
+    Ok(read(&file)?.remove(&name).unwrap_or_default())
+}
+
+/// Replaces what is known about the tally's scenario, and returns the file.
+pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
+    let (file, name) = place(&tally.path);
+    let mut all = read(&file)?;
+    let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
+    all.insert(name, shares.collect());
+    let lines = all.iter().filter(|(name, _)| file.with_file_name(name).exists()).flat_map(|(name, reach)| {
+        reach.iter().map(move |(mark, Share { seen, of })| format!("{name} {mark} {seen}/{of}\n"))
+    });
+    super::journal::replace(&file, &(HEAD.to_owned() + &lines.collect::<String>()))?;
+    Ok(file)
+}
+
+fn place(scenario: &str) -> (PathBuf, String) {
+    let path = Path::new(scenario);
+    (path.with_file_name("reach.txt"), path.file_name().unwrap_or_default().to_string_lossy().into_owned())
+}
+
+fn read(file: &Path) -> Result<BTreeMap<String, Reach>, String> {
+    let text = match std::fs::read_to_string(file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+        text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+    };
+    let mut all = BTreeMap::<String, Reach>::new();
+    for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+        let wrong = || format!("{}:{number}: expected `FILE MARK SEEN/RUNS`; delete the line", file.display());
+        let (name, mark, share) = parse(line).ok_or_else(wrong)?;
+        all.entry(name.to_owned()).or_default().insert(mark.to_owned(), share);
+    }
+    Ok(all)
+}
+
+fn parse(line: &str) -> Option<(&str, &str, Share)> {
+    let (names, share) = line.trim_end().rsplit_once(' ')?;
+    // Both names may contain blanks.
+    let (name, mark) = names.split_at(names.find(".toml ").map(|at| at + ".toml".len()).or_else(|| names.find(' '))?);
+    let (seen, of) = share.split_once('/')?;
+    let share = Share { seen: seen.parse().ok()?, of: of.parse().ok()? };
+    (share.seen <= share.of).then_some((name, &mark[1..], share))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rarer_a_mark_the_more_runs_it_takes_to_miss_it() {
+        let needed = |seen| (0..3_000).find(|runs| Share { seen, of: 1_000 }.is_missed_in(*runs));
+        assert_eq!([1_000, 500, 1].map(needed), [Some(4), Some(31), None]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn lines_read_back_and_nothing_panics(name in "[a-zä ]+", mark in "[a-z. ]+", seen: u64, other: String) {
+            let name = name + ".toml";
+            assert_eq!(parse(&format!("{name} {mark} {seen}/{seen}")), Some((&*name, &*mark, Share { seen, of: seen })));
+            parse(&format!("{other} 1/2"));
+        }
+    }
+}
