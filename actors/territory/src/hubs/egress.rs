@@ -35,6 +35,7 @@ component::config! {
         stream: To<Publish> = at("stream", "broker"),
         end: To<Consume> = at("stream", "broker"),
         hosts: Vec<To<Barrier>> = at("territory", "host"),
+        managers: Vec<To<Barrier>> = at("manager", "manager"),
         retry: Retry = part(),
         again_after: Duration = millis(200, 10..=60_000, "time until something that failed is begun again, on average"),
         planted: Planted = planted(),
@@ -74,7 +75,7 @@ pub struct Egress {
     next: u64,
     /// Batches on their way, by question: the last entry of each.
     sending: BTreeMap<u64, u64>,
-    /// Which host is asked for the end of the log.
+    /// Who is asked for the end of the log: the hosts in turn, then the managers, who may reach a host that it does not.
     host: usize,
     /// Proxies whose questions have come since the last barrier was asked for.
     new: Vec<Ask<Pulse>>,
@@ -257,7 +258,8 @@ impl Egress {
         if self.asked.is_some() || self.new.is_empty() || ctx.timer_is_set(Timer::Seek) {
             return;
         }
-        let (territory, host) = (self.config.territory, self.config.hosts[self.host]);
+        let Config { territory, ref hosts, ref managers, .. } = *self.config;
+        let host = *hosts.get(self.host).unwrap_or_else(|| &managers[self.host - hosts.len()]);
         let question = ctx.ask(host, Barrier { territory }, once(self.config.retry.longest));
         self.asked = Some((question, std::mem::take(&mut self.new)));
     }
@@ -269,7 +271,7 @@ impl Egress {
             self.answer_due(ctx);
         } else {
             // The proxies ask again if they still want to know.
-            self.host = (self.host + 1) % self.config.hosts.len();
+            self.host = (self.host + 1) % (self.config.hosts.len() + self.config.managers.len());
             ctx.set_timer_about(Timer::Seek, self.config.again_after / 10);
         }
         self.ask_host(ctx);

@@ -13,6 +13,7 @@
 pub mod view;
 
 use crate::fact::Fact;
+use crate::hubs::message::Barrier;
 use crate::message::{Fetch, Ordain, Order, Relocate, Relocated, Reply, Report, Request};
 use crate::planted::{Defect, Planted};
 use component::{Answer, Ask, Call, Ctx, Service, To, once};
@@ -36,6 +37,7 @@ component::config! {
         hosts: Vec<To<Order>> = at("territory", "host"),
         sources: Vec<To<Fetch>> = at("territory", "host"),
         peers: Vec<To<Request>> = at("territory", "host"),
+        writers: Vec<To<Barrier>> = at("territory", "host"),
         service: Arc<client::Config> = part(),
         territories: u32 = count(2, 1..=64, "territories; each needs a log (`logs` of the role `rls`)"),
         subgraphs: u32 = count(4, 1..=10_000, "subgraphs; counts only for a new graph"),
@@ -75,6 +77,10 @@ component::hears! {
         Request(Ask<Request>),
         /// From that side.
         Replied(Answer<Request>),
+        /// From egresses that cannot reach their territory's host.
+        Barrier(Ask<Barrier>),
+        /// From hosts.
+        Passed(Answer<Barrier>),
         /// From the routing service.
         Service(Answer<message::Ask>),
     }
@@ -110,6 +116,8 @@ pub struct Manager {
     passed_on: BTreeMap<u64, Call<Fetch>>,
     /// The same, for growths.
     steps: BTreeMap<u64, Call<Request>>,
+    /// The same, for egresses.
+    barriers: BTreeMap<u64, Call<Barrier>>,
 }
 
 #[derive(Clone, Debug)]
@@ -142,6 +150,7 @@ impl Service for Manager {
             governors: BTreeMap::new(),
             passed_on: BTreeMap::new(),
             steps: BTreeMap::new(),
+            barriers: BTreeMap::new(),
         };
         manager.stand(ctx);
         Ok(manager)
@@ -179,6 +188,17 @@ impl Service for Manager {
                 if let (Some(call), Some(part)) = (self.passed_on.remove(&id), answer) {
                     ctx.mark(mark!("territory.passed_on"));
                     call.answer(part, ctx);
+                }
+            }
+            Heard::Barrier(Ask { call, question }) => {
+                for host in &self.config.writers {
+                    self.barriers.insert(ctx.ask(*host, question, once(self.config.patience())), call);
+                }
+            }
+            Heard::Passed(Answer { id, answer, .. }) => {
+                if let (Some(call), Some(lsn @ Some(_))) = (self.barriers.remove(&id), answer) {
+                    ctx.mark(mark!("territory.barrier_passed_on"));
+                    call.answer(lsn, ctx);
                 }
             }
             Heard::Request(Ask { call, question }) => {
