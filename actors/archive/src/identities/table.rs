@@ -20,8 +20,8 @@ const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
 /// Of 100 slots, at most so many may be in use. Beyond that, searches get long.
 const LOAD_MAX: usize = 70;
 
-/// How many searches lie between two stages of one.
-const AHEAD: usize = 8;
+/// How many searches prefetch together. With nothing between them, the processor looks up their pages at the same time.
+const GROUP: usize = 32;
 
 /// Which tables a reader has to look into.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,38 +136,50 @@ impl<W: Words> Table<W> {
         None
     }
 
-    /// Finds many names, and calls `each` for them in order.
+    /// Finds many names, and calls `each` with the index and the record of those that are there, in any order.
     ///
-    /// Each search has three stages, some searches apart, so that nothing waits for memory: its first slots are
-    /// prefetched; if it does not end there, the next ones are; then it is done.
-    pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(Option<&Record>)) {
+    /// Memory delivers only so many slots in a given time, so searches go on in rounds. In each, they look at slots that
+    /// the round before has prefetched, twice as many as last time. Two of three end in their first slot.
+    pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(usize, &Record)) {
         let slots = &self.memory.words().as_chunks::<SLOT_WORDS>().0[1..];
-        let prefetch = |from: usize, count: usize| {
-            if let Some(slots) = slots.get(from..from + count) {
-                slots.iter().for_each(|slot| self.memory.prefetch(&slot[0]));
-            }
-        };
-        let mut places: Vec<usize> = names.iter().map(|name| self.home(*name)).collect();
-        places.iter().take(2 * AHEAD).for_each(|home| prefetch(*home, 2));
-        for (index, name) in names.iter().enumerate() {
-            if let Some(home) = places.get(index + 2 * AHEAD) {
-                prefetch(*home, 2);
-            }
-            if let Some((at, name)) = places.get_mut(index + AHEAD).zip(names.get(index + AHEAD))
-                && let Some([first, second, _]) = slots[*at..].first_chunk()
-            {
-                // Without branches, which the processor could not predict. Half a name tells when to go on.
-                let passes = |slot| {
-                    let seen = Slot::new(slot).name().0[1];
-                    (seen != name.0[1]) & (seen != Name::EMPTY.0[1])
-                };
-                let (first, second) = (passes(first), passes(second));
-                *at += usize::from(first) + usize::from(first & second);
-                if first & second {
-                    prefetch(*at, 4);
+        let prefetch =
+            |from: usize, count| slots[from..].iter().take(count).for_each(|slot| self.memory.prefetch(&slot[0]));
+        // Whether the search is over; if not, `at` is where it goes on.
+        let mut look = |index: usize, at: &mut usize, count| {
+            for _ in 0..count {
+                let slot = Slot::new(&slots[*at]);
+                if slot.name() == names[index] {
+                    // It may have been removed meanwhile.
+                    let record = slot.read();
+                    if Name([record[0], record[1]]) == names[index] {
+                        each(index, &record);
+                    }
+                    return true;
                 }
+                if slot.name() == Name::EMPTY {
+                    return true;
+                }
+                *at = self.after(*at);
             }
-            each(self.find_from(*name, places[index]).as_ref().map(|(_, record)| record));
+            prefetch(*at, 2 * count);
+            false
+        };
+        let homes: Vec<usize> = names.iter().map(|name| self.home(*name)).collect();
+        let prefetch_group = |from| homes.iter().skip(from).take(GROUP).for_each(|home| prefetch(*home, 1));
+        prefetch_group(0);
+        let mut open = Vec::with_capacity(names.len());
+        for (index, mut at) in homes.iter().copied().enumerate() {
+            if index % GROUP == 0 {
+                prefetch_group(index + GROUP);
+            }
+            if !look(index, &mut at, 1) {
+                open.push((index, at));
+            }
+        }
+        let mut count = 1;
+        while !open.is_empty() && count < self.slots {
+            count *= 2;
+            open.retain_mut(|(index, at)| !look(*index, at, count));
         }
     }
 

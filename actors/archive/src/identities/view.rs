@@ -25,7 +25,10 @@ impl<W: Words> View<W> {
     pub(super) fn get_many(&self, names: &[Name], now: Wall, found: &mut Vec<Option<Identity>>) {
         found.clear();
         match self.older() {
-            None => self.newest.find_many(names, |record| found.push(record.and_then(|record| identity(record, now)))),
+            None => {
+                found.resize(names.len(), None);
+                self.newest.find_many(names, |index, record| found[index] = identity(record, now));
+            }
             Some(_) => found.extend(names.iter().map(|name| self.get(*name, now))),
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::accounts::{Accounts, Question};
 use crate::rounds::Table;
+use archive::identities::Name;
 use archive::words::{Word, Words};
 use archives::Mapped;
 use std::hint::black_box;
@@ -57,7 +58,7 @@ impl Table for Flat<'_> {
         is_found.then(|| slot[2].load(Relaxed))
     }
 
-    fn find_many(&self, questions: &[Question]) -> Option<usize> {
+    fn find_many(&self, questions: &[Question], _: &[Name]) -> Option<usize> {
         // Two slots, because at this load a third of the accounts are not in their first one.
         let prefetch = |question: &Question| {
             self.slots[self.home(question.bits)..].iter().take(2).for_each(|slot| self.memory.prefetch(&slot[0]));

@@ -15,12 +15,13 @@ mod peers;
 mod rounds;
 
 use accounts::{Accounts, Question, identity};
-use archive::identities::{Identities, Reader};
+use archive::identities::{Identities, Name, Reader};
 use archive::words::Words;
 use archives::Mapped;
 use contract::Wall;
 use rounds::{Table, report};
 use std::error::Error;
+use std::hint::black_box;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -97,11 +98,10 @@ impl Table for Reader<Shared> {
         Some(found.server.number().into())
     }
 
-    fn find_many(&self, questions: &[Question]) -> Option<usize> {
-        let mut found = Vec::with_capacity(questions.len());
-        let names: Vec<_> = questions.iter().map(|question| question.name).collect();
-        self.get_many(&names, NOW, &mut found).expect("the table does not grow");
-        Some(found.iter().flatten().count())
+    fn find_many(&self, _: &[Question], names: &[Name]) -> Option<usize> {
+        let mut found = Vec::with_capacity(names.len());
+        self.get_many(names, NOW, &mut found).expect("the table does not grow");
+        Some(black_box(found).iter().flatten().count())
     }
 }
 

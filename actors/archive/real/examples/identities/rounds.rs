@@ -1,6 +1,7 @@
 //! Measures searches in a table.
 
 use crate::accounts::{Accounts, Kind, Question};
+use archive::identities::Name;
 use std::hint::black_box;
 use std::time::Instant;
 
@@ -17,8 +18,8 @@ pub trait Table {
     /// Part of the answer.
     fn find(&self, question: &Question) -> Option<u64>;
 
-    /// How many of them were found, if the table can search for many together.
-    fn find_many(&self, _questions: &[Question]) -> Option<usize> {
+    /// How many of them were found, if the table can search for many together. Each table takes its own form of them.
+    fn find_many(&self, _questions: &[Question], _names: &[Name]) -> Option<usize> {
         None
     }
 }
@@ -80,13 +81,16 @@ fn row(table: &impl Table, questions: &[Question]) -> f64 {
 }
 
 fn together(table: &impl Table, questions: &[Question]) -> f64 {
-    match table.find_many(&questions[..1]) {
-        // These rounds are short, so other work on the machine may cover a whole one.
-        Some(_) => {
-            (0..ROUNDS).map(|_| each(questions, |batch| _ = black_box(table.find_many(batch)))).fold(f64::MAX, f64::min)
-        }
-        None => f64::MAX,
+    let names: Vec<Name> = questions.iter().map(|question| question.name).collect();
+    if table.find_many(&questions[..1], &names[..1]).is_none() {
+        return f64::MAX;
     }
+    let round = |_| {
+        let mut names = names.chunks(BATCH);
+        each(questions, |batch| _ = black_box(table.find_many(batch, names.next().unwrap_or_default())))
+    };
+    // These rounds are short, so other work on the machine may cover a whole one.
+    (0..4 * ROUNDS).map(round).fold(f64::MAX, f64::min)
 }
 
 /// Nanoseconds for each search: the median over all batches, so that it does not matter if some are interrupted.
