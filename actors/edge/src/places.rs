@@ -21,7 +21,7 @@ impl Places {
     }
 
     fn name(&self, place: &str) -> String {
-        format!("{}{place}", self.owner)
+        [&*self.owner, place].concat()
     }
 
     /// The records are now durable in the place.

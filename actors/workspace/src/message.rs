@@ -20,7 +20,10 @@ pub enum Ask {
     /// Take the lock, hold it for that time, release it.
     Hold { domain: String, time: Duration },
     /// Append these events to the ledger, in order; there is at least one.
-    Append { events: Vec<NewEvent> },
+    Append {
+        #[serde(with = "shared_events")]
+        events: Arc<Vec<NewEvent>>,
+    },
     /// Read the ledger from that event on; the answer may begin earlier.
     Read { from: u64 },
     /// Leave an empty lock file behind, like an older version that dies between creating and writing it.
@@ -50,16 +53,16 @@ pub enum Answer {
     Done,
 }
 
-/// Encodes events that pages and answers share as a plain list.
+/// Encodes events that several values share as a plain list.
 mod shared_events {
-    use super::{Arc, Event};
+    use super::Arc;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    pub fn serialize<S: Serializer>(events: &Arc<Vec<Event>>, to: S) -> Result<S::Ok, S::Error> {
+    pub fn serialize<E: Serialize, S: Serializer>(events: &Arc<Vec<E>>, to: S) -> Result<S::Ok, S::Error> {
         events.as_slice().serialize(to)
     }
 
-    pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Arc<Vec<Event>>, D::Error> {
+    pub fn deserialize<'d, E: Deserialize<'d>, D: Deserializer<'d>>(from: D) -> Result<Arc<Vec<E>>, D::Error> {
         Vec::deserialize(from).map(Arc::new)
     }
 }

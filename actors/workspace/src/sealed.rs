@@ -3,10 +3,10 @@
 //! For example `{"version":3,"data":{"a":1},"crc":"89abcdef"}` and a newline. The checksum is zlib's CRC-32 over all
 //! bytes before `,"crc":`, so that any language's standard library can write and check it.
 
-/// Bytes of `,"crc":"xxxxxxxx"}` and the newline.
-const SEAL: usize = 18 + 1;
+/// Bytes of `,"crc":"xxxxxxxx"}`.
+pub(crate) const SEAL: usize = 18;
 const BEFORE: &[u8] = b",\"crc\":\"";
-const AFTER: &[u8] = b"\"}\n";
+const AFTER: &[u8] = b"\"}";
 
 /// Seals an object whose closing brace is missing.
 pub fn seal(open_object: &str) -> Vec<u8> {
@@ -20,7 +20,7 @@ pub fn seal_from(bytes: &mut Vec<u8>, from: usize) -> u32 {
     let object = &bytes[from..];
     assert!(object.starts_with(b"{") && memchr::memchr(b'\n', object).is_none(), "a line holds one object");
     let crc = crc32fast::hash(object);
-    for part in [BEFORE, &digits(crc), AFTER] {
+    for part in [BEFORE, &digits(crc), AFTER, b"\n"] {
         bytes.extend_from_slice(part);
     }
     crc
@@ -28,7 +28,12 @@ pub fn seal_from(bytes: &mut Vec<u8>, from: usize) -> u32 {
 
 /// Returns the checksum of `line`, which includes its newline, if it is correct.
 pub fn checksum(line: &[u8]) -> Option<u32> {
-    let (object, seal) = line.split_at_checked(line.len().checked_sub(SEAL)?)?;
+    checksum_of_object(line.strip_suffix(b"\n")?)
+}
+
+/// The same without the newline.
+pub fn checksum_of_object(sealed: &[u8]) -> Option<u32> {
+    let (object, seal) = sealed.split_at_checked(sealed.len().checked_sub(SEAL)?)?;
     let stated = seal.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
     let crc = crc32fast::hash(object);
     (stated == digits(crc)).then_some(crc)

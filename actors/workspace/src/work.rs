@@ -130,7 +130,7 @@ mod tests {
     /// An append of that many events; for 0, a question of another kind.
     fn question(events: usize) -> Ask {
         let event = NewEvent { domain: String::new(), key: String::new(), payload: "1".to_owned() };
-        if events > 0 { Ask::Append { events: vec![event; events] } } else { Ask::Read { from: 1 } }
+        if events > 0 { Ask::Append { events: vec![event; events].into() } } else { Ask::Read { from: 1 } }
     }
 
     #[test]

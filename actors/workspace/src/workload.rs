@@ -17,6 +17,7 @@ use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Mark, Time, Value, mark};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
 
 component::config! {
     /// Configuration of an editor. Its call ids have `index` in their upper half.
@@ -136,7 +137,7 @@ impl Editor {
             let time = ctx.random_between(Duration::ZERO, self.config.hold);
             Ask::Hold { domain: format!("domain-{name}"), time }
         } else if kind < saves + loads + holds + appends {
-            Ask::Append { events: self.draw_events(ctx) }
+            Ask::Append { events: self.draw_events(ctx).into() }
         } else if kind < saves + loads + holds + appends + reads {
             // Somewhere in the ledger, if every editor appends about as much, or beyond its end.
             Ask::Read { from: 1 + ctx.random_below(u64::from(self.issued) * 4 + 1) }
@@ -250,9 +251,7 @@ impl Editor {
 
 /// Identifies an event by key and payload: writers may format the rest of the line as they like.
 fn sum(key: &str, payload: &str) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    [key, payload].iter().for_each(|part| hasher.update(part.as_bytes()));
-    hasher.finalize()
+    (xxh3_64(key.as_bytes()) ^ xxh3_64(payload.as_bytes()).rotate_left(1)) as u32
 }
 
 fn file(number: u64) -> String {
@@ -261,10 +260,13 @@ fn file(number: u64) -> String {
 
 /// Random letters that depend only on the seed (splitmix64).
 fn text(seed: u64, len: usize) -> String {
-    let letters = (0..len as u64).map(|index| {
+    let words = (0..len.div_ceil(8) as u64).map(|index| {
         let mut word = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ index.wrapping_mul(0xbf58_476d_1ce4_e5b9);
         word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        b'a' + ((word >> 40) % 26) as u8
+        // Each byte becomes one of the first 16 letters.
+        (((word >> 4) & 0x0f0f_0f0f_0f0f_0f0f) + u64::from_le_bytes([b'a'; 8])).to_le_bytes()
     });
-    String::from_utf8(letters.collect()).unwrap_or_else(|_| unreachable!("letters are UTF-8"))
+    let mut letters = words.collect::<Vec<_>>().into_flattened();
+    letters.truncate(len);
+    String::from_utf8(letters).unwrap_or_else(|_| unreachable!("letters are UTF-8"))
 }

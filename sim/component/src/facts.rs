@@ -48,10 +48,12 @@ macro_rules! fields {
     ($($(#[$why:meta])* $type:ty: $it:ident => $value:expr, $($read:pat => $made:expr),+;)+) => {
         $($(#[$why])*
         impl Field for $type {
+            #[inline]
             fn into_value(self) -> Option<Value> {
                 let $it = self;
                 Some($value)
             }
+            #[inline]
             fn from_value(value: Option<&Value>) -> Option<Self> {
                 match value {
                     $($read => $made,)+
@@ -79,14 +81,18 @@ fields! {
 
 impl<T: Field> Field for Vec<T> {
     fn into_value(self) -> Option<Value> {
-        Some(Value::List(self.into_iter().filter_map(Field::into_value).collect()))
+        let mut values = Vec::with_capacity(self.len());
+        values.extend(self.into_iter().filter_map(Field::into_value));
+        Some(Value::List(values))
     }
     fn from_value(value: Option<&Value>) -> Option<Self> {
-        if let Some(Value::List(values)) = value {
-            values.iter().map(|value| T::from_value(Some(value))).collect()
-        } else {
-            None
+        let Some(Value::List(values)) = value else { return None };
+        // Collecting into an `Option` would not know the length.
+        let mut fields = Vec::with_capacity(values.len());
+        for value in values {
+            fields.push(T::from_value(Some(value))?);
         }
+        Some(fields)
     }
 }
 

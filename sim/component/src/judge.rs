@@ -40,6 +40,11 @@ pub trait Judge: Clone + Default + Send + 'static {
         None
     }
 
+    /// Whether [`Judge::waits_for`] has something to say. It is asked often, so a judge may have a faster way to tell.
+    fn is_waiting(&self) -> bool {
+        self.waits_for().is_some()
+    }
+
     /// Called for a process that stays broken for good: see [`Oracle::excuse`].
     fn excuse(&mut self, process: ProcessId) {
         let _ = process;
@@ -107,6 +112,10 @@ impl<J: Judge> Oracle for Judging<J> {
 
     fn pending(&self) -> Option<String> {
         self.judge.waits_for()
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.judge.is_waiting()
     }
 
     fn wants_files(&self) -> bool {

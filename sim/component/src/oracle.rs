@@ -20,6 +20,10 @@ pub trait Oracle: Send {
     fn pending(&self) -> Option<String> {
         None
     }
+    /// Whether [`Oracle::pending`] has something to say.
+    fn is_waiting(&self) -> bool {
+        self.pending().is_some()
+    }
     /// Whether it needs to see the disks to decide that a healed system is at rest. It then receives the `system.files`
     /// mark of each healed node once no other oracle is waiting, and again until it is no longer waiting either.
     fn wants_files(&self) -> bool {

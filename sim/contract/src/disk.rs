@@ -145,7 +145,7 @@ impl<'c> Disk<'c> {
 
     /// Reads `len` bytes at `offset`; fewer only if the file ends before that.
     pub fn read_range(&mut self, file: File, offset: u64, len: usize) -> Result<Vec<u8>, DiskError> {
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(len.min(READ_CHUNK));
         while bytes.len() < len {
             let at = bytes.len();
             bytes.resize(at + (len - at).min(READ_CHUNK), 0);

@@ -42,6 +42,7 @@ impl Mark {
     }
 
     /// Adds a fact.
+    #[inline]
     pub fn with(mut self, name: &'static str, value: impl Into<Value>) -> Self {
         self.facts.push((Cow::Borrowed(name), value.into()));
         self
@@ -142,6 +143,7 @@ impl fmt::Display for Value {
 macro_rules! from {
     ($($type:ty: $value:ident => $made:expr;)*) => {
         $(impl From<$type> for Value {
+            #[inline]
             fn from($value: $type) -> Self {
                 $made
             }

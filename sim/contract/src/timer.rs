@@ -24,95 +24,88 @@ impl Alarm {
 /// The timers of one process incarnation.
 #[derive(Clone, Debug)]
 pub struct Timers<T> {
-    armed: BTreeMap<T, u32>,
-    names: Vec<T>,
-    generations: Vec<u32>,
-    /// The due times of timers set by [`Timers::set_at`].
-    dues: Vec<Option<Time>>,
+    /// A timer keeps its entry until another one takes its slot: most timers are set again as soon as they have fired.
+    latest: BTreeMap<T, u32>,
+    slots: Vec<Slot<T>>,
     free: Vec<u32>,
+}
+
+#[derive(Clone, Debug)]
+struct Slot<T> {
+    timer: T,
+    armed: bool,
+    generation: u32,
+    /// The due time, if it was set by [`Timers::set_at`].
+    due: Option<Time>,
 }
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Timers {
-            armed: BTreeMap::new(),
-            names: Vec::new(),
-            generations: Vec::new(),
-            dues: Vec::new(),
-            free: Vec::new(),
-        }
+        Timers { latest: BTreeMap::new(), slots: Vec::new(), free: Vec::new() }
     }
 }
 
 impl<T: Copy + Ord> Timers<T> {
     /// Arms `timer`, replacing an earlier setting. The caller must pass the returned alarm to the host.
     pub fn set(&mut self, timer: T) -> Alarm {
-        let slot = match self.armed.get(&timer) {
-            Some(&slot) => slot,
-            None => {
-                let slot = self.free.pop().unwrap_or_else(|| {
-                    self.generations.push(0);
-                    self.names.push(timer);
-                    self.dues.push(None);
-                    self.generations.len() as u32 - 1
-                });
-                self.names[slot as usize] = timer;
-                self.armed.insert(timer, slot);
-                slot
-            }
-        };
-        self.dues[slot as usize] = None;
-        let generation = &mut self.generations[slot as usize];
-        *generation = generation.wrapping_add(1);
-        Alarm { slot, generation: *generation }
+        let slot = self.armed(timer).unwrap_or_else(|| self.take_slot(timer));
+        let generation = self.slots[slot as usize].generation.wrapping_add(1);
+        self.slots[slot as usize] = Slot { timer, armed: true, generation, due: None };
+        Alarm { slot, generation }
     }
 
     /// Arms `timer` for `due`. Returns `None` if it is already armed for that time, or already due.
     pub fn set_at(&mut self, timer: T, due: Time, now: Time) -> Option<Alarm> {
-        let armed = self.armed.get(&timer).and_then(|&slot| self.dues[slot as usize]);
+        let armed = self.armed(timer).and_then(|slot| self.slots[slot as usize].due);
         if armed.is_some_and(|armed| armed == due || armed <= now) {
             return None;
         }
         let alarm = self.set(timer);
-        self.dues[alarm.slot as usize] = Some(due);
+        self.slots[alarm.slot as usize].due = Some(due);
         Some(alarm)
     }
 
     /// Disarms `timer`; returns whether it was armed.
     pub fn cancel(&mut self, timer: T) -> bool {
-        match self.armed.remove(&timer) {
-            Some(slot) => {
-                self.retire(slot);
-                true
-            }
-            None => false,
-        }
+        self.armed(timer).map(|slot| self.retire(slot)).is_some()
     }
 
     /// Whether `timer` is armed.
     pub fn is_set(&self, timer: T) -> bool {
-        self.armed.contains_key(&timer)
+        self.armed(timer).is_some()
     }
 
     /// Whether `alarm` has not been replaced, cancelled or fired.
     pub fn is_live(&self, alarm: Alarm) -> bool {
-        self.generations.get(alarm.slot as usize) == Some(&alarm.generation)
+        self.slots.get(alarm.slot as usize).is_some_and(|slot| slot.generation == alarm.generation)
     }
 
     /// Disarms the timer of `alarm` and returns it; `None` if the alarm was replaced or cancelled.
     pub fn fire(&mut self, alarm: Alarm) -> Option<T> {
-        if !self.is_live(alarm) {
-            return None;
-        }
-        let timer = self.names[alarm.slot as usize];
-        self.armed.remove(&timer);
-        self.retire(alarm.slot);
-        Some(timer)
+        self.is_live(alarm).then(|| self.retire(alarm.slot))
     }
 
-    fn retire(&mut self, slot: u32) {
-        let generation = &mut self.generations[slot as usize];
-        *generation = generation.wrapping_add(1);
+    fn armed(&self, timer: T) -> Option<u32> {
+        self.latest.get(&timer).copied().filter(|slot| self.slots[*slot as usize].armed)
+    }
+
+    fn take_slot(&mut self, timer: T) -> u32 {
+        let slot = self.free.pop().unwrap_or(self.slots.len() as u32);
+        match self.slots.get(slot as usize).map(|slot| slot.timer) {
+            None => self.slots.push(Slot { timer, armed: false, generation: 0, due: None }),
+            Some(before) if before != timer && self.latest.get(&before) == Some(&slot) => {
+                self.latest.remove(&before);
+            }
+            Some(_) => {}
+        }
+        self.latest.insert(timer, slot);
+        slot
+    }
+
+    fn retire(&mut self, slot: u32) -> T {
         self.free.push(slot);
+        let slot = &mut self.slots[slot as usize];
+        (slot.armed, slot.generation) = (false, slot.generation.wrapping_add(1));
+        slot.timer
     }
 }

@@ -332,14 +332,14 @@ impl Storage for Scope<'_> {
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         let shared = self.change_path(from);
-        self.rename_like((Call::Rename, Errand::Rename), &format!("{from}\0{to}"), shared, |disk, doer| {
+        self.rename_like((Call::Rename, Errand::Rename), &[from, "\0", to].concat(), shared, |disk, doer| {
             disk.rename(from, to, doer)
         })
     }
 
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
         let shared = self.change_path(existing);
-        self.rename_like((Call::Link, Errand::Rename), &format!("{existing}\0{to}"), shared, |disk, doer| {
+        self.rename_like((Call::Link, Errand::Rename), &[existing, "\0", to].concat(), shared, |disk, doer| {
             disk.link(existing, to, doer)
         })
     }

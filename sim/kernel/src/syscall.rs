@@ -14,6 +14,7 @@ use contract::timer::Alarm;
 use contract::{Duration, Host, Mark, NodeId, Payload, Pid, ProcessId, Time, Wall};
 use rand_core::Rng;
 use std::cell::Cell;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A running handler's view of the world.
 pub struct Scope<'w> {
@@ -238,9 +239,9 @@ impl Host for Scope<'_> {
     }
 
     fn mark(&mut self, mark: Mark) {
-        let mut hash = u64::from(name_hash(&mark.kind));
+        let mut hash = xxh3_64(mark.kind.as_bytes());
         for (name, value) in &mark.facts {
-            hash = crate::draw::fold(hash ^ u64::from(name_hash(name)), value_hash(value) | 1);
+            hash = crate::draw::fold(hash ^ xxh3_64(name.as_bytes()), value_hash(value) | 1);
         }
         self.world.trace.absorb(hash, &[]);
         self.world.add_mark(self.process, self.local, self.event, mark);
@@ -268,7 +269,7 @@ fn value_hash(value: &contract::Value) -> u64 {
     match value {
         contract::Value::Flag(flag) => 2 + u64::from(*flag),
         contract::Value::Number(number) => *number,
-        contract::Value::Text(text) => u64::from(name_hash(text)),
+        contract::Value::Text(text) => xxh3_64(text.as_bytes()),
         contract::Value::List(values) => values.iter().fold(values.len() as u64, |hash, value| {
             crate::draw::fold(hash ^ 0x9e37_79b9_7f4a_7c15, value_hash(value) | 1)
         }),

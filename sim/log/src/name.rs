@@ -8,7 +8,7 @@
 //! belong to the log before it reads any of them ([`live`]).
 
 use contract::{Disk, DiskError};
-use std::fmt;
+use std::fmt::{self, Write};
 
 /// The name of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +34,13 @@ impl fmt::Display for Name {
 }
 
 impl Name {
+    /// Like `to_string`, which would grow its text several times.
+    pub(crate) fn path(&self) -> String {
+        let mut path = String::with_capacity(self.log.len() + 40);
+        let _ = write!(path, "{self}");
+        path
+    }
+
     fn parse(log: &'static str, path: &str) -> Option<Name> {
         let mut parts = path.strip_prefix(log)?.strip_prefix('-')?.split('-');
         let mut next = || parts.next()?.parse().ok();

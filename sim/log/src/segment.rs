@@ -110,7 +110,7 @@ impl Segment {
     }
 
     fn at(name: Name, file: File, health: Health) -> Segment {
-        Segment { name, path: name.to_string(), file, end: 0, next: name.first, health, landmarks: Vec::new() }
+        Segment { name, path: name.path(), file, end: 0, next: name.first, health, landmarks: Vec::new() }
     }
 
     /// Its name.

@@ -6,7 +6,7 @@
 use component::Judge;
 use component::history::{History, Operations};
 use component::oracle::Violation;
-use contract::{Observed, ProcessId};
+use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A message names at most this many operations or clients.
@@ -19,7 +19,7 @@ pub struct Convergence {
     clients: BTreeMap<ProcessId, bool>,
     /// Processes that stay broken for good, so nothing waits for them.
     excused: BTreeSet<ProcessId>,
-    operations: Operations<String>,
+    operations: Operations<(String, Value)>,
 }
 
 impl Convergence {
@@ -30,7 +30,8 @@ impl Convergence {
             return None;
         }
         let named = waiting().take(NAMED_MAX).map(|(op, operation)| {
-            format!("client {} for operation {op}, {}, since {}", operation.client.0, operation.note, operation.since)
+            let (action, input) = &operation.note;
+            format!("client {} for operation {op}, {action} {input}, since {}", operation.client.0, operation.since)
         });
         Some(format!("{}{}", named.collect::<Vec<_>>().join("; "), more(count)))
     }
@@ -62,7 +63,7 @@ impl Judge for Convergence {
         match fact {
             History::Invoke { id, action, input } => {
                 self.clients.entry(seen.process).or_insert(false);
-                self.operations.invoke(Self::NAME, id, format!("{action} {input}"), seen)?;
+                self.operations.invoke(Self::NAME, id, (action, input), seen)?;
             }
             History::Complete { id, .. } => drop(self.operations.complete(Self::NAME, id, seen)?),
             History::Done {} => drop(self.clients.insert(seen.process, true)),
@@ -87,6 +88,13 @@ impl Judge for Convergence {
         }
         let waits: Vec<String> = [self.waiting_operations(), self.waiting_clients()].into_iter().flatten().collect();
         (!waits.is_empty()).then(|| format!("waiting: {}", waits.join("; ")))
+    }
+
+    fn is_waiting(&self) -> bool {
+        let counts = |client: &ProcessId| !self.excused.contains(client);
+        self.clients.is_empty()
+            || self.clients.iter().any(|(client, done)| !done && counts(client))
+            || self.operations.open().any(|(_, operation)| counts(&operation.client))
     }
 
     fn excuse(&mut self, process: ProcessId) {

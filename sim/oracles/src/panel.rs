@@ -62,7 +62,7 @@ impl Panel {
     /// Whether any oracle still waits for something.
     pub fn is_waiting(&self) -> bool {
         // Backwards, because the general oracles come last, wait longest, and need the least work to tell.
-        self.oracles.iter().rev().any(|oracle| oracle.pending().is_some())
+        self.oracles.iter().rev().any(|oracle| oracle.is_waiting())
     }
 
     /// Whether some oracle needs the list of files on the disks: see [`Oracle::wants_files`].
@@ -72,7 +72,7 @@ impl Panel {
 
     /// Whether no oracle waits for anything, except those that need the list of files first.
     pub fn is_settled(&self) -> bool {
-        self.oracles.iter().rev().all(|oracle| oracle.wants_files() || oracle.pending().is_none())
+        self.oracles.iter().rev().all(|oracle| oracle.wants_files() || !oracle.is_waiting())
     }
 
     /// Tells all oracles that the process stays broken for good: see [`Oracle::excuse`].

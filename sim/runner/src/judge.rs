@@ -24,7 +24,8 @@ pub struct Judge {
     named: bool,
     clients: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
-    coverage: BTreeMap<Name, u64>,
+    /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
+    coverage: Vec<(Name, u64)>,
     violation: Option<Violation>,
     /// Whether an oracle was waiting when they were last asked, and has heard nothing since.
     still_waits: bool,
@@ -44,7 +45,7 @@ impl Judge {
             named,
             clients,
             done: BTreeSet::new(),
-            coverage: BTreeMap::new(),
+            coverage: Vec::new(),
             violation: None,
             still_waits: false,
         }
@@ -56,12 +57,7 @@ impl Judge {
             return false;
         }
         self.still_waits = false;
-        match self.coverage.get_mut(&seen.mark.kind) {
-            Some(count) => *count += 1,
-            None => {
-                self.coverage.insert(seen.mark.kind.clone(), 1);
-            }
-        }
+        self.count(&seen.mark.kind);
         if seen.mark.kind == DONE {
             self.done.insert(seen.process);
         } else if seen.mark.kind == BOOT {
@@ -69,6 +65,18 @@ impl Judge {
         }
         self.violation = self.panel.observe(seen).err();
         self.violation.is_none()
+    }
+
+    fn count(&mut self, kind: &Name) {
+        let same = |(known, _): &(Name, u64)| std::ptr::eq::<str>(&**known, &**kind);
+        let found = self.coverage.iter().position(same);
+        let Some(at) = found.or_else(|| self.coverage.iter().position(|(known, _)| known == kind)) else {
+            return self.coverage.push((kind.clone(), 1));
+        };
+        self.coverage[at].1 += 1;
+        if at > 0 && self.coverage[at].1 > self.coverage[at - 1].1 {
+            self.coverage.swap(at, at - 1);
+        }
     }
 
     /// Excuses a process that stays broken for good: nothing waits for it any more.
@@ -114,7 +122,7 @@ impl Judge {
     }
 
     /// How often each kind of mark was seen.
-    pub fn coverage(&self) -> &BTreeMap<Name, u64> {
-        &self.coverage
+    pub fn coverage(&self) -> BTreeMap<Name, u64> {
+        self.coverage.iter().cloned().collect()
     }
 }

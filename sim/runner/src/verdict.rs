@@ -100,7 +100,7 @@ impl Verdict {
             strategy: scenario.strategy,
             forks: scenario.forks.clone(),
             undecided: judge.panel.undecided().into_iter().map(|(oracle, count)| (oracle.into(), count)).collect(),
-            coverage: judge.coverage().clone(),
+            coverage: judge.coverage(),
             ..self
         };
         match end {

@@ -6,22 +6,62 @@ use contract::{Duration, Mark, Open};
 use std::any::Any;
 use std::borrow::Cow;
 use std::fmt;
+use std::ops::Range;
 use std::panic::Location;
 use std::sync::Arc;
 
 /// The calls that an operation has made so far, with their answers.
 #[derive(Clone, Debug, Default)]
-pub struct Journal(Vec<(Call<'static>, Arc<dyn Answer>)>);
+pub struct Journal {
+    entries: Vec<Entry>,
+    /// The paths of all calls, one after the other.
+    paths: String,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    what: &'static str,
+    path: Range<usize>,
+    with: With<'static>,
+    answer: Arc<dyn Answer>,
+}
 
 impl Journal {
     /// The number of answered calls. A finished part counts as one.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.entries.len()
     }
 
     /// Whether no call has been answered yet.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.entries.is_empty()
+    }
+
+    /// Whether `entry` is about this call. Every run compares all its earlier calls, so this avoids `memcmp` where it can.
+    #[inline]
+    fn matches(&self, entry: &Entry, call: &Call<'_>) -> bool {
+        let same = |a: &[u8], b: &[u8]| a.len() == b.len() && (a.is_empty() || a.as_ptr() == b.as_ptr() || a == b);
+        let path = &self.paths.as_bytes()[entry.path.clone()];
+        same(entry.what.as_bytes(), call.what.as_bytes()) && entry.with == call.with && same(path, call.path.as_bytes())
+    }
+
+    fn call(&self, entry: &Entry) -> Call<'_> {
+        Call::of(entry.what, &self.paths[entry.path.clone()], entry.with.clone())
+    }
+
+    fn push(&mut self, Call { what, path, with }: Call<'_>, answer: Arc<dyn Answer>) {
+        if self.entries.capacity() == 0 {
+            self.entries.reserve(16);
+            self.paths.reserve(512);
+        }
+        let start = self.paths.len();
+        self.paths.push_str(path);
+        self.entries.push(Entry { what, path: start..self.paths.len(), with: with.into_owned(), answer });
+    }
+
+    fn truncate(&mut self, len: usize) {
+        self.entries.truncate(len);
+        self.paths.truncate(self.entries.last().map_or(0, |entry| entry.path.end));
     }
 }
 
@@ -30,17 +70,8 @@ impl Journal {
 pub(crate) struct Call<'c> {
     pub what: &'static str,
     /// The path of the file concerned; empty if there is none.
-    pub path: Cow<'c, str>,
+    pub path: &'c str,
     pub with: With<'c>,
-}
-
-/// Every run compares all its earlier calls, so this avoids `memcmp` where it can. That is slowest for empty texts.
-impl PartialEq for Call<'_> {
-    #[inline]
-    fn eq(&self, other: &Self) -> bool {
-        let same = |a: &str, b: &str| a.len() == b.len() && (a.is_empty() || a.as_ptr() == b.as_ptr() || a == b);
-        same(self.what, other.what) && same(&self.path, &other.path) && self.with == other.with
-    }
 }
 
 /// The other arguments of a call.
@@ -59,11 +90,13 @@ pub(crate) enum With<'c> {
 
 impl<'c> Call<'c> {
     pub fn of(what: &'static str, path: &'c str, with: With<'c>) -> Call<'c> {
-        Call { what, path: Cow::Borrowed(path), with }
+        Call { what, path, with }
     }
+}
 
-    fn into_owned(self) -> Call<'static> {
-        let with = match self.with {
+impl With<'_> {
+    fn into_owned(self) -> With<'static> {
+        match self {
             With::Nothing => With::Nothing,
             With::Number(number) => With::Number(number),
             With::Range(from, len) => With::Range(from, len),
@@ -72,8 +105,7 @@ impl<'c> Call<'c> {
             With::Bytes(at, bytes) => With::Bytes(at, Cow::Owned(bytes.into_owned())),
             With::Mark(mark) => With::Mark(Cow::Owned(mark.into_owned())),
             With::Place(place, depth) => With::Place(place, depth),
-        };
-        Call { what: self.what, path: Cow::Owned(self.path.into_owned()), with }
+        }
     }
 }
 
@@ -133,18 +165,18 @@ impl<'t, P> Turn<'t, P> {
     /// The journal's answer to this call, or `None` if the call has to be made now.
     fn known<T: Answer + Clone>(&mut self, call: &Call<'_>) -> Result<Option<T>, Over> {
         let Run::Once(journal) = &self.run else { return Ok(None) };
-        let Some((asked, answer)) = journal.0.get(self.next) else {
+        let Some(entry) = journal.entries.get(self.next) else {
             // Other processes may run between any two calls, also between the last one and this one.
             return if self.spent { Err(Over(Duration::ZERO)) } else { Ok(None) };
         };
-        assert!(asked == call, "an operation asks for {call:?} where its earlier runs asked for {asked:?}");
+        assert!(journal.matches(entry, call), "an operation asks for {call:?} where its earlier runs asked for {:?}", journal.call(entry));
         self.next += 1;
-        Ok(Some(recall(answer)))
+        Ok(Some(recall(&entry.answer)))
     }
 
     fn note<T: Answer + Clone>(&mut self, call: Call<'_>, answer: &T) {
         if let Run::Once(journal) = &mut self.run {
-            journal.0.push((call.into_owned(), Arc::new(answer.clone())));
+            journal.push(call, Arc::new(answer.clone()));
             self.next += 1;
         }
     }
@@ -189,19 +221,19 @@ impl<'t, P> Turn<'t, P> {
     {
         let start = self.next;
         if let Run::Once(journal) = &self.run
-            && let Some((asked, outcome)) = journal.0.get(start)
-            && *asked == call
+            && let Some(entry) = journal.entries.get(start)
+            && journal.matches(entry, &call)
         {
             self.next += 1;
-            return recall::<Result<T, E>>(outcome).map_err(Stop::Failed);
+            return recall::<Result<T, E>>(&entry.answer).map_err(Stop::Failed);
         }
         self.depth += 1;
         let outcome = run(self).tried();
         self.depth -= 1;
         let outcome = outcome?;
         if let Run::Once(journal) = &mut self.run {
-            assert!(self.next == journal.0.len(), "{call:?} ends where its earlier runs asked for more");
-            journal.0.truncate(start);
+            assert!(self.next == journal.len(), "{call:?} ends where its earlier runs asked for more");
+            journal.truncate(start);
             self.next = start;
         }
         self.note(call, &outcome);
@@ -239,5 +271,15 @@ impl<'t, P> Turn<'t, P> {
             self.host.mark(mark);
         }
         Ok(())
+    }
+
+    /// Like [`Turn::mark`], for paths that run often: the mark is built once, and later turns recognise it by its line.
+    ///
+    /// # Errors
+    /// [`Over`].
+    #[track_caller]
+    pub fn mark_with(&mut self, make: impl FnOnce() -> Mark) -> Result<(), Over> {
+        let call = Call::of("mark", "", With::Place(Location::caller(), self.depth));
+        self.ask(false, call, |host| host.mark(make()))
     }
 }

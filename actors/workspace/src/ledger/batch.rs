@@ -10,6 +10,9 @@
 use super::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX, Event, NewEvent, Unfit};
 use std::borrow::Borrow;
 
+/// About how many bytes a line has besides its payload.
+const LINE_OVERHEAD: usize = 128;
+
 /// A complete batch found in some bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
@@ -39,7 +42,8 @@ pub fn write<E: Borrow<NewEvent>>(events: &[E], first: u64, at: i64) -> Result<(
     if events.is_empty() || events.len() > BATCH_EVENTS_MAX {
         return Err(Unfit::Batch);
     }
-    let (mut bytes, mut sums) = (Vec::new(), Vec::new());
+    let guess: usize = events.iter().map(|event| event.borrow().payload.len() + LINE_OVERHEAD).sum();
+    let (mut bytes, mut sums) = (Vec::with_capacity(guess.min(BATCH_BYTES_MAX)), Vec::with_capacity(events.len()));
     for (event, place) in events.iter().zip(1..) {
         let (id, batch) = (first + u64::from(place) - 1, (place, events.len() as u32));
         sums.push(line::write(event.borrow(), id, at, batch, &mut bytes)?);

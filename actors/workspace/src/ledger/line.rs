@@ -106,18 +106,44 @@ pub fn read(line: &[u8]) -> Option<Event> {
     let crc = sealed::checksum(line)?;
     // One UTF-8 check for the line is cheaper than one for each string in it.
     let line = std::str::from_utf8(line).ok()?;
+    let event = read_usual(line, crc).or_else(|| read_any(line, crc))?;
+    let (place, count) = event.batch;
+    (place >= 1 && place <= count && count as usize <= BATCH_EVENTS_MAX && event.id >= u64::from(place)).then_some(event)
+}
+
+fn read_any(line: &str, crc: u32) -> Option<Event> {
     let Fields { event_id, domain, at, key, payload, batch } = serde_json::from_str(line).ok()?;
-    let (place, count) = batch;
-    let placed = place >= 1 && place <= count && count as usize <= BATCH_EVENTS_MAX && event_id >= u64::from(place);
-    placed.then(|| Event {
-        id: event_id,
-        domain: domain.into_owned(),
-        at,
-        key: key.into_owned(),
-        payload: payload.get().to_owned(),
-        batch,
-        crc,
-    })
+    let (domain, key, payload) = (domain.into_owned(), key.into_owned(), payload.get().to_owned());
+    Some(Event { id: event_id, domain, at, key, payload, batch, crc })
+}
+
+/// A shortcut for sealed lines that are laid out as [`write`] does it. Gives what [`read_any`] gives, or `None`.
+fn read_usual(line: &str, crc: u32) -> Option<Event> {
+    let (id, rest) = number(line.strip_prefix("{\"eventId\":")?)?;
+    let (domain, rest) = text(rest.strip_prefix(",\"domain\":")?)?;
+    let (at, rest) = number(rest.strip_prefix(",\"at\":")?)?;
+    let (key, rest) = text(rest.strip_prefix(",\"key\":")?)?;
+    let rest = rest.strip_prefix(",\"payload\":")?;
+    let raw = || Some(serde_json::Deserializer::from_str(rest).into_iter::<&RawValue>().next()?.ok()?.get());
+    let payload = text(rest).map(|(inner, _)| &rest[..inner.len() + 2]).or_else(raw)?;
+    let (place, rest) = number(rest.strip_prefix(payload)?.strip_prefix(",\"batch\":[")?)?;
+    let (count, rest) = number(rest.strip_prefix(',')?)?;
+    let (domain, key, payload) = (domain.to_owned(), key.to_owned(), payload.to_owned());
+    let is_over = rest.starts_with(']') && rest.len() == "]".len() + sealed::SEAL + "\n".len();
+    is_over.then_some(Event { id, domain, at, key, payload, batch: (place, count), crc })
+}
+
+/// The number with which `json` begins, and what follows.
+fn number<T: std::str::FromStr>(json: &str) -> Option<(T, &str)> {
+    let (digits, rest) = json.split_at(json.bytes().position(|byte| !byte.is_ascii_digit())?);
+    (digits == "0" || !digits.starts_with('0')).then_some((digits.parse().ok()?, rest))
+}
+
+/// The string without escapes with which `json` begins, and what follows.
+fn text(json: &str) -> Option<(&str, &str)> {
+    let json = json.strip_prefix('"')?;
+    let (text, rest) = json.split_at(memchr::memchr2(b'"', b'\\', json.as_bytes())?);
+    (text.bytes().fold(u8::MAX, u8::min) >= b' ').then_some((text, rest.strip_prefix('"')?))
 }
 
 /// Removes whitespace between JSON tokens, and with it all newlines; `None` if the text is not JSON.
@@ -172,6 +198,23 @@ mod tests {
             let bytes = line(payload);
             let event = read(&bytes).unwrap();
             assert_eq!((event.id, &*event.payload, event.batch), (142, payload, (1, 2)));
+        }
+    }
+
+    #[test]
+    fn the_shortcut_agrees_with_the_general_reader() {
+        for payload in ["{\"sum\":[3]}", "\"ab\"", "\"a\\\"\"", "10"] {
+            let whole = line(payload);
+            assert!(read_usual(std::str::from_utf8(&whole).unwrap(), 0).is_some());
+            let open = &whole[..whole.len() - sealed::SEAL - 1];
+            for (at, new) in (1..=open.len()).flat_map(|at| b"0 -.e\"\\,:[]{}\t".map(|new| (at, new))) {
+                for rest in [&open[at..], open.get(at + 1..).unwrap_or_default()] {
+                    let changed = String::from_utf8([&open[..at], &[new], rest].concat()).unwrap();
+                    let changed = String::from_utf8(sealed::seal(&changed)).unwrap();
+                    let usual = read_usual(&changed, 0);
+                    assert!(usual.is_none() || usual == read_any(&changed, 0), "{changed}");
+                }
+            }
         }
     }
 

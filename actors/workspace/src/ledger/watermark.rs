@@ -12,6 +12,7 @@
 use crate::{Turn, sealed};
 use serde::de::{Deserialize, Deserializer, Error};
 use shared::{Opened, Step};
+use std::io::Write;
 
 /// The size of a slot in bytes.
 pub const SLOT: usize = 256;
@@ -40,8 +41,8 @@ impl Watermarks {
         let slot = |nth: usize| {
             let slot = bytes.get(nth * SLOT..)?;
             let object = slot[..slot.len().min(SLOT)].trim_ascii_end();
-            sealed::checksum(&[object, b"\n"].concat())?;
-            serde_json::from_slice(object).ok()
+            sealed::checksum_of_object(object)?;
+            serde_json::from_str(std::str::from_utf8(object).ok()?).ok()
         };
         Watermarks([slot(0), slot(1)])
     }
@@ -65,15 +66,15 @@ pub fn read(turn: &mut Turn<'_>, file: &Opened) -> Step<Watermarks> {
 
 /// Writes a watermark to a slot.
 pub fn write(turn: &mut Turn<'_>, file: &Opened, slot: usize, mark: Watermark) -> Step<()> {
-    turn.write(file, (slot * SLOT) as u64, &line(mark))
+    turn.part(&file.path, |turn| turn.write(file, (slot * SLOT) as u64, &line(mark)))
 }
 
 /// Encodes a slot.
 fn line(mark: Watermark) -> Vec<u8> {
     let Watermark { boot, inode, end, last } = mark;
-    let object = format!("{{\"boot\":\"{boot:016x}\",\"inode\":{inode},\"end\":{end},\"last\":{last}");
     let mut line = Vec::with_capacity(SLOT);
-    line.extend_from_slice(object.as_bytes());
+    // Writing to a vector does not fail.
+    let _ = write!(line, "{{\"boot\":\"{boot:016x}\",\"inode\":{inode},\"end\":{end},\"last\":{last}");
     sealed::seal_from(&mut line, 0);
     line.pop();
     line.resize(SLOT - 1, b' ');

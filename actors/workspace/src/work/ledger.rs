@@ -8,6 +8,7 @@ use crate::planted::Defect;
 use crate::{Error, Step, Turn};
 use contract::mark;
 use shared::Tried;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -51,25 +52,28 @@ pub fn append(
     keep: bool,
 ) -> Step<Outcome> {
     let held = match &memory.held {
-        Some(held) => held.clone(),
-        None => lock::acquire(turn, locker, DOMAIN)?,
+        Some(held) => Cow::Borrowed(held),
+        None => Cow::Owned(lock::acquire(turn, locker, DOMAIN)?),
     };
     let appended = turn.part(DOMAIN, |turn| {
         let events: Vec<&NewEvent> = requests.iter().flat_map(|request| wanted(&request.question)).collect();
-        ledger::append(turn, &locker.paths, &held, memory.tail.clone(), &events)
+        // Later turns get this from the journal, which clones it.
+        ledger::append(turn, &locker.paths, &held, memory.tail.clone(), &events).map(Arc::new)
     });
-    let (tail, answers) = match appended.tried()? {
-        Ok(appended) => (Some(appended.tail), numbered(requests, appended.first, turn.planted.has(Defect::P70))),
+    let appended = match appended.tried()? {
+        Ok(appended) => Some(appended),
         Err(error) => {
             turn.mark(mark!("program.refused", why = error.to_string()))?;
-            (None, Vec::new())
+            None
         }
     };
-    let keep = keep && tail.is_some();
+    let keep = keep && appended.is_some();
     if !keep {
         lock::release(turn, locker, &held)?;
     }
-    let after = Memory { tail, held: keep.then_some(held), cursor: memory.cursor, pages: Arc::clone(&memory.pages) };
+    let tail = appended.as_ref().map(|appended| appended.tail.clone());
+    let answers = appended.map_or(Vec::new(), |it| numbered(requests, it.first, turn.planted.has(Defect::P70)));
+    let after = Memory { tail, held: keep.then(|| held.into_owned()), cursor: memory.cursor, pages: Arc::clone(&memory.pages) };
     Ok(Outcome::Done(after, answers))
 }
 

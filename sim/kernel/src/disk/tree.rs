@@ -16,7 +16,7 @@ impl FileSystem {
             return Err(DiskError::Invalid);
         }
         let found =
-            names(path).try_fold(ROOT, |at, name| self.directory(at)?.get(name).copied().ok_or(DiskError::NotFound));
+            names(path).try_fold(ROOT, |at, name| entry(self.directory(at)?, name).ok_or(DiskError::NotFound));
         // No directory has an entry `..`, so only paths that were not found need to be checked for it.
         found.map_err(|error| if path.split('/').any(|part| part == "..") { DiskError::Invalid } else { error })
     }
@@ -275,6 +275,14 @@ impl FileSystem {
             }
         }
     }
+}
+
+/// Looks a name up. Most names differ in length, so in a small directory it is faster to try each than to order them.
+fn entry(directory: &BTreeMap<Box<str>, Ino>, name: &str) -> Option<Ino> {
+    if directory.len() > 8 {
+        return directory.get(name).copied();
+    }
+    directory.iter().find_map(|(other, ino)| (**other == *name).then_some(*ino))
 }
 
 /// The components of a path. They are short, so checking each byte is faster than searching for the next slash.
