@@ -3,6 +3,7 @@
 //! | to test | use |
 //! |---|---|
 //! | code that works on a disk, against chosen errors and damage | [`FakeDisk`] |
+//! | one process, message by message, cut off after any effect | [`FakeHost`] |
 //! | a whole cluster in the simulator, under random faults | [`Rig`] |
 //! | a small cluster, in many orders of its messages, exhaustively | [`Explorer`] |
 //! | one service alone, or a judge | `component::alone`, `component::trial` |
@@ -11,8 +12,10 @@
 
 pub mod disk;
 pub mod explorer;
+pub mod host;
 pub mod rig;
 
 pub use disk::FakeDisk;
 pub use explorer::Explorer;
+pub use host::FakeHost;
 pub use rig::{Rig, Run, population};

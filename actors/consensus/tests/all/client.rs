@@ -11,9 +11,10 @@ use consensus::rcs::message::{
 use consensus::rcs::{Command, Limits, Store};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Host, Time};
+use kit::FakeHost;
 use proptest::prelude::{any, prop_assert, proptest};
 use std::collections::BTreeMap;
-use support::host::{Bench, FakeHost, Order};
+use support::host::{Bench, Order};
 
 const RETRY: Retry = Retry {
     first: Duration::from_millis(100),
@@ -37,7 +38,7 @@ impl Bench {
 
     /// The one request that was sent since the last call.
     fn sent(&mut self) -> (u32, Asked<Ask>) {
-        let mut sent = self.host.take();
+        let mut sent = self.all_sent();
         assert_eq!(sent.len(), 1);
         sent.remove(0)
     }
@@ -121,7 +122,7 @@ fn a_silent_leader_is_not_gone_back_to_because_others_name_it() {
     bench.wait();
     assert_eq!(bench.sent().0, other, "the leader was silent");
     assert!(bench.reply(other, request.id, named()).is_none());
-    assert!(bench.host.take().is_empty(), "it is named, and was silent just now");
+    assert!(bench.all_sent().is_empty(), "it is named, and was silent just now");
     bench.wait();
     assert_eq!(bench.sent().0, first);
 }
@@ -135,7 +136,7 @@ fn the_named_leader_is_asked_at_once_and_the_next_question_goes_there() {
     assert!(bench.reply(member, request.id, Answer::Retry { leader: Some(leader) }).is_none());
     assert_eq!(bench.sent().0, leader);
     assert!(bench.reply(member, request.id, Answer::Retry { leader: None }).is_none());
-    assert!(bench.host.take().is_empty(), "a member that was left has no say any more");
+    assert!(bench.all_sent().is_empty(), "a member that was left has no say any more");
     bench.reply(leader, request.id, done(Done::Revoked)).unwrap();
     bench.read();
     assert_eq!(bench.sent().0, leader);
@@ -146,7 +147,7 @@ fn members_that_name_one_another_are_not_asked_for_ever() {
     let mut bench = bench();
     bench.read();
     let mut asked = 0;
-    while let Some((member, request)) = bench.host.take().pop() {
+    while let Some((member, request)) = bench.all_sent().pop() {
         asked += 1;
         bench.reply(member, request.id, Answer::Retry { leader: Some((member + 1) % 3) });
     }
@@ -154,7 +155,7 @@ fn members_that_name_one_another_are_not_asked_for_ever() {
     let before = bench.host.now;
     bench.wait();
     assert!(bench.host.now > before, "and then a wait");
-    assert_eq!(bench.host.take().len(), 1);
+    assert_eq!(bench.all_sent().len(), 1);
 }
 
 #[test]
@@ -164,7 +165,7 @@ fn a_member_that_names_nobody_or_a_stranger_costs_a_wait() {
         bench.read();
         let (member, request) = bench.sent();
         bench.reply(member, request.id, Answer::Retry { leader });
-        assert!(bench.host.take().is_empty());
+        assert!(bench.all_sent().is_empty());
         bench.wait();
         assert_eq!(bench.sent().0, (member + 1) % 3);
     }
@@ -179,7 +180,7 @@ fn a_write_whose_time_is_up_is_unknown_and_the_next_one_overtakes_it() {
     let ended = (0..100).find_map(|_| bench.wait().pop()).unwrap();
     assert_eq!((ended.outcome, ended.sent), (Outcome::Unknown, sent));
     assert!(bench.host.now >= sent + RETRY.deadline.unwrap());
-    bench.host.take();
+    bench.all_sent();
     bench.write("b");
     assert_eq!(id(&bench.sent().1), (7, 2));
     assert!(bench.reply(member, late.id, done(Done::Revoked)).is_none());
@@ -194,8 +195,8 @@ fn a_write_that_was_never_sent_is_known_not_to_be_done() {
     let opened = |(_, request): &(u32, Asked<Ask>)| {
         matches!(request.question, Ask::Do { operation: Operation::OpenSession, .. })
     };
-    assert!(bench.host.take().iter().all(opened));
-    assert!(bench.wait().is_empty() && bench.host.take().is_empty(), "nothing is open any more");
+    assert!(bench.all_sent().iter().all(opened));
+    assert!(bench.wait().is_empty() && bench.all_sent().is_empty(), "nothing is open any more");
 }
 
 #[test]
@@ -285,7 +286,7 @@ fn over_a_bad_network(seed: u64, writes: usize) -> (Cluster, BTreeMap<String, Ou
         if roll(30) == 0 {
             cluster.leader = roll(3) as u32;
         }
-        for (member, request) in bench.host.take() {
+        for (member, request) in bench.all_sent() {
             for _ in 0..[0, 1, 1, 1, 2][roll(5) as usize] {
                 cluster.flights.push(Flight::Asked(member, request.clone()));
             }

@@ -83,17 +83,17 @@ impl Play for Rig {
     fn commit(&mut self, worker: u32, pass: PassId, delivered: &[u64], failed: &[u64]) -> Option<Ended> {
         // The primary has the records before the worker commits.
         let stored = contract::mark!("custody.stored", place = "primary-0/ledger", ids = delivered.to_vec());
-        self.world.custody.observe(&stored).unwrap();
+        self.world.marks.push(stored);
         self.ask(worker, 0, Commit { pass, delivered: delivered.to_vec(), failed: failed.to_vec() })
     }
     fn staging(&self) -> Vec<u64> {
-        self.world.custody.at("edge-0/staging")
+        self.custody().at("edge-0/staging")
     }
     fn active(&self) -> Vec<u64> {
-        self.world.custody.at("edge-0/active")
+        self.custody().at("edge-0/active")
     }
     fn assert_unbroken(&self) {
-        assert_eq!(self.world.broken, None);
+        assert_eq!(self.broken(), None);
     }
 }
 
@@ -128,7 +128,7 @@ fn with_the_active_log_failing_quarantine_takes_the_record() {
     rig.ingest(1);
     rig.world.disk.fail("append", "active.log", 1, DiskError::NoSpace);
     assert_eq!(rig.ingest(2), Some(Ingested::Accepted));
-    assert_eq!(rig.world.custody.at("edge-0/quarantine"), [2]);
+    assert_eq!(rig.custody().at("edge-0/quarantine"), [2]);
     // The torn tail is cut off before the active log takes another record.
     assert_eq!(rig.ingest(3), Some(Ingested::Accepted));
     assert_eq!(rig.active(), [1, 3]);
@@ -144,7 +144,7 @@ fn with_every_file_failing_a_record_is_pending_until_one_takes_it() {
     rig.world.disk.fail("create", "", 2, DiskError::NoSpace);
     assert_eq!(rig.ingest(1), None);
     assert_eq!(rig.count("edge.volatile"), 1);
-    assert!(rig.world.custody.accepted().is_empty());
+    assert!(rig.custody().accepted().is_empty());
     assert_eq!(rig.ingest(1), Some(Ingested::Accepted));
     rig.assert_unbroken();
 }
@@ -186,7 +186,7 @@ fn after_a_failed_sync_nothing_is_appended_behind_it_and_nothing_accepted_is_los
     rig.world.disk.fail("sync", "active.log", 1, DiskError::Io);
     rig.ingest(2);
     rig.ingest(3);
-    assert_eq!(rig.world.custody.at("edge-0/quarantine"), [2, 3]);
+    assert_eq!(rig.custody().at("edge-0/quarantine"), [2, 3]);
     let page = rig.open(A);
     let (_, ids) = rig.rest_of(A, page);
     assert_eq!(ids, [1, 2, 3]);
@@ -340,7 +340,7 @@ fn each_planted_defect_breaks_its_invariant_in_its_directed_schedule() {
         ("P04", staging_clobbered, "E1: record 1 is in no place after edge-0/active was renamed over"),
     ];
     for (defect, schedule, expected) in table {
-        let broken = schedule(&[defect]).world.broken.unwrap_or_default();
+        let broken = schedule(&[defect]).broken().unwrap_or_default();
         assert!(broken.starts_with(expected), "{defect}: {broken:?}");
     }
 }
@@ -454,7 +454,7 @@ fn a_torn_tail_is_repaired_and_rot_is_kept_aside() {
     assert_eq!(rig.staging(), [2, 3], "what can be read is kept");
     assert_eq!(rig.world.disk.logs(), ["active.log", "staging.log"]);
     assert_eq!(rig.world.disk.paths()[0], format!("{file}-damaged"));
-    assert!(rig.world.broken.is_some(), "and the loss of record 1 is stated, not hidden");
+    assert!(rig.broken().is_some(), "and the loss of record 1 is stated, not hidden");
 }
 
 /// Runs into every kind of failure; returns early once the process is cut off.
@@ -486,7 +486,7 @@ fn life(rig: &mut Rig, told: &mut BTreeSet<u64>) {
 fn check_after_crash(rig: &mut Rig, told: &BTreeSet<u64>, at: &str) {
     rig.world.disk.relieve();
     rig.boot().unwrap();
-    let held: BTreeSet<u64> = rig.staging().into_iter().chain(rig.world.custody.at("primary-0/ledger")).collect();
+    let held: BTreeSet<u64> = rig.staging().into_iter().chain(rig.custody().at("primary-0/ledger")).collect();
     assert!(told.is_subset(&held), "{at}: told {told:?}, held {held:?}");
 }
 
@@ -573,7 +573,7 @@ fn random_lives_with_random_errors_and_crashes_break_no_invariant() {
                     }
                 }
             }
-            assert_eq!(rig.world.broken, None, "seed {seed}, step {step}");
+            assert_eq!(rig.broken(), None, "seed {seed}, step {step}");
         }
         rig.power_loss();
         check_after_crash(&mut rig, &told, &format!("seed {seed}"));

@@ -67,7 +67,7 @@ fn records_get_dense_numbers_once_each_and_survive_power_loss() {
     assert_eq!(scan(&mut rig), [(1, 7), (2, 5), (3, 9)]);
     assert_eq!(submit(&mut rig, 9), Some(Submitted::Duplicate(3)));
     assert_eq!(submit(&mut rig, 6), Some(Submitted::Applied(4)));
-    assert_eq!(rig.world.broken, None);
+    assert_eq!(rig.broken(), None);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_failed_sync_halts_before_any_answer_and_the_next_boot_does_not_trust_the_ca
     rig.power_loss();
     rig.boot().unwrap();
     assert_eq!(scan(&mut rig), [(1, 1), (2, 2), (3, 3)], "it was written once more");
-    assert_eq!(rig.world.broken, None);
+    assert_eq!(rig.broken(), None);
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_crash_at_every_effect_and_in_the_recovery_loses_no_applied_record() {
                 let ids: BTreeSet<u64> = rows.iter().map(|row| row.1).collect();
                 assert!(told.is_subset(&ids), "cut {cut}, power {power}, {second:?}: told {told:?}, has {rows:?}");
                 assert_eq!(ids.len(), rows.len(), "no record is there twice");
-                assert_eq!(rig.world.broken, None);
+                assert_eq!(rig.broken(), None);
             }
         }
     }

@@ -4,13 +4,10 @@ use component::service::Due;
 use component::{Answered, Asked, Ctx, Service, Serving};
 use consensus::rcs::client::{Client, Config, Ended};
 use consensus::rcs::message::{Answer, Ask, Operation, Read, Watch};
-use contract::disk::Storage;
-use contract::host::{Identity, Liveness};
 use contract::plan::Directory;
-use contract::timer::{Alarm, Timers};
-use contract::{
-    Actor, Context, Duration, Halt, Host, Inbox, Mark, Message, Payload, Pid, ProcessId, Time, Wall, message,
-};
+use contract::timer::Timers;
+use contract::{Actor, Context, Duration, Halt, Inbox, Message, ProcessId, message};
+use kit::FakeHost;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -74,7 +71,7 @@ impl Bench {
     pub fn new(draws: u64, retry: contract::calls::Retry, poll_patience: Duration) -> Bench {
         let members = (0..3).map(|member| Directory::known(ProcessId(member))).collect();
         let config = Arc::new(Arc::new(Config { members, retry, poll_patience }));
-        let (mut host, mut timers) = (FakeHost { draws, ..FakeHost::default() }, Timers::default());
+        let (mut host, mut timers) = (FakeHost { me: 99, draws, ..FakeHost::default() }, Timers::default());
         let asker = Actor::boot(&config, &mut Context::new(&mut host, &mut timers)).unwrap();
         Bench { asker, timers, host }
     }
@@ -110,57 +107,9 @@ impl Bench {
         }
         std::mem::take(&mut self.asker.service.ended)
     }
-}
 
-/// The requests that were sent, each with its member, and the client's alarms.
-#[derive(Debug, Default)]
-pub struct FakeHost {
-    pub now: Time,
-    pub sent: Vec<(u32, Asked<Ask>)>,
-    pub alarms: Vec<(Time, Alarm)>,
-    pub draws: u64,
-}
-
-impl FakeHost {
-    /// The requests that were sent since the last call.
-    pub fn take(&mut self) -> Vec<(u32, Asked<Ask>)> {
-        std::mem::take(&mut self.sent)
-    }
-}
-
-impl Host for FakeHost {
-    fn me(&self) -> ProcessId {
-        ProcessId(99)
-    }
-    fn identity(&self) -> Identity {
-        Identity { pid: Pid(1), started: 0, boot: 1, host: 0 }
-    }
-    fn liveness(&self, _: Pid) -> Liveness {
-        Liveness::Dead
-    }
-    fn now(&self) -> Time {
-        self.now
-    }
-    fn wall(&self) -> Wall {
-        Wall(0)
-    }
-    fn random(&mut self) -> u64 {
-        // A Weyl sequence with its bits mixed: well distributed, and the same in each run.
-        self.draws = self.draws.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        (self.draws ^ (self.draws >> 29)).wrapping_mul(0xbf58_476d_1ce4_e5b9)
-    }
-    fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
-        let asked = payload.into_any().downcast().expect("only questions are sent");
-        self.sent.push((to.0, *asked));
-    }
-    fn arm(&mut self, alarm: Alarm, after: Duration) {
-        self.alarms.push((self.now + after, alarm));
-    }
-    fn storage(&mut self) -> &mut dyn Storage {
-        unreachable!("nothing here has a disk")
-    }
-    fn mark(&mut self, _: Mark) {}
-    fn choose(&mut self, _: &'static str) -> bool {
-        false
+    /// The requests that were sent since the last call, each with its member.
+    pub fn all_sent(&mut self) -> Vec<(u32, Asked<Ask>)> {
+        self.host.take().into_iter().map(|(to, asked)| (to.0, asked)).collect()
     }
 }

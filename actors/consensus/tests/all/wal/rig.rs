@@ -5,28 +5,14 @@ use consensus::raft::{Configuration, Entry, Hard, MemberId, Payload as Says, Pos
 use consensus::wal::message::{Answer, Ask, Held, Request, Task, Write};
 use consensus::wal::{Config, Log};
 use contract::cell::{Cell, Stop, blueprint};
-use contract::disk::Storage;
-use contract::host::{Host, Identity, Liveness};
 use contract::plan::Directory;
-use contract::timer::Alarm;
-use contract::{Blob, Duration, Mark, Payload, Pid, ProcessId, Time, Wall};
-use kit::FakeDisk;
+use contract::{Blob, Duration, ProcessId};
+use kit::FakeHost;
 use std::sync::Arc;
-
-/// The environment of the process, and what it did there.
-#[derive(Default)]
-pub struct World {
-    pub disk: FakeDisk,
-    pub marks: Vec<Mark>,
-    sent: Vec<Box<dyn Payload>>,
-    alarms: Vec<(Time, Alarm)>,
-    now: Time,
-    random: u64,
-}
 
 /// An append process and a member.
 pub struct Rig {
-    pub world: World,
+    pub world: FakeHost,
     pub config: Config,
     pub session: u64,
     opened: u64,
@@ -73,7 +59,7 @@ impl Rig {
 
     /// Like [`Rig::new`], with this configuration.
     pub fn with(config: Config) -> Rig {
-        let mut rig = Rig { world: World::default(), config, session: 0, opened: 0, cell: None };
+        let mut rig = Rig { world: FakeHost::default(), config, session: 0, opened: 0, cell: None };
         rig.start().unwrap();
         rig.open();
         rig
@@ -147,12 +133,9 @@ impl Rig {
     /// Lets time pass; returns the answers sent meanwhile.
     pub fn wait(&mut self, span: Duration) -> Vec<(u64, Answer)> {
         let end = self.world.now + span;
-        while let Some(index) = self.world.next_alarm(end) {
-            let (at, alarm) = self.world.alarms.remove(index);
-            self.world.now = at.max(self.world.now);
+        while let Some(alarm) = self.world.next_alarm(end) {
             self.cell.as_mut().expect("the process runs").fire(alarm, &mut self.world).unwrap();
         }
-        self.world.now = end;
         self.answers()
     }
 
@@ -176,13 +159,11 @@ impl Rig {
 
     /// How often a mark of that kind was seen.
     pub fn count(&self, kind: &str) -> usize {
-        self.world.marks.iter().filter(|mark| mark.kind == kind).count()
+        self.world.count(kind)
     }
 
     fn answers(&mut self) -> Vec<(u64, Answer)> {
-        let sent = std::mem::take(&mut self.world.sent).into_iter();
-        let answers = sent.map(|payload| *payload.into_any().downcast::<Answered<Request>>().expect("it only answers"));
-        answers.map(|answered| (answered.id, answered.answer)).collect()
+        self.world.take::<Answered<Request>>().into_iter().map(|(_, it)| (it.id, it.answer)).collect()
     }
 }
 
@@ -194,49 +175,4 @@ pub fn saved(answers: Vec<(u64, Answer)>) -> Vec<u64> {
         other => panic!("not about a write: {other:?}"),
     });
     seqs.collect()
-}
-
-impl World {
-    fn next_alarm(&self, end: Time) -> Option<usize> {
-        let due = self.alarms.iter().enumerate().filter(|(_, (at, _))| *at <= end);
-        due.min_by_key(|(index, (at, _))| (*at, *index)).map(|(index, _)| index)
-    }
-}
-
-impl Host for World {
-    fn me(&self) -> ProcessId {
-        ProcessId(0)
-    }
-    fn identity(&self) -> Identity {
-        Identity { pid: Pid(1), started: 0, boot: 1, host: 0 }
-    }
-    fn liveness(&self, _: Pid) -> Liveness {
-        Liveness::Dead
-    }
-    fn now(&self) -> Time {
-        self.now
-    }
-    fn wall(&self) -> Wall {
-        Wall(0)
-    }
-    fn random(&mut self) -> u64 {
-        self.random += 1;
-        self.random
-    }
-    fn send(&mut self, _: ProcessId, payload: Box<dyn Payload>) {
-        self.sent.push(payload);
-    }
-    fn arm(&mut self, alarm: Alarm, after: Duration) {
-        let at = self.now + after;
-        self.alarms.push((at, alarm));
-    }
-    fn storage(&mut self) -> &mut dyn Storage {
-        &mut self.disk
-    }
-    fn mark(&mut self, mark: Mark) {
-        self.marks.push(mark);
-    }
-    fn choose(&mut self, _: &'static str) -> bool {
-        false
-    }
 }
