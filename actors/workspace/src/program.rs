@@ -11,13 +11,14 @@
 //! ledger's lock is kept for a few batches.
 
 use crate::lock::{Limits, Locker};
+use crate::message::Ask;
 use crate::paths::Paths;
 use crate::planted::Planted;
 use crate::work::{self, Memory, Outcome, Request, Work};
 use crate::{Error, Turn};
-use component::{Ctx, Service};
+use component::{Ctx, Service, To};
 use contract::{Duration, Halt, mark};
-use shared::{Journal, Over, Stop};
+use shared::{Journal, Over, Pace, Stop};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -32,6 +33,8 @@ component::config! {
         read_bytes: usize = bytes(65_536, 1_024..=1_048_576, "bytes of the ledger that are read at a time"),
         sweep_every: Duration = millis(5_000, 200..=20_000, "time between two sweeps of a program"),
         start_again: Duration = millis(200, 10..=1_000, "time before a program that could not start tries again"),
+        long_turns: bool = shortcut("whether a program makes several disk calls before another one may run"),
+        programs: Vec<To<Ask>> = here("program"),
         planted: Planted = planted(),
     }
 }
@@ -143,6 +146,12 @@ impl Program {
     fn turn(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some((work, mut journal)) = self.work.take() else { return Ok(()) };
         let mut turn = Turn::once(ctx.parts().0, &mut journal, self.config.planted);
+        // Until it has a ticket, a program only makes directories and files of its own.
+        turn.pace = match (self.config.long_turns, self.config.programs.len() == 1 || self.locker.is_none()) {
+            (false, _) => Pace::OneCall,
+            (true, true) => Pace::Alone,
+            (true, false) => Pace::OneChange,
+        };
         match work::run(&mut turn, &self.config, self.locker.as_ref(), &self.ledger, &work) {
             Ok(outcome) => self.end(work, outcome, ctx),
             Err(Stop::Over(Over(after))) => {

@@ -76,6 +76,10 @@ pub fn rate(default: u64, range: RangeInclusive<u64>, about: &'static str) -> So
 pub fn flag(default: bool, about: &'static str) -> Source {
     Source::Knob(Knob::flag("", about, default))
 }
+/// A switch that makes runs shorter, and may hide a bug. Seeds leave it off; `shrink` turns it on if the failure remains.
+pub fn shortcut(about: &'static str) -> Source {
+    Source::Knob(Knob { steady: true, ..Knob::flag("", about, false) })
+}
 /// A process on the same node; for a list every `process-0`, `process-1` ...
 pub fn here(process: &'static str) -> Source {
     Source::Here(process)

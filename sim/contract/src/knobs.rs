@@ -36,30 +36,32 @@ pub struct Knob {
     pub least: u64,
     /// The largest legal value.
     pub most: u64,
+    /// Whether seeds leave it alone: only scenario files and `shrink` set it.
+    pub steady: bool,
 }
 
 impl Knob {
     /// A number of items.
     pub const fn count(name: &'static str, about: &'static str, default: u64, least: u64, most: u64) -> Knob {
-        Knob { name, about, unit: Unit::Count, default, least, most }
+        Knob { name, about, unit: Unit::Count, default, least, most, steady: false }
     }
     /// A size in bytes.
     pub const fn bytes(name: &'static str, about: &'static str, default: u64, least: u64, most: u64) -> Knob {
-        Knob { name, about, unit: Unit::Bytes, default, least, most }
+        Knob { name, about, unit: Unit::Bytes, default, least, most, steady: false }
     }
     /// A duration; arguments in milliseconds.
     pub const fn millis(name: &'static str, about: &'static str, default: u64, least: u64, most: u64) -> Knob {
         const MS: u64 = 1_000_000;
-        Knob { name, about, unit: Unit::Time, default: default * MS, least: least * MS, most: most * MS }
+        Knob { name, about, unit: Unit::Time, default: default * MS, least: least * MS, most: most * MS, steady: false }
     }
     /// A rate; arguments in events per second.
     pub const fn rate(name: &'static str, about: &'static str, default: u64, least: u64, most: u64) -> Knob {
         const M: u64 = 1_000_000;
-        Knob { name, about, unit: Unit::Rate, default: default * M, least: least * M, most: most * M }
+        Knob { name, about, unit: Unit::Rate, default: default * M, least: least * M, most: most * M, steady: false }
     }
     /// A switch.
     pub const fn flag(name: &'static str, about: &'static str, default: bool) -> Knob {
-        Knob { name, about, unit: Unit::Flag, default: default as u64, least: 0, most: 1 }
+        Knob { name, about, unit: Unit::Flag, default: default as u64, least: 0, most: 1, steady: false }
     }
 }
 

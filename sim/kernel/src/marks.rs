@@ -20,6 +20,11 @@ impl Marks {
         into.extend(self.0.drain(..certain));
     }
 
+    /// Whether `process` has a mark that is later than `now`.
+    pub fn awaits(&self, process: ProcessId, now: u64) -> bool {
+        self.0.iter().any(|mark| mark.process == process && mark.at.0 > now)
+    }
+
     /// Removes the marks of `process` that are later than `now`.
     pub fn cut(&mut self, process: ProcessId, now: u64) {
         self.0.retain(|mark| mark.process != process || mark.at.0 <= now);

@@ -175,10 +175,7 @@ impl Host for Scope<'_> {
         if me.pid == pid {
             return Liveness::Alive { started: me.started };
         }
-        let has_pid = |id: &&ProcessId| {
-            let process = &self.world.processes[id.0 as usize];
-            process.is_up() && process.pid == pid
-        };
+        let has_pid = |id: &&ProcessId| self.world.has_pid(**id, pid);
         let Some(&found) = self.world.topology.on(self.node).iter().find(has_pid) else { return Liveness::Dead };
         if let Some(slot) = self.world.keeps_apart(self.node, self.process, found) {
             self.kept_from.set(Some(slot));

@@ -430,11 +430,16 @@ impl World {
         let most = self.settings.pid_max.max(on_node.len() as u32 + 2);
         loop {
             let pid = self.nodes[node.0 as usize].allocate_pid(most);
-            let mut others = on_node.iter().map(|other| &self.processes[other.0 as usize]);
-            if !others.any(|other| other.is_up() && other.pid == pid) {
+            if !on_node.iter().any(|other| self.has_pid(*other, pid)) {
                 return pid;
             }
         }
+    }
+
+    /// Whether a process runs under that id. One that halts runs to the end of its handler, where its exit is marked.
+    pub(crate) fn has_pid(&self, process: ProcessId, pid: contract::Pid) -> bool {
+        let it = &self.processes[process.0 as usize];
+        it.pid == pid && (it.is_up() || self.marks.awaits(process, self.now))
     }
 
     /// Records a mark in the order of its time.

@@ -86,7 +86,7 @@ impl Draws {
     }
 
     /// True with a probability of 1 in `n`.
-    fn one_in(self, decision: &str, n: u64) -> bool {
+    pub(crate) fn one_in(self, decision: &str, n: u64) -> bool {
         below(&mut self.stream(decision), n) == 0
     }
 }
@@ -223,7 +223,7 @@ fn turned_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Kno
     let turning = scenario.swarm.knobs && draws.one_in("knobs", 2);
     let turned = |group: &Group, written: &Knobs| {
         let mut knobs = written.clone();
-        for knob in group.role.knobs.iter().filter(|knob| !group.set.contains_key(knob.name)) {
+        for knob in group.role.knobs.iter().filter(|knob| !knob.steady && !group.set.contains_key(knob.name)) {
             let key = format!("knob/{}/{}", group.role.name, knob.name);
             if draws.one_in(&format!("{key}/turned"), 4) {
                 knobs.set(knob, turn(knob, &mut draws.stream(&key)));

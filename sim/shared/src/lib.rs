@@ -40,7 +40,7 @@ pub use calls::Opened;
 pub use files::{Durability, Sum};
 pub use process::Process;
 pub use stop::{Failed, Failure, Over, Step, Stop, Tried};
-pub use turn::{Journal, Turn};
+pub use turn::{Journal, Pace, Turn};
 
 #[cfg(test)]
 mod tests;

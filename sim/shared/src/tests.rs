@@ -1,6 +1,6 @@
 //! Tests that an operation behaves the same in a program and in an actor.
 
-use crate::{Journal, Over, Process, Step, Stop, Tried, Turn};
+use crate::{Journal, Over, Pace, Process, Step, Stop, Tried, Turn};
 use contract::{Disk, DiskError, Duration, Mark, Open};
 use kit::FakeDisk;
 
@@ -79,6 +79,28 @@ fn a_failure_is_the_outcome_of_a_part_and_says_what_and_where() {
         );
         assert_eq!(journal.len(), 1);
     }
+}
+
+#[test]
+fn the_pace_says_how_many_turns_an_operation_takes() {
+    let operation = |turn: &mut Turn<'_>| -> Step<()> {
+        turn.unlink("a")?;
+        turn.stat("a")?;
+        turn.now()?;
+        turn.stat("b")?;
+        turn.unlink("b").map(drop)
+    };
+    let turns = [Pace::OneCall, Pace::OneChange, Pace::Alone].map(|pace| {
+        let (mut disk, mut process, mut journal) = (FakeDisk::default(), process(), Journal::default());
+        let mut turn = || {
+            process.turn(&mut Disk::new(&mut disk), &mut journal, (), |turn| {
+                turn.pace = pace;
+                operation(turn)
+            })
+        };
+        (1..).find(|_| turn().is_ok())
+    });
+    assert_eq!(turns, [Some(4), Some(3), Some(1)]);
 }
 
 /// Runs two operations, the second with the journal of the first.

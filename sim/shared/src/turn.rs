@@ -127,10 +127,31 @@ pub struct Turn<'t, P = ()> {
     run: Run<'t>,
     /// The index of the next journal entry to answer from.
     next: usize,
-    /// Whether this turn has made a disk call.
-    spent: bool,
+    /// How much this turn does.
+    pub pace: Pace,
+    /// The most that the next new call may do in this turn; `None` once the turn is over.
+    room: Option<Reach>,
     /// How many nested parts are running.
     depth: usize,
+}
+
+/// How much one turn of an actor does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pace {
+    /// One disk call, so that other processes can run between any two.
+    OneCall,
+    /// One disk call and the reads that follow it. Runs are shorter, and some races cannot happen in them.
+    OneChange,
+    /// Everything up to the next wait. Only for operations on files that no other process uses.
+    Alone,
+}
+
+/// What a call does to the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reach {
+    Nothing,
+    Reads,
+    Changes,
 }
 
 enum Run<'t> {
@@ -142,7 +163,15 @@ enum Run<'t> {
 impl<'t, P> Turn<'t, P> {
     /// Starts a run that makes at most one new disk call.
     pub fn once(host: &'t mut dyn Host, journal: &'t mut Journal, planted: P) -> Self {
-        Turn { host, planted, run: Run::Once(journal), next: 0, spent: false, depth: 0 }
+        Turn {
+            host,
+            planted,
+            run: Run::Once(journal),
+            next: 0,
+            pace: Pace::OneCall,
+            room: Some(Reach::Changes),
+            depth: 0,
+        }
     }
 
     /// Runs `operation` to its end. `sleep` must block for the given time.
@@ -158,20 +187,45 @@ impl<'t, P> Turn<'t, P> {
         P: Default,
     {
         let run = Run::Through(sleep);
-        let mut turn = Turn { host, planted: P::default(), run, next: 0, spent: false, depth: 0 };
+        let mut turn = Turn {
+            host,
+            planted: P::default(),
+            run,
+            next: 0,
+            pace: Pace::OneCall,
+            room: Some(Reach::Changes),
+            depth: 0,
+        };
         operation(&mut turn).tried().unwrap_or_else(|Over(_)| unreachable!("without a journal no call ends the turn"))
     }
 
     /// The journal's answer to this call, or `None` if the call has to be made now.
-    fn known<T: Answer + Clone>(&mut self, call: &Call<'_>) -> Result<Option<T>, Over> {
+    fn known<T: Answer + Clone>(&mut self, reach: Reach, call: &Call<'_>) -> Result<Option<T>, Over> {
         let Run::Once(journal) = &self.run else { return Ok(None) };
         let Some(entry) = journal.entries.get(self.next) else {
-            // Other processes may run between any two calls, also between the last one and this one.
-            return if self.spent { Err(Over(Duration::ZERO)) } else { Ok(None) };
+            return self.spend(reach).map(|()| None);
         };
-        assert!(journal.matches(entry, call), "an operation asks for {call:?} where its earlier runs asked for {:?}", journal.call(entry));
+        assert!(
+            journal.matches(entry, call),
+            "an operation asks for {call:?} where its earlier runs asked for {:?}",
+            journal.call(entry)
+        );
         self.next += 1;
         Ok(Some(recall(&entry.answer)))
+    }
+
+    /// Ends the turn unless there is room in it for a new call.
+    fn spend(&mut self, reach: Reach) -> Result<(), Over> {
+        let room = self.room.filter(|room| reach <= *room).ok_or(Over(Duration::ZERO))?;
+        self.room = match (self.pace, reach) {
+            (Pace::Alone, _) => Some(room),
+            (_, Reach::Nothing) if room == Reach::Changes => Some(room),
+            // Other processes may run between any two calls, also between a disk call and a look at the clock.
+            (Pace::OneCall, _) => None,
+            // All calls of a turn see the disk as it was when the turn began, so none may follow a later mark or time.
+            (Pace::OneChange, _) => Some(reach.min(Reach::Reads)),
+        };
+        Ok(())
     }
 
     fn note<T: Answer + Clone>(&mut self, call: Call<'_>, answer: &T) {
@@ -184,14 +238,13 @@ impl<'t, P> Turn<'t, P> {
     /// Answers from the journal, or makes the call and records its answer.
     pub(crate) fn ask<T: Answer + Clone>(
         &mut self,
-        on_disk: bool,
+        reach: Reach,
         call: Call<'_>,
         act: impl FnOnce(&mut dyn Host) -> T,
     ) -> Result<T, Over> {
-        if let Some(answer) = self.known(&call)? {
+        if let Some(answer) = self.known(reach, &call)? {
             return Ok(answer);
         }
-        self.spent = on_disk;
         let answer = act(self.host);
         self.note(call, &answer);
         Ok(answer)
@@ -251,8 +304,8 @@ impl<'t, P> Turn<'t, P> {
             return Ok(());
         }
         // Waiting does not touch the disk, so it may follow a disk call in the same turn.
-        self.spent = false;
-        if self.known::<()>(&call)?.is_some() {
+        self.room = self.room.or(Some(Reach::Nothing));
+        if self.known::<()>(Reach::Nothing, &call)?.is_some() {
             return Ok(());
         }
         self.note(call, &());
@@ -265,8 +318,7 @@ impl<'t, P> Turn<'t, P> {
     /// [`Over`].
     pub fn mark(&mut self, mark: Mark) -> Result<(), Over> {
         let call = Call::of("mark", "", With::Mark(Cow::Borrowed(&mark)));
-        if self.known::<()>(&call)?.is_none() {
-            self.spent = false;
+        if self.known::<()>(Reach::Nothing, &call)?.is_none() {
             self.note(call, &());
             self.host.mark(mark);
         }
@@ -280,6 +332,6 @@ impl<'t, P> Turn<'t, P> {
     #[track_caller]
     pub fn mark_with(&mut self, make: impl FnOnce() -> Mark) -> Result<(), Over> {
         let call = Call::of("mark", "", With::Place(Location::caller(), self.depth));
-        self.ask(false, call, |host| host.mark(make()))
+        self.ask(Reach::Nothing, call, |host| host.mark(make()))
     }
 }

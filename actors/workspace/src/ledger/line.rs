@@ -108,7 +108,8 @@ pub fn read(line: &[u8]) -> Option<Event> {
     let line = std::str::from_utf8(line).ok()?;
     let event = read_usual(line, crc).or_else(|| read_any(line, crc))?;
     let (place, count) = event.batch;
-    (place >= 1 && place <= count && count as usize <= BATCH_EVENTS_MAX && event.id >= u64::from(place)).then_some(event)
+    (place >= 1 && place <= count && count as usize <= BATCH_EVENTS_MAX && event.id >= u64::from(place))
+        .then_some(event)
 }
 
 fn read_any(line: &str, crc: u32) -> Option<Event> {

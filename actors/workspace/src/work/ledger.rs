@@ -73,7 +73,8 @@ pub fn append(
     }
     let tail = appended.as_ref().map(|appended| appended.tail.clone());
     let answers = appended.map_or(Vec::new(), |it| numbered(requests, it.first, turn.planted.has(Defect::P70)));
-    let after = Memory { tail, held: keep.then(|| held.into_owned()), cursor: memory.cursor, pages: Arc::clone(&memory.pages) };
+    let after =
+        Memory { tail, held: keep.then(|| held.into_owned()), cursor: memory.cursor, pages: Arc::clone(&memory.pages) };
     Ok(Outcome::Done(after, answers))
 }
 

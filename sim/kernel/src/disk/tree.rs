@@ -15,8 +15,7 @@ impl FileSystem {
         if path.starts_with('/') {
             return Err(DiskError::Invalid);
         }
-        let found =
-            names(path).try_fold(ROOT, |at, name| entry(self.directory(at)?, name).ok_or(DiskError::NotFound));
+        let found = names(path).try_fold(ROOT, |at, name| entry(self.directory(at)?, name).ok_or(DiskError::NotFound));
         // No directory has an entry `..`, so only paths that were not found need to be checked for it.
         found.map_err(|error| if path.split('/').any(|part| part == "..") { DiskError::Invalid } else { error })
     }

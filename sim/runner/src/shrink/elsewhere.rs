@@ -3,11 +3,13 @@
 //! A minimal scenario is only minimal along one path of the search. Its runs are short, so thousands of similar runs cost
 //! less than that path did, and some of them fail the same way after fewer events.
 
+use super::knobs::is_few;
 use super::redraw::{sooner, worlds};
 use super::search::Search;
 use crate::draw::{Draws, below};
 use crate::scenario::parse_fault::takes_peers;
 use crate::scenario::{FaultAsk, Scenario};
+use crate::units::Bounds;
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Scope, Span};
@@ -44,12 +46,22 @@ pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
     shortest.map(|found| search.adopt(found)).is_some()
 }
 
-/// The world at another seed, with some of its requests and faults, and the faults at other times.
+/// The world at another seed, with some of its requests, processes and faults, the faults at other times, and mostly with
+/// the shortcuts of its components.
 fn other(world: &Scenario, seed: u64) -> Scenario {
     let mut other = world.clone();
     other.seed = Some(seed);
     let mut rng = Draws { seed }.stream("shrink");
     other.limits.requests = 1 + (below(&mut rng, world.limits.requests.max(1)) >> below(&mut rng, 8));
+    for group in &mut other.groups {
+        for knob in group.role.knobs.iter().filter(|knob| (knob.steady || is_few(knob)) && knob.least < knob.most) {
+            let value =
+                if knob.steady { knob.most } else { knob.least + below(&mut rng, knob.default - knob.least + 1) };
+            if below(&mut rng, 4) > 0 && value != knob.default {
+                group.set.insert(knob.name, Bounds::exactly(value));
+            }
+        }
+    }
     let faults_max = below(&mut rng, FAULTS_MAX + 1) as usize;
     while other.faults.len() > faults_max {
         let gone = below(&mut rng, other.faults.len() as u64) as usize;

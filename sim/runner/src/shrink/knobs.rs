@@ -6,6 +6,7 @@
 use super::search::Search;
 use crate::scenario::Scenario;
 use crate::units::Bounds;
+use contract::knobs::{Knob, Unit};
 use contract::time::{Duration, nanos};
 use kernel::Span;
 
@@ -47,7 +48,8 @@ fn turn(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
     let now = set.unwrap_or(knob.default);
     let base = search.current.clone();
     let most = knob.default.max(1).saturating_mul(MOST_TIMES).min(knob.most);
-    let values = [knob.least, most].into_iter().filter(move |value| *value != now);
+    let fewer = (is_few(knob) && now > knob.least + 1).then(|| now - 1);
+    let values = [knob.least, most].into_iter().chain(fewer).filter(move |value| *value != now);
     let candidates = values.flat_map(|value| SCALES.map(|scale| (value, scale))).map(move |(value, scale)| {
         let mut scenario = base.clone();
         scenario.groups[group].set.insert(knob.name, Bounds::exactly(value));
@@ -56,6 +58,11 @@ fn turn(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
     });
     let found = search.bench.first_within(events_max, candidates);
     found.map(|found| search.adopt(found)).is_some()
+}
+
+/// Whether a knob counts so few things, such as processes, that each one matters.
+pub(super) fn is_few(knob: &Knob) -> bool {
+    knob.unit == Unit::Count && knob.most <= 8
 }
 
 /// Makes all scripted faults strike earlier and last less long.
