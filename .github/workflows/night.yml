@@ -1,5 +1,5 @@
-# Sweeps new seeds and keeps one issue per cause; on a pull request, only replays the open issues. Call it from a workflow of
-# your own, as the book's chapter "From a red night to a proven fix" shows.
+# Sweeps new seeds and keeps one issue per cause; on a pull request, replays the open issues and sweeps what the change
+# touches. Call it from a workflow of your own, as the book's chapter "From a red night to a proven fix" shows.
 name: night
 
 on:
@@ -34,6 +34,13 @@ jobs:
             mkdir results/open && cp -r open results/open/scenarios
             target/release/stormproof sweep open --out results/open --shrink-time 0 --github || true
           fi
+      - if: github.event_name == 'pull_request'
+        name: sweep the change
+        run: |
+          git fetch --depth 1 origin "$GITHUB_BASE_REF"
+          mapfile -t changed < <(git diff --name-only FETCH_HEAD HEAD)
+          target/release/stormproof sweep scenarios/fast scenarios/regress --time 1m --out results/new --github \
+            --changed "${changed[@]}"
       - if: github.event_name != 'pull_request'
         uses: actions/cache/restore@v4
         with: { path: results/new/nights.jsonl, key: "nights-${{ github.run_id }}", restore-keys: nights- }

@@ -47,6 +47,9 @@ impl Project {
     fn check(&self, line: &str, code: i32, parts: &[&str]) {
         let (exit, said) = self.run(env!("CARGO_BIN_EXE_stormproof"), &line.split(' ').collect::<Vec<_>>());
         assert!(exit == code && parts.iter().all(|part| said.contains(part)), "exit {exit}\n{said}");
+        if let Some((command, _)) = line.split_once(' ').filter(|_| line.contains("--json")) {
+            runner::outputs::check(command, said.lines().last().unwrap()).unwrap();
+        }
     }
 }
 
@@ -84,7 +87,7 @@ fn prove_demands_evidence() {
     project.program(None, "never failed");
     project.check(prove, 6, &["no fresh seed fails this way at HEAD"]);
     project.program(Some(("lost", 1)), "rare");
-    project.check(prove, 6, &["only 1 of"]);
+    project.check(&format!("{prove} --json"), 6, &["only 1 of"]);
     project.program(Some(("lost", 9)), "often");
     project.check(prove, 0, &["30 fresh seeds pass (30 distinct)", "Fixed: 9 of 30", "fewer than 1 in 10"]);
 

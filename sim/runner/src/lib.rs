@@ -20,6 +20,7 @@ pub mod explore;
 mod judge;
 mod legible;
 pub mod liveness;
+pub mod outputs;
 mod panics;
 mod parallel;
 mod program;

@@ -1,5 +1,5 @@
 //! The token that replays a failure: `SP1:PATH:hash=H:seed=N:sig=S:fp=F`. The token of an explored run also has
-//! `by=STRATEGY` and `forks=PATH` between seed and signature, unless they are the defaults.
+//! `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless they are the defaults.
 
 use crate::scenario::{Fork, Strategy, fork};
 use clap::ValueEnum;
@@ -13,6 +13,8 @@ pub struct Token {
     pub hash: u32,
     pub seed: u64,
     pub strategy: Strategy,
+    /// The kind of mark that faults were aimed at.
+    pub aim: Option<String>,
     /// When other seeds take over.
     pub forks: Vec<Fork>,
     /// The digest of the failure's signature; `None` for a run that passed.
@@ -46,7 +48,7 @@ impl Token {
             Ok(value.to_owned())
         };
         let (fingerprint, signature) = (last("fp")?, last("sig")?);
-        let (forks, by) = (last("forks").ok(), last("by").ok());
+        let (forks, aim, by) = (last("forks").ok(), last("aim").ok(), last("by").ok());
         let (seed, hash) = (last("seed")?, last("hash")?);
         let bad = |what: &str, value: &str| format!("the token's {what} `{value}` is not a number");
         Ok(Token {
@@ -56,6 +58,7 @@ impl Token {
             strategy: by.map_or(Ok(Strategy::default()), |name| {
                 Strategy::from_str(&name, false).map_err(|_| format!("the token's strategy `{name}` is not known"))
             })?,
+            aim,
             forks: forks.map_or(Ok(Vec::new()), |path| fork::parse(&path))?,
             signature: match &*signature {
                 "passed" => None,
@@ -88,6 +91,9 @@ impl fmt::Display for Token {
         if self.strategy != Strategy::default() {
             write!(f, ":by={}", self.strategy.name())?;
         }
+        if let Some(mark) = &self.aim {
+            write!(f, ":aim={mark}")?;
+        }
         if !self.forks.is_empty() {
             write!(f, ":forks={}", fork::show(&self.forks))?;
         }
@@ -109,7 +115,8 @@ mod tests {
                 (Strategy::Biased, vec![Fork { at: Time(12), seed: 3 }, Fork { at: Time(13), seed: u64::MAX }]),
             ] {
                 let (path, hash, seed, fingerprint) = (path.to_owned(), 7, u64::MAX, 0xfeed);
-                let token = Token { path, hash, seed, strategy, forks, signature, fingerprint };
+                let aim = signature.map(|_| "edge.acked".to_owned());
+                let token = Token { path, hash, seed, strategy, aim, forks, signature, fingerprint };
                 assert_eq!(Token::parse(&token.to_string()), Ok(token));
             }
         }

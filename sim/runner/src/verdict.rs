@@ -36,6 +36,9 @@ pub struct Verdict {
     /// The strategy that planned the run.
     #[serde(default, skip_serializing_if = "is_usual")]
     pub strategy: Strategy,
+    /// The kind of mark that its faults were aimed at.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub aim: Option<String>,
     /// When other seeds took over.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "fork")]
     pub forks: Vec<Fork>,
@@ -98,6 +101,7 @@ impl Verdict {
             hash: scenario.hash,
             seed,
             strategy: scenario.strategy,
+            aim: scenario.aim.clone(),
             forks: scenario.forks.clone(),
             undecided: judge.panel.undecided().into_iter().map(|(oracle, count)| (oracle.into(), count)).collect(),
             coverage: judge.coverage(),
@@ -169,6 +173,7 @@ impl Verdict {
             hash: self.hash as u32,
             seed: self.seed,
             strategy: self.strategy,
+            aim: self.aim.clone(),
             forks: self.forks.clone(),
             signature: self.signature.as_deref().map(Token::digest),
             fingerprint: self.fingerprint.unwrap_or(0),

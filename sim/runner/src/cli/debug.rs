@@ -19,6 +19,9 @@ pub struct DebugArgs {
     /// script, if there is one.
     #[arg(long)]
     batch: bool,
+    /// Prints each answer of --script and --batch as a JSON object.
+    #[arg(long)]
+    json: bool,
 }
 
 /// Opens the run and debugs it on the terminal or by a script.
@@ -32,11 +35,11 @@ pub fn debug(session: &mut Session<'_, '_>, args: &DebugArgs) -> Outcome {
             session.refused(format!("cannot read script `{}`: {error}; name another file", path.display()))
         })?;
         let lines = text.lines().map(str::to_owned);
-        played = Some(play(session, &mut debugger, &path.display().to_string(), lines)?);
+        played = Some(play(session, &mut debugger, &path.display().to_string(), lines, args.json)?);
     }
     if args.batch {
         let lines = std::io::stdin().lock().lines().map_while(Result::ok);
-        played = Some(play(session, &mut debugger, "standard input", lines)?);
+        played = Some(play(session, &mut debugger, "standard input", lines, args.json)?);
     }
     match played {
         Some(exit) => Ok(exit),
@@ -51,14 +54,20 @@ fn play(
     debugger: &mut Debugger,
     name: &str,
     lines: impl Iterator<Item = String>,
+    json: bool,
 ) -> Outcome {
     for (line, number) in lines.zip(1..).filter(|(line, _)| !line.trim().is_empty()) {
-        session.console.say(format!("> {}", line.trim()));
+        if !json {
+            session.console.say(format!("> {}", line.trim()));
+        }
         let answer = debugger.execute(&line).map_err(|why| session.refused(format!("{name}:{number}: {why}")))?;
         if answer.quit {
             break;
         }
-        answer.lines.iter().for_each(|line| session.console.say(line));
+        match json {
+            true => session.console.say(serde_json::json!({ "command": line.trim(), "answer": answer.lines })),
+            false => answer.lines.iter().for_each(|line| session.console.say(line)),
+        }
     }
     Ok(debugger.exit())
 }

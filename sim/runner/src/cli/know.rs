@@ -5,7 +5,7 @@ use crate::console::Tone;
 use crate::exit::Exit;
 use crate::registry::{DefectInfo, Registry};
 use crate::scenario::knob;
-use crate::schema;
+use crate::{outputs, schema};
 use contract::knobs::{Knob, Unit};
 use contract::plan::{Role, RoleKind};
 use kernel::FaultKind;
@@ -13,17 +13,21 @@ use oracles::OracleKind;
 use serde_json::{Value, json};
 
 /// Validates scenario files.
-pub fn check(session: &mut Session<'_, '_>, paths: &[String]) -> Outcome {
+pub fn check(session: &mut Session<'_, '_>, paths: &[String], as_json: bool) -> Outcome {
     for scenario in session.load_all(paths)? {
         let (nodes, faults) = (scenario.node_names().len(), scenario.faults.len());
-        session.console.say(format!("{}: ok, {nodes} nodes, {faults} faults", scenario.path));
+        match as_json {
+            true => session.console.say(json!({ "scenario": scenario.path, "nodes": nodes, "faults": faults })),
+            false => session.console.say(format!("{}: ok, {nodes} nodes, {faults} faults", scenario.path)),
+        }
     }
     Ok(Exit::Passed)
 }
 
-/// Prints the JSON Schema.
-pub fn schema(session: &mut Session<'_, '_>) -> Outcome {
-    session.console.say(format!("{:#}", schema::schema(session.registry)));
+/// Prints the JSON Schema of a command's output, or else of scenario files.
+pub fn schema(session: &mut Session<'_, '_>, command: Option<&str>) -> Outcome {
+    let schema = command.map_or_else(|| schema::schema(session.registry), outputs::schema);
+    session.console.say(format!("{schema:#}"));
     Ok(Exit::Passed)
 }
 

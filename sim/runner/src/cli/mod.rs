@@ -78,6 +78,7 @@ Faults that real processes cannot be given are left out of all runs. The exit co
   stormproof sweep scenarios/fast --seeds 0..10000 --out results --junit results/junit.xml
   stormproof sweep scenarios/fast --time 10m --shard 2/8 --github
   stormproof sweep scenarios/fast --seeds 0..1000000 --out results --resume
+  stormproof sweep scenarios/fast scenarios/regress --time 1m --changed $(git diff --name-only origin/main)
   stormproof sweep scenarios/fast --until-quiet --save-regressions
   stormproof sweep scenarios/fast/edge_custody.toml --strategy biased --events 1000000
   stormproof sweep scenarios/fast --seeds 0..1000000 --queue nats://queue.example.com:4222
@@ -182,10 +183,18 @@ Exit 1 if one is missed in some range, or first caught by another oracle than st
         /// Scenario files, or folders of them.
         #[arg(required = true)]
         paths: Vec<String>,
+        /// Prints a JSON object for each file.
+        #[arg(long)]
+        json: bool,
     },
-    /// Prints the JSON Schema of scenario files, with this build's roles, knobs, faults and oracles.
-    #[command(after_help = "Examples:\n  stormproof schema > scenario.schema.json")]
-    Schema,
+    /// Prints the JSON Schema of scenario files, with this build's roles, knobs, faults and oracles, or that of a
+    /// command's JSON.
+    #[command(after_help = "Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema explain")]
+    Schema {
+        /// The command whose lines of JSON to describe.
+        #[arg(value_parser = clap::builder::PossibleValuesParser::new(crate::outputs::commands()))]
+        command: Option<String>,
+    },
     /// Lists what scenario files can name: roles and workloads with their knobs, faults, oracles, defects.
     #[command(after_help = "Examples:\n  stormproof list\n  stormproof list --json")]
     List {
@@ -264,8 +273,8 @@ pub fn execute(
         Command::New(args) => new::new(&mut session, &args),
         #[cfg(feature = "terminal")]
         Command::Completions { shell } => completions(&mut session, shell),
-        Command::Check { paths } => know::check(&mut session, &paths),
-        Command::Schema => know::schema(&mut session),
+        Command::Check { paths, json } => know::check(&mut session, &paths, json),
+        Command::Schema { command } => know::schema(&mut session, command.as_deref()),
         Command::List { json } => know::list(&mut session, json),
         Command::RealProcess { args, process } => real_run::process(&mut session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(&mut session, args),
@@ -358,8 +367,9 @@ impl Session<'_, '_> {
         if scenario.hash as u32 != token.hash {
             self.console.note(format!("warning: {} has changed since the token was made", token.path));
         }
-        let Token { seed, strategy, ref forks, .. } = token;
-        let planned = again(&scenario, self.registry, seed, strategy, forks).map_err(|error| self.refused(error))?;
+        let Token { seed, strategy, ref aim, ref forks, .. } = token;
+        let planned = again(&scenario, self.registry, seed, strategy, aim.as_deref(), forks)
+            .map_err(|error| self.refused(error))?;
         Ok((planned, token))
     }
 

@@ -20,13 +20,13 @@ pub fn failure(session: &mut Session<'_, '_>, file: &Path, scenario: &Scenario, 
         return Ok(());
     }
     let expected = (verdict.signature.as_deref(), verdict.fingerprint);
-    let (by, forks) = (verdict.strategy, &verdict.forks);
-    if by == Strategy::Uniform && forks.is_empty() && scenario.like.is_none() {
+    let (by, aim, forks) = (verdict.strategy, verdict.aim.as_deref(), &verdict.forks);
+    if by == Strategy::Uniform && aim.is_none() && forks.is_empty() && scenario.like.is_none() {
         let text = text_of(scenario).map_err(|why| session.broken(why))?;
         return write(session, file, scenario, &text, verdict.seed, expected);
     }
     // The file alone does not describe this run, so the recording holds the scenario as the strategy changed it.
-    let explored = again(scenario, session.registry, verdict.seed, by, forks);
+    let explored = again(scenario, session.registry, verdict.seed, by, aim, forks);
     let explored = explored.map_err(|error| session.refused(error))?;
     let text = scenario::write::write(&explored, &Comments::default());
     write(session, file, &explored, &text, verdict.seed, expected)

@@ -15,7 +15,7 @@ use crate::sweep::journal::{self, Past};
 use crate::sweep::options::{Options, time_or_zero};
 use crate::sweep::queue::Posting;
 use crate::sweep::tally::{Counts, Tally};
-use crate::sweep::{self, night, reach, reports};
+use crate::sweep::{self, changed, night, reach, reports};
 use crate::token;
 use clap::Args;
 use contract::time::Duration;
@@ -62,9 +62,13 @@ pub struct SweepArgs {
 
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
-    let scenarios = session.load_all(&args.paths)?;
+    let mut scenarios = session.load_all(&args.paths)?;
     let interrupt = session.interrupt()?;
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
+    if let Some(files) = &options.changed {
+        options.portions = changed::choose(&mut scenarios, files).map_err(|why| session.refused(why))?;
+        say_portions(session, &options.portions);
+    }
     let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
     if let Some(url) = &options.queue {
         options.posting = Some(Posting { queue: session.queue(url)?, header: header.clone() });
@@ -95,6 +99,13 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let kept = kept.map_err(|why| session.broken(why));
     let written = kept.and_then(|()| write_reports(session, args, &tallies));
     Ok(written.map_or_else(|broken| exit.or_graver(broken), |()| exit))
+}
+
+fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {
+    for changed::Portion { scenario, time, aims, .. } in portions.iter().filter(|portion| portion.time > 0.0) {
+        let aims = if aims.is_empty() { String::new() } else { format!(", with faults after {}", aims.join(", ")) };
+        session.console.note(format!("{:>3.0} % of the time for {scenario}{aims}", time * 100.0));
+    }
 }
 
 /// The results so far, if a sweep is resumed, and the file for new results.

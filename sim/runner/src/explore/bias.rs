@@ -33,6 +33,17 @@ pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
     }
 }
 
+/// The scenario with about half of its eligible faults waiting for this kind of mark.
+pub fn aimed(scenario: &Scenario, seed: u64, mark: &str) -> Scenario {
+    let mut aimed = Scenario { aim: Some(mark.to_owned()), ..scenario.clone() };
+    for (slot, fault) in aimed.faults.iter_mut().enumerate() {
+        if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
+            fault.after = Some(mark.to_owned());
+        }
+    }
+    aimed
+}
+
 /// Whether a fault can wait for a mark. Scripted faults keep their time. Clock faults, and faults that affect messages
 /// or disk calls at random, last so long that their start hardly matters.
 fn can_wait(fault: &FaultAsk) -> bool {

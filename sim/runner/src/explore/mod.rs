@@ -45,10 +45,13 @@ pub fn again(
     registry: &Registry,
     seed: u64,
     strategy: Strategy,
+    aim: Option<&str>,
     forks: &[Fork],
 ) -> Result<Scenario, PlanError> {
     let mut planned = match strategy {
-        Strategy::Uniform | Strategy::Multiverse => scenario.clone(),
+        Strategy::Uniform | Strategy::Multiverse => {
+            aim.map_or_else(|| scenario.clone(), |mark| bias::aimed(scenario, seed, mark))
+        }
         Strategy::Biased | Strategy::Pct => {
             strategy.plan(scenario, seed, &lessons::learn(scenario, registry)?).into_owned()
         }

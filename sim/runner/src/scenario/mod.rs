@@ -57,6 +57,8 @@ pub struct Scenario {
     pub forks: Vec<Fork>,
     /// The strategy that modified the scenario, if any.
     pub strategy: Strategy,
+    /// The kind of mark that its faults were aimed at, if any.
+    pub aim: Option<String>,
     /// The path of the sound scenario that this one is `like`.
     pub like: Option<String>,
 }

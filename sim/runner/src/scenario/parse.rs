@@ -55,6 +55,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         seeds: top.read("seeds"),
         forks: read_forks(top),
         strategy: Strategy::Uniform,
+        aim: None,
         like: None,
     };
     for name in ["limits", "swarm", "budget"] {

@@ -10,6 +10,7 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.seed = Some(drawn.seed);
     explicit.seeds = None;
     explicit.strategy = Strategy::Uniform;
+    explicit.aim = None;
     explicit.like = None;
     explicit.hardware = Hardware::of(&drawn.settings);
     explicit.limits.restart = drawn.settings.restart;

@@ -55,8 +55,9 @@ pub fn all<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'
 impl Finding<'_> {
     /// The scenario of the run, with the changes of its strategy and its forks.
     fn planned(&self, registry: &Registry) -> Result<Scenario, String> {
-        let Verdict { seed, strategy, forks, .. } = self.verdict;
-        explore::again(self.scenario, registry, *seed, *strategy, forks).map_err(|error| error.to_string())
+        let Verdict { seed, strategy, aim, forks, .. } = self.verdict;
+        explore::again(self.scenario, registry, *seed, *strategy, aim.as_deref(), forks)
+            .map_err(|error| error.to_string())
     }
 
     /// A short name for the signature, with its digest: signatures with the same short name get separate folders.

@@ -46,6 +46,7 @@ pub fn header(scenarios: &[Scenario], options: &Options, is_kept: bool) -> Value
         "all": options.all,
         "chunk": options.chunk(),
         "strategy": options.strategy,
+        "portions": options.portions,
         "recheck": options.recheck,
         "stop_after_failures": options.stop_after_failures,
         "until_quiet": options.until_quiet,

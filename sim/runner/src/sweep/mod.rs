@@ -5,6 +5,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
+pub mod changed;
 pub mod findings;
 pub mod interrupt;
 pub mod journal;

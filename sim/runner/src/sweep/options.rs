@@ -1,5 +1,6 @@
 //! The command-line options of a sweep.
 
+use super::changed::Portion;
 use super::queue::Posting;
 use super::{CHUNK, Shard};
 use crate::parallel;
@@ -8,6 +9,7 @@ use crate::units;
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -60,6 +62,13 @@ pub struct Options {
     /// silent.
     #[arg(long, conflicts_with = "strategy")]
     pub learn: bool,
+    /// Spends --time on what these files have to do with: the scenarios that reach their marks, faults right after those
+    /// marks, and saved failures. Needs reach.txt, which --learn writes.
+    #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
+    pub changed: Option<Vec<PathBuf>>,
+    /// What each scenario gets of such a sweep.
+    #[arg(skip)]
+    pub portions: Vec<Portion>,
     /// The queue, once connected.
     #[arg(skip)]
     pub posting: Option<Posting>,

@@ -1,7 +1,8 @@
 //! What scenarios normally reach, and what has fallen silent since.
 //!
 //! `reach.txt` lies beside the scenario files and belongs in the repository. Each line says in how many runs of a
-//! scenario a kind of mark was seen: `edge_custody.toml edge.requeued 412/1000`.
+//! scenario a kind of mark was seen: `edge_custody.toml edge.requeued 412/1000`. One more says about how long a run
+//! takes: `edge_custody.toml 8ms`.
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
@@ -10,13 +11,19 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-const HEAD: &str = "# In how many runs each scenario reached each kind of mark. Written by `sweep --learn`.\n";
+const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how long a run takes. Written by `sweep --learn`.\n";
 
 /// A silence counts if luck explains it less often than this: with a thousand marks, once in a million sweeps.
 const LUCK: f64 = 1e-9;
 
-/// What one scenario reaches, by the kind of mark.
-pub type Reach = BTreeMap<String, Share>;
+/// What was learned about one scenario.
+#[derive(Clone, Debug, Default)]
+pub struct Reach {
+    /// By the kind of mark.
+    pub marks: BTreeMap<String, Share>,
+    /// Milliseconds for a run, as a power of two so that the file rarely changes; 0 if unknown.
+    pub millis: u64,
+}
 
 /// In how many runs a mark was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,9 +57,11 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     let (file, name) = place(&tally.path);
     let mut all = read(&file)?;
     let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
-    all.insert(name, shares.collect());
+    let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
+    all.insert(name, Reach { marks: shares.collect(), millis });
     let lines = all.iter().filter(|(name, _)| file.with_file_name(name).exists()).flat_map(|(name, reach)| {
-        reach.iter().map(move |(mark, Share { seen, of })| format!("{name} {mark} {seen}/{of}\n"))
+        let marks = reach.marks.iter().map(move |(mark, Share { seen, of })| format!("{name} {mark} {seen}/{of}\n"));
+        std::iter::once(format!("{name} {}ms\n", reach.millis)).chain(marks)
     });
     super::journal::replace(&file, &(HEAD.to_owned() + &lines.collect::<String>()))?;
     Ok(file)
@@ -71,8 +80,12 @@ fn read(file: &Path) -> Result<BTreeMap<String, Reach>, String> {
     let mut all = BTreeMap::<String, Reach>::new();
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
         let wrong = || format!("{}:{number}: expected `FILE MARK SEEN/RUNS`; delete the line", file.display());
+        if let Some((name, millis)) = line.trim_end().strip_suffix("ms").and_then(|line| line.rsplit_once(' ')) {
+            all.entry(name.to_owned()).or_default().millis = millis.parse().map_err(|_| wrong())?;
+            continue;
+        }
         let (name, mark, share) = parse(line).ok_or_else(wrong)?;
-        all.entry(name.to_owned()).or_default().insert(mark.to_owned(), share);
+        all.entry(name.to_owned()).or_default().marks.insert(mark.to_owned(), share);
     }
     Ok(all)
 }

@@ -2,9 +2,11 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
+use super::changed;
 use crate::determinism;
 use crate::draw;
 use crate::engine::Alarm;
+use crate::explore::bias;
 use crate::explore::{Lessons, lessons, multiverse};
 use crate::registry::Registry;
 use crate::run::{self, Keep};
@@ -13,6 +15,7 @@ use crate::sweep::Options;
 use crate::verdict::Verdict;
 use contract::plan::PlanError;
 use contract::time::Duration;
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,6 +30,8 @@ pub struct Recipe<'a> {
     pub strategy: Option<(Strategy, Lessons)>,
     /// Every n-th seed runs twice; 0 for none.
     recheck: u64,
+    /// The kinds of marks that some seeds aim their faults at.
+    pub aims: Vec<String>,
     /// A run that takes more processor time is aborted.
     pub limit: Option<Duration>,
 }
@@ -38,7 +43,9 @@ impl<'a> Recipe<'a> {
         let strategy = options.strategy.map(learn).transpose();
         let strategy = strategy.map_err(|error| format!("{}: {error}", scenario.path))?;
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
-        Ok(Recipe { scenario, registry, strategy, recheck: options.recheck, limit })
+        let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
+        let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
+        Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit })
     }
 
     /// Runs a seed, and a sample of the seeds a second time to check determinism. Fails if the plan cannot be built.
@@ -49,6 +56,8 @@ impl<'a> Recipe<'a> {
     fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
         let registry = self.registry;
         let planned = self.strategy.as_ref().map(|(strategy, lessons)| strategy.plan(&self.scenario, seed, lessons));
+        let aimed = || changed::aim(&self.aims, seed).map(|mark| Cow::Owned(bias::aimed(&self.scenario, seed, mark)));
+        let planned = planned.or_else(aimed);
         let scenario = planned.as_deref().unwrap_or(&self.scenario);
         let run = || match &self.strategy {
             Some((strategy, lessons)) => {

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a sweep may be limited by the machine's time")]
 
 use crate::scenario::Scenario;
-use crate::sweep::Options;
+use crate::sweep::{Options, changed};
 use std::ops::Range;
 use std::time::Instant;
 
@@ -48,8 +48,8 @@ pub struct Source {
     shard: Shard,
     /// Seeds of the shard in a chunk.
     chunk: u64,
-    /// Whether to alternate between the scenarios instead of running one after the other.
-    round: bool,
+    /// The order in which the scenarios take turns, again and again; empty if they run one after the other.
+    round: Vec<usize>,
     /// When to stop.
     deadline: Option<Instant>,
 }
@@ -63,20 +63,28 @@ impl Source {
             let endless = options.time.is_some()
                 || options.events.is_some()
                 || (options.until_quiet.is_some() && options.seeds.is_none());
+            let is_once =
+                options.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0);
+            if let Some(seed) = scenario.seed.filter(|_| is_once) {
+                return seed..seed + 1;
+            }
             if endless { range.start..u64::MAX } else { range }
         };
         Source {
             ranges: scenarios.iter().map(range).collect(),
             shard: options.shard,
             chunk: options.chunk(),
-            round: options.goes_round(),
+            round: match options.changed {
+                Some(_) => changed::round(&options.portions),
+                None => (0..scenarios.len()).filter(|_| options.goes_round()).collect(),
+            },
             deadline: options.time.map(|time| Instant::now() + time),
         }
     }
 
     /// The scenario and the seeds of a chunk; `None` when there is nothing left to do.
     pub fn chunk(&self, number: u64) -> Option<(usize, impl Iterator<Item = u64> + use<>)> {
-        let (file, index) = if self.round { self.round(number)? } else { self.in_order(number)? };
+        let (file, index) = if self.round.is_empty() { self.in_order(number)? } else { self.round(number)? };
         let range = &self.ranges[file];
         let start = range.start.checked_add(index.checked_mul(self.width())?)?;
         let end = start.saturating_add(self.width()).min(range.end);
@@ -92,14 +100,15 @@ impl Source {
     /// How many runs there will be, where that is known.
     pub fn planned(&self) -> Option<u64> {
         let count = |range: &Range<u64>| self.shard.of(range.clone()).size_hint().0 as u64;
-        (!self.round).then(|| self.ranges.iter().map(count).sum())
+        self.round.is_empty().then(|| self.ranges.iter().map(count).sum())
     }
 
     fn round(&self, number: u64) -> Option<(usize, u64)> {
-        let files = self.ranges.len() as u64;
-        let index = number.checked_div(files)?;
-        let left = |range: &Range<u64>| index < (range.end - range.start).div_ceil(self.width());
-        self.ranges.iter().any(left).then_some(((number % files) as usize, index))
+        let (rounds, place) = (number / self.round.len() as u64, (number % self.round.len() as u64) as usize);
+        let file = self.round[place];
+        let turns = |part: &[usize]| part.iter().filter(|other| **other == file).count() as u64;
+        let left = |range: &Range<u64>| rounds < (range.end - range.start).div_ceil(self.width());
+        self.ranges.iter().any(left).then(|| (file, rounds * turns(&self.round) + turns(&self.round[..place])))
     }
 
     fn in_order(&self, number: u64) -> Option<(usize, u64)> {
@@ -141,7 +150,7 @@ mod tests {
             ranges: vec![3..1_000, 0..5],
             shard: Shard { index: 1, count: 3 },
             chunk: CHUNK,
-            round: false,
+            round: Vec::new(),
             deadline: None,
         };
         let mut seen = [Vec::new(), Vec::new()];
@@ -156,7 +165,7 @@ mod tests {
     #[test]
     fn going_round_ends_with_the_longest_range() {
         let source =
-            Source { ranges: vec![0..40, 0..5], shard: Shard::WHOLE, chunk: CHUNK, round: true, deadline: None };
+            Source { ranges: vec![0..40, 0..5], shard: Shard::WHOLE, chunk: CHUNK, round: vec![0, 1], deadline: None };
         let chunks: Vec<(usize, Vec<u64>)> =
             (0..).map_while(|number| source.chunk(number)).map(|(file, seeds)| (file, seeds.collect())).collect();
         assert_eq!(chunks.iter().map(|(file, _)| *file).collect::<Vec<_>>(), [0, 1, 0, 1, 0, 1]);

@@ -6,7 +6,7 @@ use crate::explore::lessons::RUNS;
 use crate::explore::states::Seen;
 use crate::scenario::Strategy;
 use crate::sweep::novelty::Novelty;
-use crate::sweep::reach::{self, Reach, Share};
+use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe};
 use crate::verdict::Verdict;
 use contract::mark::Name;
@@ -69,13 +69,17 @@ pub struct Tally {
     pub reached: BTreeMap<Name, u64>,
     /// The marks that the scenario demands, and those that it normally reaches.
     demanded: Vec<String>,
-    usual: Reach,
+    usual: BTreeMap<String, Share>,
     idle: BTreeMap<Name, u64>,
     asks: BTreeSet<FaultKind>,
     /// How long faults may strike in a run.
     storm: Duration,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     saved: bool,
+    /// Whether it may get so few runs that a fault that never fires means nothing.
+    brief: bool,
+    /// The runs whose faults were aimed at a mark. They reach other marks than usual.
+    aimed: u64,
     quiet_below: Option<f64>,
     negative: Option<Negative>,
 }
@@ -172,7 +176,7 @@ impl Tally {
         let is_comparable = !options.learn && options.strategy.is_none();
         Ok(Tally {
             demanded: scenario.expect.reached.clone(),
-            usual: if is_comparable { reach::usual(&scenario.path)? } else { Reach::new() },
+            usual: if is_comparable { reach::usual(&scenario.path)?.marks } else { BTreeMap::new() },
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
@@ -180,6 +184,7 @@ impl Tally {
             asks,
             storm: scenario.limits.safety,
             saved: scenario.saved_seed().is_some(),
+            brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
             negative: scenario.expect.defect.map(negative),
             ..Tally::default()
@@ -190,6 +195,7 @@ impl Tally {
     pub fn add(&mut self, verdict: &Verdict) {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
+        self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.effort()), verdict.faults.iter().copied(), &verdict.coverage);
         verdict.coverage.keys().for_each(|mark| *self.reached.entry(mark.clone()).or_default() += 1);
         self.virtual_time += u128::from(verdict.virtual_time);
@@ -347,12 +353,13 @@ impl Tally {
     /// Names the marks that should have been reached, and were not.
     fn silences(&self) -> impl Iterator<Item = String> {
         let (runs, is_silent) = (self.counts.runs, |mark: &str| !self.reached.contains_key(mark));
-        let demanded = self.demanded.iter().filter(move |mark| is_silent(mark)).map(move |mark| {
+        let demanded = self.demanded.iter().filter(move |mark| !self.brief && is_silent(mark)).map(move |mark| {
             let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
             let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
             format!("mark {mark} of `expect.reached` was not reached in {runs} runs{hint}")
         });
-        let usual = self.usual.iter().filter(move |(mark, share)| is_silent(mark) && share.is_missed_in(runs));
+        let usual =
+            self.usual.iter().filter(move |(mark, share)| is_silent(mark) && share.is_missed_in(runs - self.aimed));
         demanded.chain(usual.map(move |(mark, Share { seen, of })| {
             format!(
                 "mark {mark} has fallen silent: in {seen} of {of} runs before, in 0 of {runs} now; --learn accepts that"
@@ -384,7 +391,7 @@ impl Tally {
         });
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
         let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {runs} runs"));
-        let why: Vec<String> = unmet.chain(idle).chain(self.silences()).collect();
+        let why: Vec<String> = unmet.chain(idle).filter(|_| !self.brief).chain(self.silences()).collect();
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 }

@@ -146,7 +146,7 @@ fn a_priority_schedule_is_late_messages_and_nothing_else() {
     let lessons = lessons::learn(&scenario, &registry).unwrap();
     let mut struck = 0;
     for seed in 0..20 {
-        let planned = again(&scenario, &registry, seed, Strategy::Pct, &[]).unwrap();
+        let planned = again(&scenario, &registry, seed, Strategy::Pct, None, &[]).unwrap();
         let quick = Strategy::Pct.plan(&scenario, seed, &lessons);
         assert_eq!(planned.faults, quick.faults, "a token brings the plan back");
         assert_eq!(planned.faults[..2], scenario.faults[..]);

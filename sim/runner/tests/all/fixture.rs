@@ -414,9 +414,15 @@ pub struct Printed {
 pub fn command(registry: &Registry, args: &[&str]) -> Printed {
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let mut console = Console { out: &mut out, err: &mut err, colour: false, live: false };
-    let args = std::iter::once("stormproof").chain(args.iter().copied()).map(Into::into);
-    let exit = runner::cli::execute(registry, None, args, &mut console);
-    Printed { exit, out: String::from_utf8(out).unwrap(), err: String::from_utf8(err).unwrap() }
+    let all = std::iter::once("stormproof").chain(args.iter().copied()).map(Into::into);
+    let exit = runner::cli::execute(registry, None, all, &mut console);
+    let out = String::from_utf8(out).unwrap();
+    if args.contains(&"--json") {
+        out.lines()
+            .filter(|line| line.starts_with(['{', '[']))
+            .for_each(|line| runner::outputs::check(args[0], line).unwrap());
+    }
+    Printed { exit, out, err: String::from_utf8(err).unwrap() }
 }
 
 /// A temporary folder for one test, removed at its end.

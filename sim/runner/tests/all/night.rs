@@ -124,6 +124,26 @@ fn a_mark_that_falls_silent_is_missed_until_that_is_learned() {
 }
 
 #[test]
+fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
+    let folder = Folder::new("changed");
+    let (near, far) = (folder.write("near.toml", &planted("T01", "")), folder.write("far.toml", CALM));
+    let source = folder.write("src.rs", "");
+    let sweep = |source: &str| {
+        let limits = ["--time", "60s", "--all", "--events", "60000", "--json"];
+        command(&registry(), &[&["sweep", &near, &far][..], &limits, &["--changed", source]].concat())
+    };
+    assert!(sweep(&source).err.contains("--learn first"));
+    folder.write("reach.txt", "near.toml fixture.kept 9/9\nfar.toml fixture.asked 9/9\n");
+    assert!(sweep(&source).err.contains(" 50 % of the time for"), "what states no mark may matter everywhere");
+    folder.write("Cargo.toml", "");
+    std::fs::create_dir(folder.path("src")).unwrap();
+    let Printed { out, err, .. } = sweep(&folder.write("src/teller.rs", "mark!(\"fixture.kept\")"));
+    assert!(err.contains("near.toml, with faults after fixture.kept") && !err.contains("far.toml"), "{err}");
+    let token = out.split([' ', '"', '\'']).find(|word| word.contains(":aim=fixture.kept:")).unwrap();
+    assert!(command(&registry(), &["replay", token]).out.contains("the fingerprint is equal"));
+}
+
+#[test]
 fn the_power_loss_decides_whether_a_missing_sync_loses_data() {
     let folder = Folder::new("deciding");
     let (file, small) = (folder.write("T01.toml", &planted("T01", "")), folder.path("small.toml"));

@@ -1,0 +1,173 @@
+//! Spends a short sweep on what a change touches.
+//!
+//! A source file names the kinds of marks that it states, and [`reach`] says which scenarios reach them. Half of the time goes
+//! to the scenarios that are about the changed crate, the other half to those that reach the file's own marks, above all the
+//! rare ones. A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's marks.
+
+#![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
+
+use super::reach::{self, Reach};
+use crate::scenario::Scenario;
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// A scenario is left out if it would get less than this part of the largest portion.
+const LEAST: f64 = 0.05;
+/// One of this many seeds is aimed.
+const AIMED: u64 = 4;
+/// Turns in a round, after which the order repeats.
+const TURNS: usize = 1_000;
+
+/// What one scenario gets of a sweep.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Portion {
+    /// Its path.
+    pub scenario: String,
+    /// Its part of the time, from 0 to 1; 0 for an old failure, which runs once.
+    pub time: f64,
+    /// The kinds of marks that some of its seeds aim their faults at.
+    pub aims: Vec<String>,
+    /// How long one of its runs takes.
+    millis: u64,
+}
+
+/// The string literals in and around one changed file. Some of them are kinds of marks.
+struct Change<'p> {
+    path: &'p Path,
+    in_file: BTreeSet<String>,
+    in_crate: BTreeSet<String>,
+}
+
+/// Drops the scenarios that have little to do with the changed files, and returns the portions of the others. If none has
+/// anything to do with them, all get the same time.
+pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<Portion>, String> {
+    let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
+    let reaches = scenarios.iter().map(|it| reach::usual(&it.path)).collect::<Result<Vec<_>, _>>()?;
+    if reaches.iter().all(|reach| reach.marks.is_empty()) {
+        return Err("--changed has to know what the scenarios reach: sweep them with --learn first".to_owned());
+    }
+    let mut weights = vec![0.0; scenarios.len()];
+    for change in &changes {
+        let each = change.weights(scenarios, &reaches);
+        // Each changed file counts the same.
+        let most = each.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
+        weights.iter_mut().zip(each).for_each(|(sum, weight)| *sum = f64::max(*sum, weight / most));
+    }
+    let is_unrelated = weights.iter().all(|weight| *weight == 0.0);
+    let portion = |((scenario, reach), weight): ((&Scenario, &Reach), f64)| {
+        let finds = scenarios.iter().filter(|saved| saved.expect.origin.as_ref() == Some(&scenario.path)).count();
+        // An old failure has a seed of its own, and nothing was learned about it.
+        let time = match scenario.seed.filter(|_| reach.marks.is_empty()) {
+            Some(_) => 0.0,
+            None if is_unrelated => 1.0,
+            None if weight < LEAST => return None,
+            None => weight * (1.0 + finds as f64).sqrt(),
+        };
+        // A fault that waits for a rare mark would hardly ever occur.
+        let common = reach.marks.iter().filter(|(_, share)| share.seen >= share.of / 2).map(|(mark, _)| mark);
+        let aims = common.filter(|mark| changes.iter().any(|change| change.in_file.contains(*mark))).cloned().collect();
+        Some(Portion { scenario: scenario.path.clone(), time, aims, millis: reach.millis.max(1) })
+    };
+    let mut portions: Vec<Portion> = scenarios.iter().zip(&reaches).zip(weights).filter_map(portion).collect();
+    let sum = portions.iter().map(|portion| portion.time).sum::<f64>().max(f64::MIN_POSITIVE);
+    portions.iter_mut().for_each(|portion| portion.time /= sum);
+    scenarios.retain(|scenario| portions.iter().any(|portion| portion.scenario == scenario.path));
+    Ok(portions)
+}
+
+/// The order in which the portions take turns: each old failure once, then always the one that is furthest behind.
+pub(super) fn round(portions: &[Portion]) -> Vec<usize> {
+    let (mut round, others): (Vec<usize>, Vec<usize>) = (0..portions.len()).partition(|at| portions[*at].time == 0.0);
+    let mut turns = vec![0.0; portions.len()];
+    for _ in 0..TURNS {
+        let due = |at: &usize| (turns[*at] + 0.5) * portions[*at].millis as f64 / portions[*at].time;
+        let Some(next) = others.iter().copied().min_by(|a, b| due(a).total_cmp(&due(b))) else { break };
+        turns[next] += 1.0;
+        round.push(next);
+    }
+    round
+}
+
+/// The mark that this seed aims its faults at, if any.
+pub(super) fn aim(aims: &[String], seed: u64) -> Option<&str> {
+    let nth = (seed / AIMED).checked_rem(aims.len() as u64).filter(|_| seed % AIMED == AIMED - 1)?;
+    Some(&aims[nth as usize])
+}
+
+impl Change<'_> {
+    /// A deleted file still has a crate.
+    fn read(path: &Path) -> Change<'_> {
+        let is_source = path.extension() == Some("rs".as_ref());
+        let root = path.ancestors().skip(1).find(|folder| is_source && folder.join("Cargo.toml").exists());
+        let (file, all) = (sources(path), root.map(|root| sources(&root.join("src"))).unwrap_or_default());
+        let literals = |text: &str| text.split('"').map(str::to_owned).collect::<BTreeSet<_>>();
+        // A typed fact is declared as `Name { fields } = "kind"`, perhaps in another file.
+        let fact = |(at, _): (usize, &str)| {
+            let name = all[..at].rsplit_once('{')?.0.split_whitespace().last()?;
+            all[at..].split('"').nth(1).filter(|_| file.contains(&format!("::{name} {{"))).map(str::to_owned)
+        };
+        let in_file = literals(&file).into_iter().chain(all.match_indices("} = \"").filter_map(fact)).collect();
+        Change { path, in_file, in_crate: literals(&all) }
+    }
+
+    /// How much each scenario has to do with it.
+    fn weights(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
+        let is_it =
+            |it: &Scenario| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
+        if scenarios.iter().any(is_it) {
+            return scenarios.iter().map(|it| f64::from(is_it(it))).collect();
+        }
+        let of_crate = |reach: &Reach| {
+            let own: f64 =
+                shares(reach).filter(|(mark, _)| self.in_crate.contains(*mark)).map(|(_, share)| share).sum();
+            (own / shares(reach).map(|(_, share)| share).sum::<f64>().max(f64::MIN_POSITIVE)).powi(2)
+        };
+        let mut of_file = vec![0.0; reaches.len()];
+        for mark in &self.in_file {
+            let share = |reach| shares(reach).find(|(other, _)| *other == mark).map_or(0.0, |(_, share)| share);
+            let each: Vec<f64> = reaches.iter().map(share).collect();
+            // The rarer a mark is even in its best scenario, the more runs it needs.
+            let rarity = 1.0 / each.iter().copied().fold(0.01, f64::max);
+            of_file.iter_mut().zip(parts(&each)).for_each(|(sum, part)| *sum += part * rarity);
+        }
+        let of_crate: Vec<f64> = reaches.iter().map(of_crate).collect();
+        parts(&of_crate).zip(parts(&of_file)).map(|(one, other)| one + other).collect()
+    }
+}
+
+/// The part of a scenario's runs that reaches each mark, without the marks that every scenario has.
+fn shares(reach: &Reach) -> impl Iterator<Item = (&String, f64)> {
+    let is_general = |mark: &str| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
+    let marks = reach.marks.iter().filter(move |(mark, _)| !is_general(mark));
+    marks.map(|(mark, share)| (mark, share.seen as f64 / share.of.max(1) as f64))
+}
+
+/// Each number as a part of their sum.
+fn parts(numbers: &[f64]) -> impl Iterator<Item = f64> {
+    let sum = numbers.iter().sum::<f64>().max(f64::MIN_POSITIVE);
+    numbers.iter().map(move |number| number / sum)
+}
+
+/// The text of a source file, or of all those below a folder.
+fn sources(path: &Path) -> String {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| sources(&entry.path())).collect(),
+        Err(_) if path.extension() == Some("rs".as_ref()) => fs::read_to_string(path).unwrap_or_default(),
+        Err(_) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn turns_follow_the_parts_of_the_time() {
+        let portion = |(time, millis)| Portion { scenario: String::new(), time, aims: Vec::new(), millis };
+        let round = round(&[(0.5, 1), (0.0, 1), (0.25, 1), (0.25, 4)].map(portion));
+        assert_eq!(round[..3], [1, 0, 2]);
+        assert_eq!([0, 1, 2, 3].map(|file| round.iter().filter(|it| **it == file).count()), [615, 1, 308, 77]);
+    }
+}
