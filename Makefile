@@ -6,6 +6,7 @@ TWICE := book/bank/scenarios/booked_twice.toml
 SEEDS := 0..10000
 NIGHT := 0..1000000
 COMMITS := 10
+MUTANTS := 30
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
@@ -207,6 +208,20 @@ places: ## Says for each planted defect whether the explanation of its first fai
 	cargo build --quiet --release --locked
 	python3 -B tests/places.py $(TARGET)/release/stormproof $(TARGET)/places $(if $(BEFORE),--before $(BEFORE))
 
+mutants: ## Switches MUTANTS (30) paths of the components off, one at a time, and says whether a minute's sweep notices; needs Python 3. Goes on where it was stopped.
+	python3 -B tests/mutants.py $(TARGET)/mutants --count $(MUTANTS)
+
+minute: ## Says for each planted defect how soon `sweep --changed` finds it in the sound scenarios; needs Python 3.
+	cargo build --quiet --release --locked
+	python3 -B tests/minute.py $(TARGET)/release/stormproof $(TARGET)/minute
+
+culprits: ## Plants five mistakes in a copy of the last COMMITS (10) commits, and has `bisect` name each; needs Python 3.
+	cargo build --quiet --locked --profile first -p stormproof-bank
+	python3 -B tests/culprits.py $(TARGET)/first/bank $(TARGET)/culprits --commits $(COMMITS)
+
+false-alarms: ## Learns what a quick scenario reaches, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must be green.
+	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
+
 deciding: ## Prints for twenty planted defects the event that `explain` says decides, beside the one that was expected.
 	cargo build --quiet --release --locked && tests/deciding.sh $(TARGET)/release/stormproof $(TARGET)/deciding
 
@@ -239,4 +254,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook`.
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help chaos runbook run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs etcd-peers places deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help chaos runbook run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

@@ -30,6 +30,8 @@ def shrunk(program, root, defect, folder, limit):
     if not kept.exists():
         folder.mkdir(parents=True, exist_ok=True)
         token = re.search(r"SP1:[^\s']+", call(program, root, "sweep", scenario.relative_to(root), "--seeds", "0..5000"))
+        if not token:
+            raise SystemExit(f"{defect} was not found in 5,000 seeds of {scenario}")
         size = json.loads(call(program, root, "shrink", token[0], "--time", limit, "--out", file, "--json"))["after"]
         kept.write_text(json.dumps(size))
     return file, json.loads(kept.read_text())
@@ -84,4 +86,5 @@ def main():
             print(f"median {key} of the {len(both)} defects that both have: {now}, before {then}")
 
 
-main()
+if __name__ == "__main__":
+    main()
