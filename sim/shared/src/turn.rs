@@ -324,14 +324,4 @@ impl<'t, P> Turn<'t, P> {
         }
         Ok(())
     }
-
-    /// Like [`Turn::mark`], for paths that run often: the mark is built once, and later turns recognise it by its line.
-    ///
-    /// # Errors
-    /// [`Over`].
-    #[track_caller]
-    pub fn mark_with(&mut self, make: impl FnOnce() -> Mark) -> Result<(), Over> {
-        let call = Call::of("mark", "", With::Place(Location::caller(), self.depth));
-        self.ask(Reach::Nothing, call, |host| host.mark(make()))
-    }
 }

@@ -43,7 +43,7 @@ pub fn append<E: Borrow<NewEvent>>(
     match &appended {
         Ok(Appended { first, sums, .. }) => {
             let ledger = paths.ledger.as_str();
-            turn.mark_with(|| mark!("ledger.acked", ledger = ledger, first = *first, digests = sums.clone()))?;
+            turn.mark(mark!("ledger.acked", ledger = ledger, first = *first, digests = sums.clone()))?;
         }
         Err(_) => forget(turn, &tail)?,
     }

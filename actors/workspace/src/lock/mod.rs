@@ -131,7 +131,7 @@ fn give_back(turn: &mut Turn<'_>, locker: &Locker, held: &Held) -> Step<()> {
         return Err(Error::LockLost(path.to_owned()).into());
     }
     // The mark comes first: after the unlink another process may hold the lock.
-    turn.mark_with(|| mark!("lock.left", lock = path, token = locker.ticket.name.as_str()))?;
+    turn.mark(mark!("lock.left", lock = path, token = locker.ticket.name.as_str()))?;
     let mut again = false;
     persist(turn, &locker.limits, |turn| {
         // An unlink that reported an error may have succeeded: then the name is free, or belongs to another holder.
@@ -181,10 +181,10 @@ pub(crate) fn persist<T, E>(
 /// Takes the lock file `path`; `depth` counts the nested guards.
 fn obtain(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, depth: usize) -> Step<Held> {
     let token = locker.ticket.name.as_str();
-    turn.mark_with(|| mark!("lock.wanted", lock = path, token = token))?;
+    turn.mark(mark!("lock.wanted", lock = path, token = token))?;
     let obtained = wait_for(turn, locker, path, deadline, depth).tried()?;
     let said = if obtained.is_ok() { "lock.taken" } else { "lock.refused" };
-    turn.mark_with(|| Mark::new(said).with("lock", path).with("token", token))?;
+    turn.mark(Mark::new(said).with("lock", path).with("token", token))?;
     Ok(obtained?)
 }
 
