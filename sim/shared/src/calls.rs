@@ -1,7 +1,7 @@
 //! The system calls. Each error says which call failed, and on which file.
 
 use crate::stop::{Failed, Over, Step, Stop, Tried};
-use crate::turn::{Answer, Call, Reach, Turn, With};
+use crate::turn::{Access, Answer, Call, Turn, With};
 use contract::disk::Stat;
 use contract::host::{Host, Identity, Liveness};
 use contract::{Disk, DiskError, File, Open, Pid, Time, Wall};
@@ -25,8 +25,8 @@ impl<P> Turn<'_, P> {
         act: impl FnOnce(&mut Disk<'_>) -> Result<T, DiskError>,
     ) -> Step<T> {
         let reads = matches!((what, &with), ("read" | "list" | "look at", _) | ("open", With::Mode(Open::Read)));
-        let reach = if reads { Reach::Reads } else { Reach::Changes };
-        let answer = self.ask(reach, Call::of(what, path, with), |host| act(&mut Disk::new(host.storage())))?;
+        let access = if reads { Access::Reads } else { Access::Changes };
+        let answer = self.ask(access, Call::of(what, path, with), |host| act(&mut Disk::new(host.storage())))?;
         answer.map_err(|error| Stop::Failed(Failed { what, path: path.to_owned(), error }))
     }
 
@@ -36,7 +36,7 @@ impl<P> Turn<'_, P> {
         with: With<'_>,
         act: impl FnOnce(&mut dyn Host) -> T,
     ) -> Result<T, Over> {
-        self.ask(Reach::Nothing, Call::of(what, "", with), act)
+        self.ask(Access::Nothing, Call::of(what, "", with), act)
     }
 }
 
@@ -154,7 +154,7 @@ impl<P> Turn<'_, P> {
 impl<P> Turn<'_, P> {
     /// `close(2)`.
     pub fn close(&mut self, file: &Opened) -> Result<(), Over> {
-        self.ask(Reach::Nothing, Call::of("close", &file.path, With::Nothing), |host| {
+        self.ask(Access::Nothing, Call::of("close", &file.path, With::Nothing), |host| {
             host.storage().close(file.file);
         })
     }

@@ -130,7 +130,7 @@ pub struct Turn<'t, P = ()> {
     /// How much this turn does.
     pub pace: Pace,
     /// The most that the next new call may do in this turn; `None` once the turn is over.
-    room: Option<Reach>,
+    room: Option<Access>,
     /// How many nested parts are running.
     depth: usize,
 }
@@ -148,7 +148,7 @@ pub enum Pace {
 
 /// What a call does to the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reach {
+pub(crate) enum Access {
     Nothing,
     Reads,
     Changes,
@@ -161,17 +161,13 @@ enum Run<'t> {
 }
 
 impl<'t, P> Turn<'t, P> {
-    /// Starts a run that makes at most one new disk call.
+    /// Starts a run that makes at most one new disk call, unless [`Turn::pace`] is changed.
     pub fn once(host: &'t mut dyn Host, journal: &'t mut Journal, planted: P) -> Self {
-        Turn {
-            host,
-            planted,
-            run: Run::Once(journal),
-            next: 0,
-            pace: Pace::OneCall,
-            room: Some(Reach::Changes),
-            depth: 0,
-        }
+        Turn::new(host, planted, Run::Once(journal))
+    }
+
+    fn new(host: &'t mut dyn Host, planted: P, run: Run<'t>) -> Self {
+        Turn { host, planted, run, next: 0, pace: Pace::OneCall, room: Some(Access::Changes), depth: 0 }
     }
 
     /// Runs `operation` to its end. `sleep` must block for the given time.
@@ -186,24 +182,15 @@ impl<'t, P> Turn<'t, P> {
     where
         P: Default,
     {
-        let run = Run::Through(sleep);
-        let mut turn = Turn {
-            host,
-            planted: P::default(),
-            run,
-            next: 0,
-            pace: Pace::OneCall,
-            room: Some(Reach::Changes),
-            depth: 0,
-        };
+        let mut turn = Turn::new(host, P::default(), Run::Through(sleep));
         operation(&mut turn).tried().unwrap_or_else(|Over(_)| unreachable!("without a journal no call ends the turn"))
     }
 
     /// The journal's answer to this call, or `None` if the call has to be made now.
-    fn known<T: Answer + Clone>(&mut self, reach: Reach, call: &Call<'_>) -> Result<Option<T>, Over> {
+    fn known<T: Answer + Clone>(&mut self, access: Access, call: &Call<'_>) -> Result<Option<T>, Over> {
         let Run::Once(journal) = &self.run else { return Ok(None) };
         let Some(entry) = journal.entries.get(self.next) else {
-            return self.spend(reach).map(|()| None);
+            return self.spend(access).map(|()| None);
         };
         assert!(
             journal.matches(entry, call),
@@ -215,15 +202,15 @@ impl<'t, P> Turn<'t, P> {
     }
 
     /// Ends the turn unless there is room in it for a new call.
-    fn spend(&mut self, reach: Reach) -> Result<(), Over> {
-        let room = self.room.filter(|room| reach <= *room).ok_or(Over(Duration::ZERO))?;
-        self.room = match (self.pace, reach) {
+    fn spend(&mut self, access: Access) -> Result<(), Over> {
+        let room = self.room.filter(|room| access <= *room).ok_or(Over(Duration::ZERO))?;
+        self.room = match (self.pace, access) {
             (Pace::Alone, _) => Some(room),
-            (_, Reach::Nothing) if room == Reach::Changes => Some(room),
+            (_, Access::Nothing) if room == Access::Changes => Some(room),
             // Other processes may run between any two calls, also between a disk call and a look at the clock.
             (Pace::OneCall, _) => None,
             // All calls of a turn see the disk as it was when the turn began, so none may follow a later mark or time.
-            (Pace::OneChange, _) => Some(reach.min(Reach::Reads)),
+            (Pace::OneChange, _) => Some(access.min(Access::Reads)),
         };
         Ok(())
     }
@@ -238,11 +225,11 @@ impl<'t, P> Turn<'t, P> {
     /// Answers from the journal, or makes the call and records its answer.
     pub(crate) fn ask<T: Answer + Clone>(
         &mut self,
-        reach: Reach,
+        access: Access,
         call: Call<'_>,
         act: impl FnOnce(&mut dyn Host) -> T,
     ) -> Result<T, Over> {
-        if let Some(answer) = self.known(reach, &call)? {
+        if let Some(answer) = self.known(access, &call)? {
             return Ok(answer);
         }
         let answer = act(self.host);
@@ -304,8 +291,8 @@ impl<'t, P> Turn<'t, P> {
             return Ok(());
         }
         // Waiting does not touch the disk, so it may follow a disk call in the same turn.
-        self.room = self.room.or(Some(Reach::Nothing));
-        if self.known::<()>(Reach::Nothing, &call)?.is_some() {
+        self.room = self.room.or(Some(Access::Nothing));
+        if self.known::<()>(Access::Nothing, &call)?.is_some() {
             return Ok(());
         }
         self.note(call, &());
@@ -318,7 +305,7 @@ impl<'t, P> Turn<'t, P> {
     /// [`Over`].
     pub fn mark(&mut self, mark: Mark) -> Result<(), Over> {
         let call = Call::of("mark", "", With::Mark(Cow::Borrowed(&mark)));
-        if self.known::<()>(Reach::Nothing, &call)?.is_none() {
+        if self.known::<()>(Access::Nothing, &call)?.is_none() {
             self.note(call, &());
             self.host.mark(mark);
         }

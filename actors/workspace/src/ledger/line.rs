@@ -118,7 +118,7 @@ fn read_any(line: &str, crc: u32) -> Option<Event> {
     Some(Event { id: event_id, domain, at, key, payload, batch, crc })
 }
 
-/// A shortcut for sealed lines that are laid out as [`write`] does it. Gives what [`read_any`] gives, or `None`.
+/// A fast path for sealed lines that are laid out as [`write()`] does it. Gives what [`read_any`] gives, or `None`.
 fn read_usual(line: &str, crc: u32) -> Option<Event> {
     let (id, rest) = number(line.strip_prefix("{\"eventId\":")?)?;
     let (domain, rest) = text(rest.strip_prefix(",\"domain\":")?)?;
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortcut_agrees_with_the_general_reader() {
+    fn the_fast_path_agrees_with_the_general_reader() {
         for payload in ["{\"sum\":[3]}", "\"ab\"", "\"a\\\"\"", "10"] {
             let whole = line(payload);
             assert!(read_usual(std::str::from_utf8(&whole).unwrap(), 0).is_some());
