@@ -115,7 +115,14 @@ impl<J: Judge> Oracle for Judging<J> {
     }
 
     fn is_waiting(&self) -> bool {
-        self.judge.is_waiting()
+        let is_waiting = self.judge.is_waiting();
+        debug_assert_eq!(
+            is_waiting,
+            self.judge.waits_for().is_some(),
+            "`is_waiting` of {} must agree with `waits_for`",
+            J::NAME
+        );
+        is_waiting
     }
 
     fn wants_files(&self) -> bool {
