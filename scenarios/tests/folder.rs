@@ -126,6 +126,24 @@ fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
     check(&["sweep", "scenarios/fast", "--seeds", "0..40"], 0);
 }
 
+/// Seeds never turn a shortcut on. If it let sound code fail, `shrink` could end at a failure that is none.
+#[test]
+fn the_workspace_passes_with_its_shortcut() {
+    let folder = Folder::new("shortcut");
+    for (name, programs) in [("ledger", 3), ("locks", 3), ("ledger", 1), ("files", 1)] {
+        let text = std::fs::read_to_string(root().join(format!("scenarios/fast/workspace_{name}.toml"))).unwrap();
+        let knobs = format!("[knobs.workspace]\nlong_turns = true\nprograms = {programs}\n");
+        let file = folder.0.join("long_turns.toml");
+        std::fs::write(&file, text.replace("[knobs.workspace]\n", &knobs)).unwrap();
+        // Some faults need a second program, or more seeds, to meet anybody.
+        let output = stormproof(&["sweep", file.to_str().unwrap(), "--seeds", "0..30"]);
+        assert!(
+            text.contains("[knobs.workspace]\n") && matches!(output.status.code(), Some(0 | 6)),
+            "{name}: {output:?}"
+        );
+    }
+}
+
 #[test]
 fn what_once_failed_passes() {
     for file in files("regress") {
