@@ -29,19 +29,23 @@ pub struct Portion {
     pub time: f64,
     /// The kinds of marks that some of its seeds aim their faults at.
     pub aims: Vec<String>,
-    /// How long one of its runs takes.
+    /// How many milliseconds one of its runs takes.
     millis: u64,
 }
 
 /// The string literals in and around one changed file. Some of them are kinds of marks.
 struct Change<'p> {
     path: &'p Path,
+    is_source: bool,
     in_file: BTreeSet<String>,
     in_crate: BTreeSet<String>,
 }
 
 /// Drops the scenarios that have little to do with the changed files, and returns the portions of the others. If none has
 /// anything to do with them, all get the same time.
+///
+/// # Errors
+/// When `reach.txt` cannot be read, or knows none of the scenarios.
 pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<Portion>, String> {
     let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
     let reaches = scenarios.iter().map(|it| reach::usual(&it.path)).collect::<Result<Vec<_>, _>>()?;
@@ -50,7 +54,11 @@ pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<
     }
     let mut weights = vec![0.0; scenarios.len()];
     for change in &changes {
-        let each = change.weights(scenarios, &reaches);
+        let mut each = change.weights(scenarios, &reaches);
+        if change.is_source && each.iter().all(|weight| *weight == 0.0) {
+            // Code that states no mark, such as a library, may matter to every scenario.
+            each = reaches.iter().map(|reach| f64::from(!reach.marks.is_empty())).collect();
+        }
         // Each changed file counts the same.
         let most = each.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
         weights.iter_mut().zip(each).for_each(|(sum, weight)| *sum = f64::max(*sum, weight / most));
@@ -58,8 +66,9 @@ pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<
     let is_unrelated = weights.iter().all(|weight| *weight == 0.0);
     let portion = |((scenario, reach), weight): ((&Scenario, &Reach), f64)| {
         let finds = scenarios.iter().filter(|saved| saved.expect.origin.as_ref() == Some(&scenario.path)).count();
-        // An old failure has a seed of its own, and nothing was learned about it.
-        let time = match scenario.seed.filter(|_| reach.marks.is_empty()) {
+        // An old failure has a seed of its own, and nothing was learned about it. So has a scenario that the change adds.
+        let is_old = reach.marks.is_empty() && weight == 0.0;
+        let time = match scenario.saved_seed().or(scenario.seed.filter(|_| is_old)) {
             Some(_) => 0.0,
             None if is_unrelated => 1.0,
             None if weight < LEAST => return None,
@@ -109,7 +118,7 @@ impl Change<'_> {
             all[at..].split('"').nth(1).filter(|_| file.contains(&format!("::{name} {{"))).map(str::to_owned)
         };
         let in_file = literals(&file).into_iter().chain(all.match_indices("} = \"").filter_map(fact)).collect();
-        Change { path, in_file, in_crate: literals(&all) }
+        Change { path, is_source, in_file, in_crate: literals(&all) }
     }
 
     /// How much each scenario has to do with it.

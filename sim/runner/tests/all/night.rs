@@ -139,6 +139,19 @@ fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
     std::fs::create_dir(folder.path("src")).unwrap();
     let Printed { out, err, .. } = sweep(&folder.write("src/teller.rs", "mark!(\"fixture.kept\")"));
     assert!(err.contains("near.toml, with faults after fixture.kept") && !err.contains("far.toml"), "{err}");
+    let (teller, new) = (folder.path("src/teller.rs"), folder.write("new.toml", &format!("seed = 1\n{CALM}")));
+    std::fs::create_dir_all(folder.path("library/src")).unwrap();
+    folder.write("library/Cargo.toml", "");
+    let library = folder.write("library/src/lib.rs", "");
+    let chosen = |other: &str| {
+        command(
+            &registry(),
+            &["sweep", &near, &far, &new, "--time", "60s", "--events", "1", "--changed", &teller, other],
+        )
+        .err
+    };
+    assert!(chosen(&library).contains("far.toml") && !chosen(&library).contains("new.toml"), "a library counts too");
+    assert!(chosen(&new).contains(&format!("50 % of the time for {new}")), "a new scenario is no old failure");
     let token = out.split([' ', '"', '\'']).find(|word| word.contains(":aim=fixture.kept:")).unwrap();
     assert!(command(&registry(), &["replay", token]).out.contains("the fingerprint is equal"));
 }
