@@ -270,6 +270,7 @@ fn a_scenario_is_compared_with_its_real_run_under_faults_of_disks_and_clocks() {
     // In so short a time, some fault may meet nobody.
     assert!(matches!(output.status.code(), Some(0 | 6)), "{output:?}");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    runner::outputs::check("compare", &report.to_string()).unwrap();
     let [simulated, _, real] = [0, 1, 2].map(|world| &report["worlds"][world]);
     let counts = |world: &Value, what| kinds.map(|kind| world["run"]["faults"][kind][what].as_u64().unwrap());
     assert_eq!(counts(simulated, "asked"), counts(real, "asked"));

@@ -18,7 +18,7 @@ pub fn commands() -> Vec<&'static str> {
     commands
 }
 
-/// The schema of one line of a command's JSON.
+/// The schema of one line of JSON from one of the [`commands`].
 pub fn schema(command: &str) -> Value {
     let kind = |(_, block): (&str, &str)| {
         let mut schema = json!({ "description": block.lines().next() });
@@ -68,6 +68,9 @@ fn step<'s>(schema: &'s mut Value, step: &str) -> &'s mut Value {
 }
 
 /// Checks a line of a command's JSON. Stricter than the schema, which leaves room for keys of later versions.
+///
+/// # Errors
+/// For each kind of line that the command prints, the path of the first key that does not fit.
 pub fn check(command: &str, line: &str) -> Result<(), String> {
     let value: Value = serde_json::from_str(line).map_err(|error| format!("{error}: {line}"))?;
     let schema = schema(command);

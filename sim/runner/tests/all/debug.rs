@@ -206,6 +206,14 @@ fn a_script_ends_with_the_exit_of_the_run_and_names_a_wrong_line() {
     assert_eq!(printed.exit, Exit::Violated, "{}{}", printed.out, printed.err);
     assert!(printed.out.contains("> run\n") && printed.out.contains("OVER: an invariant is broken"), "{}", printed.out);
     assert!(printed.out.contains("\nBROKEN promise/K1"), "{}", printed.out);
+    let printed = command(&registry(), &["debug", &file, "--seed", &seed, "--script", &script, "--json"]);
+    assert!(
+        printed.out.lines().all(|line| line.starts_with('{')) && printed.out.contains("\"BROKEN promise/K1"),
+        "{}",
+        printed.out
+    );
+    assert!(command(&registry(), &["check", &file, "--json"]).out.starts_with('{'));
+    assert!(command(&registry(), &["schema", "debug"]).out.contains("\"answer\""));
     let wrong = folder.write("wrong.txt", "next 5\ncrash nobody\n");
     let printed = command(&registry(), &["debug", &file, "--script", &wrong]);
     assert_eq!(printed.exit, Exit::Usage);
