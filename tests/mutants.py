@@ -16,7 +16,7 @@ from pathlib import Path
 
 # An `if` at the start of a statement, or a function without a result.
 PLACE = re.compile(r"^( +)if ([^{};]+?)\s\{$|^( *)(?:pub(?:\(\w+\))? )?fn \w+(?:(?!->)[^{};])+?\)\s\{$", re.M)
-MARK = re.compile(r"\.(mark|state)\(")
+MARK = re.compile(r"\.(mark|mark_of|state)\(")
 # Judges, clients and the equipment of tests are not the system.
 OTHERS = re.compile(r"judge|tests|workload|planted|/files")
 # The copy is built without planted defects, so it misses this mark even without a mutant.

@@ -55,7 +55,9 @@ pub struct Program {
     /// Its identity as a locker, once it has started.
     locker: Option<Locker>,
     /// The current operation, and the answers that it has got so far.
-    work: Option<(Work, Journal)>,
+    work: Option<Work>,
+    /// The calls of that operation so far.
+    journal: Journal,
     queue: VecDeque<Request>,
     sweep_due: bool,
     ledger: Memory,
@@ -74,6 +76,7 @@ impl Service for Program {
             config: Arc::clone(config),
             locker: None,
             work: None,
+            journal: Journal::default(),
             queue: VecDeque::new(),
             sweep_due: false,
             ledger: Memory::default(),
@@ -84,7 +87,7 @@ impl Service for Program {
     }
 
     fn hear(&mut self, request: Request, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let served = self.work.iter().flat_map(|(work, _)| work.requests());
+        let served = self.work.iter().flat_map(Work::requests);
         let under_way = served.chain(&self.queue).any(|known| known.call.id == request.call.id);
         if self.queue.len() < self.config.queue && !under_way {
             self.queue.push_back(request);
@@ -138,24 +141,28 @@ impl Program {
 
     fn begin(&mut self, work: Work, ctx: &mut Ctx<'_, Self>) {
         assert!(self.work.is_none(), "a program does one thing at a time");
-        self.work = Some((work, Journal::default()));
+        self.work = Some(work);
         ctx.set_timer(Timer::Turn, Duration::ZERO);
     }
 
     /// Runs one turn of the operation.
     fn turn(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Some((work, mut journal)) = self.work.take() else { return Ok(()) };
-        let mut turn = Turn::once(ctx.parts().0, &mut journal, self.config.planted);
+        let Some(work) = self.work.take() else { return Ok(()) };
+        let mut turn = Turn::once(ctx.parts().0, &mut self.journal, self.config.planted);
         // Until it has a ticket, a program only makes directories and files of its own.
         turn.pace = match (self.config.long_turns, self.config.programs.len() == 1 || self.locker.is_none()) {
             (false, _) => Pace::OneCall,
             (true, true) => Pace::Alone,
             (true, false) => Pace::OneChange,
         };
-        match work::run(&mut turn, &self.config, self.locker.as_ref(), &self.ledger, &work) {
+        let step = work::run(&mut turn, &self.config, self.locker.as_ref(), &self.ledger, &work);
+        if !matches!(step, Err(Stop::Over(_))) {
+            self.journal.clear();
+        }
+        match step {
             Ok(outcome) => self.end(work, outcome, ctx),
             Err(Stop::Over(Over(after))) => {
-                self.work = Some((work, journal));
+                self.work = Some(work);
                 ctx.set_timer(Timer::Turn, after);
             }
             // The process holds a lock that becomes free for others only when it ends.
@@ -164,7 +171,7 @@ impl Program {
             }
             Err(Stop::Failed(error)) if self.locker.is_none() => {
                 ctx.mark(mark!("program.not_started", why = error.to_string()));
-                self.work = Some((work, Journal::default()));
+                self.work = Some(work);
                 ctx.set_timer(Timer::Turn, self.config.start_again);
             }
             Err(Stop::Failed(error)) => {

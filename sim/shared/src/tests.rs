@@ -120,6 +120,15 @@ fn an_operation_that_makes_another_call_is_found_out() {
 }
 
 #[test]
+#[should_panic(expected = "with: Facts(")]
+fn an_operation_that_gives_a_mark_other_facts_is_found_out() {
+    fn tell(turn: &mut Turn<'_>, count: u64) -> Step<()> {
+        Ok(turn.mark_of(count, |count| contract::mark!("test.told", count = count))?)
+    }
+    confuse(|turn| tell(turn, 1), |turn| tell(turn, 2));
+}
+
+#[test]
 #[should_panic(
     expected = "path: \"b\", with: Mode(Create) } where its earlier runs asked for Call { what: \"open\", path: \"a\""
 )]

@@ -6,6 +6,7 @@ use contract::{Duration, Mark, Open};
 use std::any::Any;
 use std::borrow::Cow;
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::ops::Range;
 use std::panic::Location;
 use std::sync::Arc;
@@ -35,6 +36,11 @@ impl Journal {
     /// Whether no call has been answered yet.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
+    }
+
+    /// Forgets all calls, and keeps the memory for the next operation.
+    pub fn clear(&mut self) {
+        self.truncate(0);
     }
 
     /// Whether `entry` is about this call. Every run compares all its earlier calls, so this avoids `memcmp` where it can.
@@ -84,6 +90,8 @@ pub(crate) enum With<'c> {
     Path(Cow<'c, str>),
     Bytes(u64, Cow<'c, [u8]>),
     Mark(Cow<'c, Mark>),
+    /// Where a mark is made in the code, and a hash of what it is made of.
+    Facts(&'static Location<'static>, u64),
     /// Where the part starts in the code, and how deeply it is nested.
     Place(&'static Location<'static>, usize),
 }
@@ -104,6 +112,7 @@ impl With<'_> {
             With::Path(path) => With::Path(Cow::Owned(path.into_owned())),
             With::Bytes(at, bytes) => With::Bytes(at, Cow::Owned(bytes.into_owned())),
             With::Mark(mark) => With::Mark(Cow::Owned(mark.into_owned())),
+            With::Facts(place, hash) => With::Facts(place, hash),
             With::Place(place, depth) => With::Place(place, depth),
         }
     }
@@ -310,5 +319,17 @@ impl<'t, P> Turn<'t, P> {
             self.host.mark(mark);
         }
         Ok(())
+    }
+
+    /// Like [`Turn::mark`], for paths that run often: the mark is built only once. Later turns compare a hash of `facts`,
+    /// which is all that `make` can know.
+    ///
+    /// # Errors
+    /// [`Over`].
+    #[track_caller]
+    pub fn mark_of<F: Hash>(&mut self, facts: F, make: fn(F) -> Mark) -> Result<(), Over> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&facts);
+        let call = Call::of("mark", "", With::Facts(Location::caller(), hash));
+        self.ask(Access::Nothing, call, |host| host.mark(make(facts)))
     }
 }

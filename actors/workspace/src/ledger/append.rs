@@ -43,7 +43,9 @@ pub fn append<E: Borrow<NewEvent>>(
     match &appended {
         Ok(Appended { first, sums, .. }) => {
             let ledger = paths.ledger.as_str();
-            turn.mark(mark!("ledger.acked", ledger = ledger, first = *first, digests = sums.clone()))?;
+            turn.mark_of((ledger, *first, sums), |(ledger, first, sums)| {
+                mark!("ledger.acked", ledger = ledger, first = first, digests = sums.clone())
+            })?;
         }
         Err(_) => forget(turn, &tail)?,
     }

@@ -135,7 +135,7 @@ fn read_usual(line: &str, crc: u32) -> Option<Event> {
 }
 
 /// The number with which `json` begins, and what follows.
-fn number<T: std::str::FromStr>(json: &str) -> Option<(T, &str)> {
+pub(super) fn number<T: std::str::FromStr>(json: &str) -> Option<(T, &str)> {
     let (digits, rest) = json.split_at(json.bytes().position(|byte| !byte.is_ascii_digit())?);
     (digits == "0" || !digits.starts_with('0')).then_some((digits.parse().ok()?, rest))
 }

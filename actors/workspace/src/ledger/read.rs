@@ -71,13 +71,14 @@ const ATTEMPTS: usize = 8;
 /// [`Error::LedgerDamaged`] if settled bytes have changed. An unfinished tail is not damage.
 pub fn read(turn: &mut Turn<'_>, paths: &Paths, wanted: Wanted<'_>) -> Step<Page> {
     let ledger = paths.ledger.as_str();
-    turn.mark(mark!("ledger.reading", ledger = ledger))?;
+    turn.mark_of(ledger, |ledger| mark!("ledger.reading", ledger = ledger))?;
     let read = attempts(turn, paths, wanted).tried()?;
     match &read {
         Ok(page) => {
-            let digests = || page.events.iter().map(|event| event.crc).collect::<Vec<u32>>();
-            let (from, more) = (wanted.cursor.next, page.more);
-            turn.mark(mark!("ledger.read", ledger = ledger, from = from, digests = digests(), more = more))?;
+            let digests: Vec<u32> = page.events.iter().map(|event| event.crc).collect();
+            turn.mark_of((ledger, wanted.cursor.next, digests, page.more), |(ledger, from, digests, more)| {
+                mark!("ledger.read", ledger = ledger, from = from, digests = digests, more = more)
+            })?;
         }
         Err(error) => tell_damage(turn, error)?,
     }

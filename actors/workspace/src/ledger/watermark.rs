@@ -9,6 +9,7 @@
 //! The file has two slots of [`SLOT`] bytes, each a [sealed](crate::sealed) object padded with spaces to a full line. A
 //! writer fills the slot that does not hold the newest watermark, so a torn write never destroys the current one.
 
+use super::line::number;
 use crate::{Turn, sealed};
 use serde::de::{Deserialize, Deserializer, Error};
 use shared::{Opened, Step};
@@ -42,7 +43,8 @@ impl Watermarks {
             let slot = bytes.get(nth * SLOT..)?;
             let object = slot[..slot.len().min(SLOT)].trim_ascii_end();
             sealed::checksum_of_object(object)?;
-            serde_json::from_str(std::str::from_utf8(object).ok()?).ok()
+            let object = std::str::from_utf8(object).ok()?;
+            read_usual(object).or_else(|| serde_json::from_str(object).ok())
         };
         Watermarks([slot(0), slot(1)])
     }
@@ -80,6 +82,15 @@ fn line(mark: Watermark) -> Vec<u8> {
     line.resize(SLOT - 1, b' ');
     line.push(b'\n');
     line
+}
+
+/// A fast path for sealed objects that are laid out as [`line()`] does it. Gives what a JSON parser gives, or `None`.
+fn read_usual(object: &str) -> Option<Watermark> {
+    let (boot, rest) = object.strip_prefix("{\"boot\":\"")?.split_at_checked(16)?;
+    let (inode, rest) = number(rest.strip_prefix("\",\"inode\":")?)?;
+    let (end, rest) = number(rest.strip_prefix(",\"end\":")?)?;
+    let (last, rest) = number(rest.strip_prefix(",\"last\":")?)?;
+    (rest.len() == sealed::SEAL).then_some(Watermark { boot: u64::from_str_radix(boot, 16).ok()?, inode, end, last })
 }
 
 /// Reads a boot id from sixteen hexadecimal digits: as a JSON number, some languages would keep only 53 bits of it.

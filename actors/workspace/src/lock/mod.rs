@@ -131,7 +131,7 @@ fn give_back(turn: &mut Turn<'_>, locker: &Locker, held: &Held) -> Step<()> {
         return Err(Error::LockLost(path.to_owned()).into());
     }
     // The mark comes first: after the unlink another process may hold the lock.
-    turn.mark(mark!("lock.left", lock = path, token = locker.ticket.name.as_str()))?;
+    tell(turn, "lock.left", path, locker)?;
     let mut again = false;
     persist(turn, &locker.limits, |turn| {
         // An unlink that reported an error may have succeeded: then the name is free, or belongs to another holder.
@@ -180,12 +180,17 @@ pub(crate) fn persist<T, E>(
 
 /// Takes the lock file `path`; `depth` counts the nested guards.
 fn obtain(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, depth: usize) -> Step<Held> {
-    let token = locker.ticket.name.as_str();
-    turn.mark(mark!("lock.wanted", lock = path, token = token))?;
+    tell(turn, "lock.wanted", path, locker)?;
     let obtained = wait_for(turn, locker, path, deadline, depth).tried()?;
-    let said = if obtained.is_ok() { "lock.taken" } else { "lock.refused" };
-    turn.mark(Mark::new(said).with("lock", path).with("token", token))?;
+    tell(turn, if obtained.is_ok() { "lock.taken" } else { "lock.refused" }, path, locker)?;
     Ok(obtained?)
+}
+
+/// Tells the judges what a locker does with a lock.
+fn tell(turn: &mut Turn<'_>, kind: &'static str, path: &str, locker: &Locker) -> Result<(), shared::Over> {
+    turn.mark_of((kind, path, &*locker.ticket.name), |(kind, path, token)| {
+        Mark::new(kind).with("lock", path).with("token", token)
+    })
 }
 
 fn wait_for(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, depth: usize) -> Step<Held> {

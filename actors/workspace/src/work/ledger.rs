@@ -21,7 +21,7 @@ pub struct Memory {
     pub held: Option<Held>,
     /// Where the last read ended.
     pub cursor: Option<Cursor>,
-    /// Pages read so far, by the number of their first event.
+    /// The first pages of the ledger, by the number of their first event.
     pub pages: Arc<BTreeMap<u64, Page>>,
 }
 
@@ -88,11 +88,14 @@ pub fn read(turn: &mut Turn<'_>, locker: &Locker, memory: &Memory, from: u64, by
         page => page?,
     };
     let mut after = Memory { cursor: Some(page.cursor), ..memory.clone() };
-    let pages = Arc::make_mut(&mut after.pages);
-    if pages.len() == PAGES_MAX {
-        pages.clear();
+    // A reader starts again only at the first event, so it meets only the pages that follow from there twice.
+    let before = memory.pages.range(..cursor.next).next_back();
+    let follows = before.map_or(cursor.next == 1, |(_, before)| before.more && before.cursor.next == cursor.next);
+    let is_new =
+        known.map_or(memory.pages.len() < PAGES_MAX, |known| known.cursor != page.cursor || known.more != page.more);
+    if follows && is_new {
+        Arc::make_mut(&mut after.pages).insert(cursor.next, page.clone());
     }
-    pages.insert(cursor.next, page.clone());
     if page.more && page.cursor.next <= from {
         return Ok(Outcome::Onward(after));
     }
