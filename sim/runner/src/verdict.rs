@@ -234,7 +234,9 @@ impl Verdict {
         self.exit = Exit::NotConverged;
         let pending = judge.panel.pending();
         if let Some((oracle, sentence)) = pending.first() {
-            self.signature = Some(format!("{oracle}/{LIVE}: {}", without_numbers(sentence)));
+            // One stall makes one client wait, or many. So only the first thing that is waited for names it.
+            let first = sentence.split("; ").next().unwrap_or_default();
+            self.signature = Some(format!("{oracle}/{LIVE}: {}", without_numbers(first)));
             self.oracle = Some((*oracle).to_owned());
         }
         self.invariant = Some(LIVE.to_owned());
