@@ -144,6 +144,18 @@ fn the_workspace_passes_with_its_shortcut() {
     }
 }
 
+/// The report of a run that does not converge repeats its last phase.
+#[test]
+fn expected_panics_of_children_stay_silent_when_a_stall_is_explained() {
+    let folder = Folder::new("silent");
+    let text = std::fs::read_to_string(root().join("scenarios/fast/names_teams.toml")).unwrap();
+    let limits = text.lines().find(|line| line.starts_with("limits")).unwrap();
+    let hurried = text.replace(limits, r#"limits = { requests = 120, safety = "20s", liveness = "10ms" }"#);
+    let output = stormproof(&["sweep", &folder.write("hurried.toml", &hurried), "--seeds", "0..12"]);
+    assert!(String::from_utf8_lossy(&output.stdout).contains("NOT CONVERGED"), "{output:?}");
+    assert!(!String::from_utf8_lossy(&output.stderr).contains("panicked"), "{output:?}");
+}
+
 #[test]
 fn what_once_failed_passes() {
     for file in files("regress") {

@@ -44,6 +44,8 @@ pub struct Engine {
     pub(crate) check: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
+    /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
+    pub(crate) explains: bool,
     warnings: Vec<String>,
     /// Ends the run when it returns true.
     pub(crate) alarm: Option<Alarm>,
@@ -120,6 +122,7 @@ impl Engine {
             copies: Vec::new(),
             check: None,
             healed: None,
+            explains: true,
             warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
@@ -145,10 +148,13 @@ impl Engine {
         let setting = self.setting();
         let core = self.core();
         let healed_at = self.healed_at();
-        let Engine { world, judge, phase, healed, warnings, history, .. } = self;
+        let Engine { world, judge, phase, healed, explains, warnings, history, .. } = self;
         let end = if let Phase::Over(end) = phase { end } else { unreachable!("the run is over") };
         let waits = match (&end, healed) {
-            (End::NotConverged, Some(healed)) => stalls::explain(*healed, &world, &core),
+            (End::NotConverged, Some(healed)) if explains => {
+                // The handlers run again, and so do the panics that the scenario expects of children.
+                panics::caught(|| stalls::explain(*healed, &world, &core)).unwrap_or_default()
+            }
             _ => Vec::new(),
         };
         Ended { world, judge, end, setting, healed_at, waits, warnings, history: history.unwrap_or_default() }

@@ -242,6 +242,7 @@ fn trial(
     let mut drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).ok()?;
     drawn.settings.events_max = drawn.settings.events_max.min(events_max);
     let mut engine = run::checked(&scenario, registry, &drawn);
+    engine.explains = false;
     engine.alarm = Some(Arc::new(move || {
         trail::limit(slice_max);
         false

@@ -182,7 +182,9 @@ impl<'a> Bench<'a> {
         // it is.
         let cut = events_max.saturating_mul(EVENTS_FACTOR).saturating_add(EVENTS_MORE).min(self.events_max);
         drawn.settings.events_max = drawn.settings.events_max.min(cut);
-        let finished = run::run_drawn(candidate, self.registry, &drawn);
+        let mut engine = run::checked(candidate, self.registry, &drawn);
+        engine.explains = false;
+        let finished = run::finished(candidate, drawn.seed, engine.run());
         let world = &finished.world;
         if finished.verdict.signature.as_ref() != Some(&self.signature) || world.events() > events_max {
             return Err(world.events());
