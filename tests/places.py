@@ -14,6 +14,11 @@ import time
 from pathlib import Path
 
 SIZES = ("events", "occurrences", "nodes")
+# Where a defect acts whose switch is read in another function.
+HANDED_ON = {
+    "P28": ("actors/rls/src/log/recovery.rs", "if trusts_one"),
+    "P48": ("actors/territory/src/host/mod.rs", "self.decides_anew()"),
+}
 
 
 def call(program, root, *arguments):
@@ -44,6 +49,9 @@ def planted():
         for number, line in enumerate(file.read_text().splitlines(), 1):
             for defect in re.findall(r"has\(Defect::(P\d+)\)", line):
                 found.setdefault(defect, set()).add((str(file), number))
+    for defect, (file, code) in HANDED_ON.items():
+        numbered = enumerate(Path(file).read_text().splitlines(), 1)
+        found[defect].add((file, next(number for number, line in numbered if code in line)))
     return found
 
 

@@ -173,7 +173,7 @@ fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
     let first: Vec<&str> = look.lines().skip(1).take(3).map(str::trim).collect();
     assert!(first[0].contains("actors/edge/src/buffer/commit.rs"), "{first:?}");
     assert!(first[1].starts_with("let ended = if certain"), "{first:?}");
-    assert!(first[2].starts_with("With this condition forced the other way, the run passes"), "{first:?}");
+    assert!(first[2].starts_with("With this condition forced the other way, the failure is gone"), "{first:?}");
 }
 
 #[test]

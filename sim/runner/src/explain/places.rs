@@ -123,7 +123,13 @@ fn owner(file: &Path) -> Owner {
 /// Whether a source file belongs to the component itself, not to the framework, a library or a judge.
 pub fn is_component(file: &Path) -> bool {
     let judges = file.components().any(|part| part.as_os_str().to_string_lossy().starts_with("judge"));
-    file.extension() == Some("rs".as_ref()) && owner(file) == Owner::Component && !judges
+    let is_own = owner(file) == Owner::Component || is_supervision(file);
+    file.extension() == Some("rs".as_ref()) && is_own && !judges
+}
+
+/// Whether a file is of the framework's code for children. It decides what becomes of them, so it can be the cause.
+pub fn is_supervision(file: &Path) -> bool {
+    format!("/{}", file.display()).contains("/sim/component/src/family/")
 }
 
 /// The path relative to the current folder if it is inside it, so that an editor started here can open it.

@@ -51,12 +51,12 @@ pub enum Reason {
 impl Spot {
     /// Why to look there, in words.
     pub fn why(&self, run: &Run) -> String {
-        const PASSES: &str = "With this condition forced the other way, the run passes";
+        const PASSES: &str = "With this condition forced the other way, the failure is gone";
         let event = &run.events[self.event];
         match self.reason {
             Reason::Decides(Similar { tried: 0, .. }) => format!("{PASSES}."),
             Reason::Decides(Similar { tried, failed: 0, failed_before, .. }) => {
-                format!("{PASSES}, and so do {tried} similar runs, of which {failed_before} fail now.")
+                format!("{PASSES}, also from {tried} similar runs, of which {failed_before} fail now.")
             }
             Reason::Decides(Similar { tried, failed, .. }) => {
                 format!("{PASSES}, but {failed} of {tried} similar runs fail.")

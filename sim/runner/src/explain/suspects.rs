@@ -5,15 +5,23 @@
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
 
 use super::model::Run;
+use super::places::is_supervision;
 use super::source::Sources;
 use super::twin::{Lab, Trial, Twin, Variant};
 use crate::parallel;
 use contract::Duration;
 use std::cmp::Reverse;
+use std::path::Path;
 use trail::{Condition, Line, Program};
 
-/// The processor time that the trials on the run itself may take, and those on similar runs.
+/// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);
+/// How many suspects get the first of the later rounds, and how many the last ones. Each round has a quarter fewer.
+const FIELD: (usize, usize) = (48, 8);
+/// How many of the changes with which the run only stalls are kept, and what a stall adds to [`Similar::change`].
+const STALLS: (usize, u64) = (100, 200);
+/// What each run adds to the change of a condition in a client or in the framework.
+const OUTSIDE: u64 = 50;
 /// A variant with more events is of no use.
 const EVENTS_MAX: u64 = 300_000;
 /// How many similar runs of each kind are looked at, and how many failing and passing ones of them are kept.
@@ -32,7 +40,8 @@ pub struct Suspect {
     pub event: u64,
     /// What forcing it did to similar runs.
     pub similar: Similar,
-    in_client: bool,
+    /// Whether it is in a client or in the framework.
+    is_outside: bool,
     condition: Condition,
     holds: bool,
 }
@@ -46,6 +55,8 @@ pub struct Similar {
     pub failed: u64,
     /// Those among them that fail without it.
     pub failed_before: u64,
+    /// Those among them that break no invariant with it, but do not converge: see [`Round::forgives`].
+    stalled: u64,
     /// How much it changes the marks of all of them and of the run itself: see [`change`].
     change: u64,
 }
@@ -75,31 +86,41 @@ pub(super) fn suspects(run: &Run, twin: &Twin, program: &Program, sources: &mut 
         let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
         let process = run.index(event).and_then(|index| run.events[index].process);
         let in_client = process.is_some_and(|process| run.processes[process].client);
-        all.push(Suspect { line, event, similar, in_client, holds: !condition.held, condition });
+        let is_outside = in_client || is_supervision(Path::new(&line.file));
+        all.push(Suspect { line, event, similar, is_outside, holds: !condition.held, condition });
     }
     // To force a condition as it first went changes nothing, unless it goes both ways. So these come last.
     all.extend(all.clone().into_iter().map(|it| Suspect { holds: !it.holds, ..it }));
     own.play(twin, program, all.iter_mut().collect(), &mut Duration::default());
     all.retain(|it| it.similar.tried == 1 && it.similar.failed == 0);
+    all.sort_by_key(|it| (it.similar.stalled, it.rank()));
+    all.truncate(all.partition_point(|it| it.similar.stalled == 0) + STALLS.0);
     all.iter_mut().for_each(|it| it.similar = Similar { change: it.similar.change, ..Similar::default() });
     let origin = if all.is_empty() { Vec::new() } else { rounds(&mut lab, &own.plain, Variant::Origin) };
-    let mut spent = Duration::ZERO;
-    // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system.
+    // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system,
+    // and show what a change switches off, so the best suspects get as many of them as possible.
     let (first, last) = near.split_at(near.len().min(4));
-    for round in first.iter().chain(&origin).chain(last) {
-        all.sort_by_key(Suspect::rank);
-        round.play(twin, program, all.iter_mut().filter(|it| it.similar.failed < FAILURES_MAX).collect(), &mut spent);
-    }
+    let fields = std::iter::successors(Some(FIELD.0), |field| Some((field * 3 / 4).max(FIELD.1)));
+    let mut play = |rounds: &mut dyn Iterator<Item = (&Round, usize)>| {
+        let mut spent = Duration::ZERO;
+        for (round, field) in rounds {
+            all.sort_by_key(Suspect::rank);
+            let left = all.iter_mut().filter(|it| it.similar.failed < FAILURES_MAX);
+            round.play(twin, program, left.take(field).collect(), &mut spent);
+        }
+    };
+    play(&mut first.iter().map(|round| (round, usize::MAX)));
+    play(&mut origin.iter().chain(last).zip(fields));
     all.sort_by_key(Suspect::rank);
     all
 }
 
 impl Suspect {
-    /// Clients come late, because one that asks for less finds nothing wrong. Among equals, the earlier condition comes
+    /// Clients have a handicap, because one that asks for less finds nothing wrong. Among equals, the earlier condition comes
     /// first: the later one may only run because of it.
     fn rank(&self) -> impl Ord + use<> {
         let Similar { tried, failed, change, .. } = self.similar;
-        (failed, self.in_client, Reverse(tried), change, self.event)
+        (failed, Reverse(tried), change + OUTSIDE * (tried + 1) * u64::from(self.is_outside), self.event)
     }
 }
 
@@ -131,11 +152,20 @@ impl Round {
         for (Suspect { similar, .. }, trial) in suspects.iter_mut().zip(trials) {
             similar.tried += 1;
             similar.failed_before += u64::from(self.plain.signature.is_some());
-            match trial.filter(|trial| trial.signature.is_none()) {
-                Some(trial) => similar.change += change(&self.plain, &trial),
+            match trial.filter(|trial| trial.signature.is_none() || trial.is_stalled && self.forgives()) {
+                Some(trial) => {
+                    similar.stalled += u64::from(trial.is_stalled);
+                    similar.change += change(&self.plain, &trial) + STALLS.1 * u64::from(trial.is_stalled);
+                }
                 None => similar.failed += 1,
             }
         }
+    }
+
+    /// Whether a run may stall. Nobody knows how one that breaks an invariant would have gone on: it may need more events
+    /// than we allow, or a client that shrinking has removed.
+    fn forgives(&self) -> bool {
+        self.plain.signature.is_some() && !self.plain.is_stalled
     }
 }
 

@@ -59,6 +59,8 @@ pub enum Variant {
 pub struct Trial {
     /// What kind of failure it had, if any.
     pub signature: Option<String>,
+    /// Whether that failure is only that it did not converge.
+    pub is_stalled: bool,
     /// How many events it took.
     pub events: u64,
     /// How much processor time it took.
@@ -249,5 +251,6 @@ fn trial(
     }));
     let verdict = run::finished(&scenario, seed, engine.run()).verdict;
     let took = trail::processor_time().saturating_sub(begun);
-    Some(Trial { signature: verdict.signature, events: verdict.events, took, marks: verdict.coverage })
+    let is_stalled = verdict.exit == Exit::NotConverged;
+    Some(Trial { signature: verdict.signature, is_stalled, events: verdict.events, took, marks: verdict.coverage })
 }
