@@ -222,8 +222,8 @@ culprits: ## Plants five mistakes in a copy of the last COMMITS (10) commits, an
 false-alarms: ## Learns what a quick scenario reaches, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must be green.
 	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
 
-deciding: ## Prints for twenty planted defects the event that `explain` says decides, beside the one that was expected.
-	cargo build --quiet --release --locked && tests/deciding.sh $(TARGET)/release/stormproof $(TARGET)/deciding
+deciding: ## Compares the deciding event that `explain` names in twenty failures with the one that was written down by hand.
+	cargo build --quiet --release --locked && tests/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
 
 audit-table: ## Says how well the audit of an AT Protocol relay finds what the relay hides, over a thousand runs.
 	cargo run --quiet --release --locked -p stormproof-tests --example audit-table
