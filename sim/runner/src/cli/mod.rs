@@ -162,6 +162,8 @@ Exit 6 if states were left out: that certificate is not complete.")]
     #[command(after_help = "Examples:
   stormproof defects
   stormproof defects P01 --ranges 20 --budget 1000
+  stormproof defects --strategy uniform,pct --shrink 5s --table --keep defects.jsonl
+  stormproof defects --pairs 50
 Exit 1 if one is missed in some range, or first caught by another oracle than stated.")]
     Defects(defects::DefectsArgs),
     /// Makes a project with an actor, a judge, scenarios and tests.

@@ -195,6 +195,8 @@ pub struct Expect {
     pub reached: Vec<String>,
     /// The planted defect that is switched on.
     pub defect: Option<&'static str>,
+    /// A second one. No file can say this; `defects --pairs` does.
+    pub partner: Option<&'static str>,
     /// The oracle that must catch it.
     pub caught_by: Option<&'static str>,
     /// Part of the message of the panics in children that are no finding.
@@ -251,7 +253,8 @@ impl Scenario {
         let groups = self.groups.iter().zip(knobs.iter().cloned());
         let populations: Vec<Population<'_>> =
             groups.map(|(group, knobs)| Population { role: &group.role, count: group.count, knobs }).collect();
-        let defects: BTreeSet<String> = self.expect.defect.iter().map(|id| (*id).to_owned()).collect();
+        let defects: BTreeSet<String> =
+            self.expect.defect.iter().chain(&self.expect.partner).map(|id| (*id).to_owned()).collect();
         Plan::build(&populations, &defects, self.limits.requests)
     }
 

@@ -187,7 +187,7 @@ pub(super) fn read_expect(section: &Section<'_>) -> Expect {
     check_catcher(section, &oracles, caught_by);
     let reached = section.names("reached").into_iter().flatten().map(|(mark, _)| mark.to_owned()).collect();
     let [panic, signature, origin] = ["panic", "signature", "origin"].map(|key| section.read(key));
-    Expect { oracles, reached, defect, caught_by, panic, signature, origin }
+    Expect { oracles, reached, defect, partner: None, caught_by, panic, signature, origin }
 }
 
 /// Checks that the oracle that must catch a defect is one of the judges, and that there is a defect to catch.

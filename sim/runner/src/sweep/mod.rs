@@ -14,7 +14,7 @@ pub mod novelty;
 pub mod options;
 pub mod queue;
 pub mod reach;
-mod recipe;
+pub(crate) mod recipe;
 pub mod reports;
 mod source;
 pub mod tally;

@@ -248,5 +248,32 @@ fn defects_reports_seeds_to_detection_over_disjoint_ranges() {
         object["seeds_median"].as_u64() <= object["seeds_max"].as_u64() && object["seeds_median"].as_u64() >= Some(1)
     );
     let one = command(&known, &["defects", "T01", "--ranges", "5", "--budget", "200", "--jobs", "1", "--json"]);
-    assert_eq!(one.out, printed.out, "detection depends on the number of threads");
+    let counted = |out: &str| {
+        let mut object: Value = serde_json::from_str(out).unwrap();
+        assert!(object["processor_median"].take().as_f64() <= object["processor_p90"].take().as_f64());
+        object
+    };
+    assert_eq!(counted(&one.out), counted(&printed.out), "detection depends on the number of threads");
+}
+
+#[test]
+fn the_table_of_defects_has_a_number_in_each_row_and_goes_on_where_it_stopped() {
+    let folder = Folder::new("defects-table");
+    let mut known = registry();
+    known.defects.truncate(1);
+    known.defects[0].scenario = folder.write("T01.toml", &planted("T01", "")).leak();
+    let kept = folder.write("kept.jsonl", "");
+    let table = |known: &runner::Registry, more: &[&str]| {
+        command(known, &[&["defects", "--ranges", "3", "--budget", "100", "--table"], more].concat())
+    };
+    let first = table(&known, &["--keep", &kept, "--shrink", "1s"]);
+    assert!(first.exit == Exit::Passed && first.out.contains("| uniform | 3 of 3 | promise |"), "{}", first.out);
+    let both = table(&known, &["--keep", &kept, "--shrink", "1s", "--strategy", "uniform,pct"]);
+    assert!(both.out.starts_with(&first.out) && both.out.contains("| pct |"), "{}", both.out);
+    assert_eq!(std::fs::read_to_string(&kept).unwrap().lines().count(), 2);
+    let idle =
+        format!("{}\n", planted("T01", "")).replace("[[fault]]", "[[fault]]\nlimit = 1\nafter = \"never.stated\"");
+    known.defects[0].scenario = folder.write("idle.toml", &idle).leak();
+    let missed = table(&known, &[]);
+    assert!(missed.exit == Exit::Violated && missed.out.contains("a chance below 1.0e-2"), "{}", missed.out);
 }
