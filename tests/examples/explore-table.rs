@@ -165,7 +165,7 @@ impl Row {
         }
         let explored = tally.explored.as_ref();
         self.events.push(tally.counts.events);
-        self.runs.push(explored.map_or(tally.counts.runs, |explored| explored.runs));
+        self.runs.push(tally.counts.runs);
         self.states += explored.map_or(0, |explored| explored.new.count() as u64);
         self.searched += tally.counts.events;
     }

@@ -85,10 +85,6 @@ pub struct Verdict {
 /// What a strategy found with one seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explored {
-    /// Runs, forks included.
-    pub runs: u64,
-    /// Events that were handled; of a fork, only those after it branched off.
-    pub events: u64,
     /// New states, which the lessons had not reached, in the order in which the runs reached them.
     pub states: Vec<u64>,
 }
@@ -178,11 +174,6 @@ impl Verdict {
             signature: self.signature.as_deref().map(Token::digest),
             fingerprint: self.fingerprint.unwrap_or(0),
         }
-    }
-
-    /// Events handled for this seed, including those of forks.
-    pub fn effort(&self) -> u64 {
-        self.explored.as_ref().map_or(self.events, |explored| explored.events)
     }
 
     /// Parses the [record](Verdict::record) of this seed of the scenario; an error says what is wrong with it.

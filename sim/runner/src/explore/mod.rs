@@ -1,7 +1,7 @@
-//! Exploration strategies beyond uniform seeds: faults at fragile moments, priorities, and forks of a run.
+//! Exploration strategies beyond uniform seeds: faults at fragile moments, and priorities.
 //!
-//! A strategy derives an ordinary scenario from a scenario and a seed, by changing its faults or adding forks to its
-//! run. So explored runs can be replayed, shrunk, explained and debugged by their tokens like any other run, and no
+//! A strategy derives an ordinary scenario from a scenario and a seed, by changing its faults.
+//! So explored runs can be replayed, shrunk, explained and debugged by their tokens like any other run, and no
 //! strategy needs code in the kernel.
 //!
 //! | strategy | what it does | module |
@@ -9,11 +9,9 @@
 //! | uniform | changes nothing | |
 //! | biased | makes about half of the faults occur right after a mark | [`bias`] |
 //! | pct | gives nodes priorities and delays the messages of low ones | [`priority`] |
-//! | multiverse | forks runs that reach a new state | [`multiverse`] |
 
 pub mod bias;
 pub mod lessons;
-pub mod multiverse;
 pub mod priority;
 pub mod states;
 
@@ -26,10 +24,10 @@ use contract::plan::PlanError;
 use std::borrow::Cow;
 
 impl Strategy {
-    /// The scenario that this seed runs. A multiverse starts like a uniform run; its forks are added later.
+    /// The scenario that this seed runs.
     pub fn plan<'a>(self, scenario: &'a Scenario, seed: u64, lessons: &Lessons) -> Cow<'a, Scenario> {
         let change = match self {
-            Strategy::Uniform | Strategy::Multiverse => return Cow::Borrowed(scenario),
+            Strategy::Uniform => return Cow::Borrowed(scenario),
             Strategy::Biased => bias::bias,
             Strategy::Pct => priority::prioritise,
         };
@@ -49,9 +47,7 @@ pub fn again(
     forks: &[Fork],
 ) -> Result<Scenario, PlanError> {
     let mut planned = match strategy {
-        Strategy::Uniform | Strategy::Multiverse => {
-            aim.map_or_else(|| scenario.clone(), |mark| bias::aimed(scenario, seed, mark))
-        }
+        Strategy::Uniform => aim.map_or_else(|| scenario.clone(), |mark| bias::aimed(scenario, seed, mark)),
         Strategy::Biased | Strategy::Pct => {
             strategy.plan(scenario, seed, &lessons::learn(scenario, registry)?).into_owned()
         }

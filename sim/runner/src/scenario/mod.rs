@@ -74,13 +74,11 @@ pub enum Strategy {
     Biased,
     /// Nodes have priorities that change a few times; messages to and from low-priority nodes are delayed.
     Pct,
-    /// Runs that reach a state not seen before are forked and continue with several seeds.
-    Multiverse,
 }
 
 impl Strategy {
     /// All strategies.
-    pub const ALL: [Strategy; 4] = [Strategy::Uniform, Strategy::Biased, Strategy::Pct, Strategy::Multiverse];
+    pub const ALL: [Strategy; 3] = [Strategy::Uniform, Strategy::Biased, Strategy::Pct];
 
     /// Its name on the command line and in a token.
     pub fn name(self) -> &'static str {
@@ -88,7 +86,6 @@ impl Strategy {
             Strategy::Uniform => "uniform",
             Strategy::Biased => "biased",
             Strategy::Pct => "pct",
-            Strategy::Multiverse => "multiverse",
         }
     }
 }

@@ -194,7 +194,7 @@ impl Sums<'_> {
         }
         self.runs += 1;
         self.failed += u64::from(verdict.failed() && !tally.is_negative());
-        self.events += verdict.effort();
+        self.events += verdict.events;
         let Options { stop_after_failures, events, .. } = self.options;
         let is_enough = |limit: &Option<u64>, count: u64| limit.is_some_and(|limit| count >= limit);
         !is_enough(stop_after_failures, self.failed)

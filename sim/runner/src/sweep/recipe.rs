@@ -7,12 +7,13 @@ use crate::determinism;
 use crate::draw;
 use crate::engine::Alarm;
 use crate::explore::bias;
-use crate::explore::{Lessons, lessons, multiverse};
+use crate::explore::states::{Seen, Watch};
+use crate::explore::{Lessons, lessons};
 use crate::registry::Registry;
 use crate::run::{self, Keep};
 use crate::scenario::{Scenario, Strategy};
 use crate::sweep::Options;
-use crate::verdict::Verdict;
+use crate::verdict::{Explored, Verdict};
 use contract::plan::PlanError;
 use contract::time::Duration;
 use std::borrow::Cow;
@@ -59,17 +60,18 @@ impl<'a> Recipe<'a> {
         let aimed = || changed::aim(&self.aims, seed).map(|mark| Cow::Owned(bias::aimed(&self.scenario, seed, mark)));
         let planned = planned.or_else(aimed);
         let scenario = planned.as_deref().unwrap_or(&self.scenario);
-        let run = || match &self.strategy {
-            Some((strategy, lessons)) => {
-                let forks = *strategy == Strategy::Multiverse;
-                multiverse::explore(scenario, registry, seed, &lessons.seen, forks, self.alarm())
-            }
-            None => {
-                let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
-                let mut engine = run::checked(scenario, registry, &drawn);
-                engine.alarm = self.alarm();
-                Ok(run::finished(scenario, seed, engine.run()).verdict)
-            }
+        let run = || -> Result<Verdict, PlanError> {
+            let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+            let mut engine = run::checked(scenario, registry, &drawn);
+            engine.alarm = self.alarm();
+            let Some((_, lessons)) = &self.strategy else {
+                return Ok(run::finished(scenario, seed, engine.run()).verdict);
+            };
+            let mut ended = engine.recording().run();
+            let (mut watch, mut own) = (Watch::new(&drawn.plan), Seen::default());
+            let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
+            let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
+            Ok(Verdict { explored: Some(Explored { states }), ..run::finished(scenario, seed, ended).verdict })
         };
         let verdict = run()?;
         if self.recheck == 0 || !seed.is_multiple_of(self.recheck) || verdict.is_late() {

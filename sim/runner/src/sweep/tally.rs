@@ -20,9 +20,9 @@ const GROUPS_MAX: usize = 1_000;
 /// Counts over several runs.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
-    /// Runs, not counting forks.
+    /// Runs.
     pub runs: u64,
-    /// Events, including those of forks.
+    /// Events.
     pub events: u64,
     /// How often each kind of fault was asked for and fired.
     pub faults: BTreeMap<FaultKind, FaultCount>,
@@ -91,7 +91,7 @@ pub struct Exploration {
     pub strategy: Strategy,
     /// Events of the runs from which it learned.
     pub lesson_events: u64,
-    /// Runs, forks included.
+    /// Runs.
     pub runs: u64,
     /// States known from the lessons.
     pub known: usize,
@@ -196,12 +196,12 @@ impl Tally {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
-        self.counts.add((1, verdict.effort()), verdict.faults.iter().copied(), &verdict.coverage);
+        self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         verdict.coverage.keys().for_each(|mark| *self.reached.entry(mark.clone()).or_default() += 1);
         self.virtual_time += u128::from(verdict.virtual_time);
         self.time_under_faults += u128::from(verdict.time_under_faults);
         if let (Some(sum), Some(explored)) = (&mut self.explored, &verdict.explored) {
-            sum.runs += explored.runs;
+            sum.runs += 1;
             explored.states.iter().for_each(|state| _ = sum.new.add(*state));
         }
         if verdict.failed() {
@@ -258,9 +258,7 @@ impl Tally {
         let rarity = self.quiet_below.map(|limit| self.rarity(limit));
         let explored = self.explored.as_ref().map(|it| {
             let (strategy, known, new, runs) = (it.strategy.name(), it.known, it.new.count(), it.runs);
-            format!(
-                "{strategy}: {known} states known from {RUNS} lessons, {new} new ones in {runs} runs, forks included"
-            )
+            format!("{strategy}: {known} states known from {RUNS} lessons, {new} new ones in {runs} runs")
         });
         rarity.into_iter().chain(explored).collect()
     }

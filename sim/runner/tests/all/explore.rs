@@ -3,8 +3,7 @@
 
 use crate::fixture::{CALM, Folder, command, planted, registry};
 use runner::engine::Phase;
-use runner::explore::states::Seen;
-use runner::explore::{again, lessons, multiverse};
+use runner::explore::{again, lessons};
 use runner::run::{self, Keep};
 use runner::scenario::{Fork, Strategy};
 use runner::verdict::Verdict;
@@ -74,15 +73,12 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     let folder = Folder::new("explore-forks");
     let file = folder.write("rare.toml", &rare());
     let scenario = Scenario::load(&file, &registry()).unwrap_or_else(|_| panic!("the file is sound"));
-    // No state is known yet, so every state is new.
-    let seen = Seen::default();
-    let universe = |seed| multiverse::explore(&scenario, &registry(), seed, &seen, true, None).unwrap();
-    let is_forked = |verdict: &Verdict| verdict.explored.as_ref().is_some_and(|explored| explored.runs > 1);
-    let forked = (0..500).map(universe).find(|verdict| verdict.failed() && is_forked(verdict));
-    let verdict = forked.expect("some universe fails in a fork only");
-    assert!(!verdict.forks.is_empty() && verdict.forks.is_sorted());
-    let root = run::run(&scenario, &registry(), verdict.seed, Keep::LITTLE).unwrap().verdict;
-    assert!(!root.failed(), "the root passes, {:?}", root.signature);
+    let forked = |seed| {
+        let forks = vec![Fork { at: contract::Time(500_000_000), seed }];
+        run::run(&Scenario { forks, ..scenario.clone() }, &registry(), seed, Keep::LITTLE).unwrap().verdict
+    };
+    let passes = |seed: &u64| !run::run(&scenario, &registry(), *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let verdict = (0..500).filter(passes).map(forked).find(Verdict::failed).expect("some seed fails in a fork only");
     let out = folder.path("small.toml");
     let shrunk = command(&registry(), &["shrink", &verdict.token().to_string(), "--out", &out]);
     assert_eq!(shrunk.exit, Exit::Passed, "{}{}", shrunk.out, shrunk.err);
