@@ -9,6 +9,7 @@
 //! |---|---|
 //! | [`component`] | writing components: requests and replies, configuration, facts, judges, defects |
 //! | [`contract`] | writing actors: `Actor`, `Context`, `Disk`, messages, timers, marks |
+//! | [`guest`] | running a sans-I/O crate of somebody else as an actor |
 //! | [`journal`] | storing records in a log that survives crashes and disk faults |
 //! | [`kernel`] | simulating actors: `World`, `Settings`, faults |
 //! | [`kit`] | testing: a disk that fails as told, and storms over whole clusters |
@@ -25,6 +26,7 @@
 
 pub use component;
 pub use contract;
+pub use guest;
 #[cfg(feature = "real")]
 pub use host;
 pub use journal;

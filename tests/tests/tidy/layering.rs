@@ -26,6 +26,7 @@ const EVERYONE: &[&str] = &[
     "component",
     "conformance",
     "contract",
+    "guest",
     "journal",
     "kernel",
     "oracles",
@@ -66,7 +67,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 20] = [
+const LAYERS: [Layer; 21] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -75,6 +76,12 @@ const LAYERS: [Layer; 20] = [
     Layer { folder: "sim/kernel", may_know: &["contract"], tests_may_know: &["conformance"], real: false },
     Layer { folder: "sim/oracles", may_know: &["component", "contract"], tests_may_know: &[], real: false },
     Layer { folder: "sim/kit", may_know: &["contract", "kernel", "oracles"], tests_may_know: &[], real: false },
+    Layer {
+        folder: "sim/guest",
+        may_know: &["component", "contract", "journal", "oracles"],
+        tests_may_know: &[],
+        real: false,
+    },
     Layer { folder: "sim/triage", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
@@ -92,6 +99,7 @@ const LAYERS: [Layer; 20] = [
         may_know: &[
             "component",
             "contract",
+            "guest",
             "journal",
             "kernel",
             "oracles",
