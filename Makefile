@@ -125,6 +125,12 @@ bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BE
 	cargo build --quiet --release --locked
 	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE))
 
+duel: peers ## Plants twelve defects in one quorum log, and says how soon this simulator and three others find each; about four minutes.
+	target/peers/release/duel
+
+guests: ## Sweeps SEEDS (0..10000) of five protocols from the registry, and replays what was found in one of them.
+	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
+
 peers: ## Builds the other simulators' contestants and the bench.
 	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
 
@@ -254,4 +260,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook`.
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help chaos runbook run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help chaos runbook run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

@@ -6,6 +6,7 @@
 //! by the protocol.
 
 pub mod cli;
+pub mod duel;
 pub mod outcome;
 pub mod pingpong;
 pub mod quorum;

@@ -1,5 +1,6 @@
 //! The benchmark's workloads on madsim, using typed messages over `Endpoint`, its fastest interface.
 
+mod duel;
 mod pingpong;
 mod quorum;
 
@@ -23,6 +24,11 @@ const PORT: u16 = 700;
 const TAG: u64 = 0;
 
 fn main() -> ExitCode {
+    // As madsim's own test runner does, each seed gets a new thread.
+    let on_thread = |seed, defect| std::thread::spawn(move || duel::run(seed, defect)).join().expect("no panic");
+    if let Some(exit) = stormproof_peers::duel::contest(|defect| move |seed| on_thread(seed, defect)) {
+        return exit;
+    }
     Peer {
         program: "peer-madsim",
         pingpong: |options| on_fresh_thread(options, pingpong::run),

@@ -1,5 +1,6 @@
 //! The benchmark's workloads on turmoil, with UDP and its simulated file system.
 
+mod duel;
 mod pingpong;
 mod quorum;
 
@@ -17,6 +18,9 @@ const PORT: u16 = 700;
 const LATENCY_CURVE: f64 = 1.594;
 
 fn main() -> ExitCode {
+    if let Some(exit) = stormproof_peers::duel::contest(|defect| move |seed| duel::run(seed, defect)) {
+        return exit;
+    }
     Peer { program: "peer-turmoil", pingpong: pingpong::run, quorum_log: quorum::run }.main()
 }
 
