@@ -147,7 +147,9 @@ fn seed_of_collisions() -> u64 {
         let collisions = (1..).find(|seed| collide(*seed, alice, bob) && collide(*seed, bob, alice));
         seed.store(collisions.unwrap(), Ordering::Relaxed);
     };
-    assert!(!explore(0, move || search(&versions())).1);
+    // Making keys takes more stack than a model has.
+    let versions = versions();
+    assert!(!explore(0, move || search(&versions)).1);
     found.load(Ordering::Relaxed)
 }
 
