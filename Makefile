@@ -60,8 +60,8 @@ runbook: ## Follows the book's chapter "A secured cluster", and checks alerts an
 nightly: ## Sweeps the routing service over NIGHT (0..1000000) seeds of each of its scenarios: hours; goes on where it was stopped.
 	$(STORMPROOF) sweep scenarios/fast/rcs_*.toml --seeds $(NIGHT) --out $(TARGET)/nightly $(if $(wildcard $(TARGET)/nightly/results.jsonl),--resume)
 
-defects: ## Says how soon each planted defect is found, over 20 disjoint ranges of 1,000 seeds.
-	$(STORMPROOF) defects
+defects: ## Says how soon each planted defect is found, and writes the tables of the book; half an hour. Goes on where it was stopped.
+	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
 
 portable: ## Runs the pinned fingerprints on a 32-bit and on a big-endian machine, under an emulator where it is installed.
 	tests/portable.sh
@@ -216,6 +216,9 @@ places: ## Says for each planted defect whether the explanation of its first fai
 
 mutants: ## Switches MUTANTS (30) paths of the components off, one at a time, and says whether a minute's sweep notices; needs Python 3. Goes on where it was stopped.
 	python3 -B tests/mutants.py $(TARGET)/mutants --count $(MUTANTS)
+
+scores: ## The same for ten paths of each component, with or without a mark, and sweeps of ten seconds. EACH=50 goes on to more.
+	python3 -B tests/mutants.py $(TARGET)/mutants --any --each --count $(or $(EACH),10) --seconds 10
 
 minute: ## Says for each planted defect how soon `sweep --changed` finds it in the sound scenarios; needs Python 3.
 	cargo build --quiet --release --locked

@@ -100,22 +100,32 @@ def main():
     parser.add_argument("--count", type=int, default=30)
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--any", action="store_true")
+    parser.add_argument("--each", action="store_true", help="draws --count mutants in each component")
+    parser.add_argument("--seconds", type=int, default=60, help="of the longest sweep")
     args = parser.parse_args()
     args.folder.mkdir(parents=True, exist_ok=True)
     places = [place for place in kept(args.folder / "places.json", lambda: prepare(args.folder)) if args.any or place["marks"]]
     random.Random(args.seed).shuffle(places)
+    groups = {}
+    for place in places:
+        groups.setdefault(place["file"].split("/")[1] if args.each else "all", []).append(place)
+    for name, group in sorted(groups.items()):
+        score(name, group, args)
+
+
+def score(name, places, args):
     whys = []
     for place in places[: args.count]:
         # A silence is reported at the end of a sweep, so shorter ones come first.
         def sweeps():
             begun = time.monotonic()
-            return next(filter(None, (noticed(args.folder, place, it) for it in (3, 60))), None), time.monotonic() - begun
+            return next(filter(None, (noticed(args.folder, place, it) for it in (3, args.seconds))), None), time.monotonic() - begun
 
-        why, seconds = kept(args.folder / f"{place['number']}.json", sweeps)
+        why, seconds = kept(args.folder / f"{place['number']}-{args.seconds}.json", sweeps)
         whys.append(why)
         print(f"{place['file']}:{place['line']}  {place['code']:.70}\n  {seconds:>4.0f} s  {why or 'GREEN':.110}", flush=True)
     silent = sum("fallen silent" in (why or "") for why in whys)
-    print(f"of {len(whys)} mutants, drawn from {len(places)}: {whys.count(None)} green, {silent} noticed by a silent mark")
+    print(f"{name}: of {len(whys)} mutants, drawn from {len(places)}: {whys.count(None)} green, {silent} noticed by a silent mark", flush=True)
 
 
 main()
