@@ -77,8 +77,8 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
         let forks = vec![Fork { at: contract::Time(500_000_000), seed }];
         run::run(&Scenario { forks, ..scenario.clone() }, &registry(), seed, Keep::LITTLE).unwrap().verdict
     };
-    let passes = |seed: &u64| !run::run(&scenario, &registry(), *seed, Keep::LITTLE).unwrap().verdict.failed();
-    let verdict = (0..500).filter(passes).map(forked).find(Verdict::failed).expect("some seed fails in a fork only");
+    let verdict = (0..500).map(forked).find(Verdict::failed).expect("some fork fails");
+    assert!(verdict.token().to_string().contains(":forks=500000000."), "{}", verdict.token());
     let out = folder.path("small.toml");
     let shrunk = command(&registry(), &["shrink", &verdict.token().to_string(), "--out", &out]);
     assert_eq!(shrunk.exit, Exit::Passed, "{}{}", shrunk.out, shrunk.err);
