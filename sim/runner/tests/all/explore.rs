@@ -73,11 +73,13 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     let folder = Folder::new("explore-forks");
     let file = folder.write("rare.toml", &rare());
     let scenario = Scenario::load(&file, &registry()).unwrap_or_else(|_| panic!("the file is sound"));
-    let forked = |seed| {
-        let forks = vec![Fork { at: contract::Time(500_000_000), seed }];
+    let forked = |seed: u64| {
+        // The run's own seed would draw the same again.
+        let forks = vec![Fork { at: contract::Time(500_000_000), seed: !seed }];
         run::run(&Scenario { forks, ..scenario.clone() }, &registry(), seed, Keep::LITTLE).unwrap().verdict
     };
-    let verdict = (0..500).map(forked).find(Verdict::failed).expect("some fork fails");
+    let passes = |seed: &u64| !run::run(&scenario, &registry(), *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let verdict = (0..500).filter(passes).map(forked).find(Verdict::failed).expect("some seed fails in a fork only");
     assert!(verdict.token().to_string().contains(":forks=500000000."), "{}", verdict.token());
     let out = folder.path("small.toml");
     let shrunk = command(&registry(), &["shrink", &verdict.token().to_string(), "--out", &out]);
