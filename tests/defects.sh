@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Writes book/src/defects-table.md. Results are kept in FILE, so a second call goes on where the first was stopped.
+# Remove FILE after a change of the sources: it does not know which build its results are from.
 # Usage: tests/defects.sh PROGRAM FILE
 set -euo pipefail
 table() { "$program" defects --table --keep "$kept" "$@"; }
