@@ -257,7 +257,7 @@ lint: ## Checks format and lints; a warning is an error.
 doc: ## Builds the interface documentation of the project's own crates.
 	cargo doc --workspace --no-deps --locked
 
-book: ## Builds the book into target/book; needs `cargo install mdbook`.
+book: ## Builds the book into target/book; needs `cargo install mdbook` and Python 3.
 	mdbook build book
 
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
