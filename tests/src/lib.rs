@@ -14,6 +14,8 @@ mod book {
     mod component {}
     #[doc = include_str!("../../book/src/event-sourcing.md")]
     mod event_sourcing {}
+    #[doc = include_str!("../../book/src/judge.md")]
+    mod judge {}
     #[doc = include_str!("../../book/src/oracles.md")]
     mod oracles {}
 }

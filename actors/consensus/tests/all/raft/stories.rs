@@ -1,7 +1,7 @@
 //! Protocol transcripts: the messages between machines, as text that a reader can follow.
 //!
 //! The texts are in `tests/stories`. Positions are written as term.index, terms in brackets. After an intended change,
-//! `STORMPROOF_REWRITE=1 cargo test -p stormproof-consensus --test raft stories` updates them.
+//! `STORMPROOF_REWRITE=1 cargo test -p stormproof-consensus --test all stories` updates them.
 
 use crate::raft::net::{MS, Net, tuning};
 use crate::raft::replication::{figure_8_until_c, finish_figure_8};
