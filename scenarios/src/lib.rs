@@ -145,10 +145,20 @@ pub fn real_world() -> Option<&'static dyn RealWorld> {
     None
 }
 
-/// The examples of the book's chapter are compiled as doc tests of this crate, because it knows all client libraries.
+/// The examples of these chapters are compiled as doc tests of this crate, because it knows all client libraries.
 #[cfg(all(doctest, feature = "real"))]
-#[doc = include_str!("../../book/src/programs.md")]
-mod programs {}
+mod book {
+    #[doc = include_str!("../../book/src/operations.md")]
+    mod operations {}
+    #[doc = include_str!("../../book/src/programs.md")]
+    mod programs {}
+    #[doc = include_str!("../../book/src/rcs.md")]
+    mod rcs {}
+    #[doc = include_str!("../../book/src/territories.md")]
+    mod territories {}
+    #[doc = include_str!("../../book/src/workspace.md")]
+    mod workspace {}
+}
 
 #[cfg(all(test, feature = "real"))]
 mod tests {

@@ -83,6 +83,8 @@ pub enum ExitStatus {
     CouldNotStart(String),
 }
 
+impl std::error::Error for ExitStatus {}
+
 impl std::fmt::Display for ExitStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

@@ -63,6 +63,35 @@ fn missing_faults(chapter: &str) -> Vec<String> {
     missing.map(|kind| format!("{}: {}", kind.name(), kind.about())).collect()
 }
 
+/// Rust examples that no compiler sees. One that is ignored must quote a source file, and any other must be a doc test.
+fn unchecked_examples(files: &[TextFile]) -> Vec<String> {
+    let bare = |text: &str| text.split_whitespace().collect::<String>();
+    let sources: Vec<String> = files.iter().filter(|it| it.path.ends_with(".rs")).map(|it| bare(&it.text)).collect();
+    let mut complaints = Vec::new();
+    for file in files.iter().filter(|file| file.under("book/src/")) {
+        for example in file.text.split("\n```rust").skip(1).filter_map(|rest| rest.split("```").next()) {
+            let wanted = example.strip_prefix(",ignore").map_or_else(|| format!("/{}\")]", file.path), bare);
+            if !wanted.starts_with("{{#include") && !sources.iter().any(|source| source.contains(&wanted)) {
+                complaints.push(format!("{}: {}", file.path, example.lines().nth(1).unwrap_or_default()));
+            }
+        }
+    }
+    complaints
+}
+
+#[test]
+fn every_example_is_compiled() {
+    demand("make these examples doc tests, or quote a source file exactly:", &unchecked_examples(&tree::texts()));
+}
+
+#[test]
+fn an_example_that_is_not_compiled_is_seen() {
+    let text = "\n```rust,ignore\nf( 1 );\n```\n```rust,ignore\nf(2);\n```\n```rust\nf(3);\n```\n";
+    let with = |source| unchecked_examples(&[TextFile::made_up("book/src/a.md", text), TextFile::made_up("a.rs", source)]);
+    assert_eq!(with("f(1);"), ["book/src/a.md: f(2);", "book/src/a.md: f(3);"]);
+    assert!(with("f(1); f(2); #[doc = include_str!(\"../book/src/a.md\")]").is_empty());
+}
+
 #[test]
 fn every_link_leads_to_a_file() {
     demand("these links lead nowhere:", &dead_links(&tree::texts(), tree::exists));
