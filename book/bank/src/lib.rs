@@ -253,6 +253,5 @@ roles! {
 
 /// Everything that scenario files can name.
 pub fn registry() -> Registry {
-    let defects = Defect::ALL.iter().map(|it| (it.id, it.title));
-    Registry::of(roles(), [judge::<Money>()]).with_defects(defects, Money::NAME, "scenarios/booked_twice.toml")
+    Registry::of(roles(), [judge::<Money>()]).with_defect(Defect::X01, Money::NAME, "scenarios/booked_twice.toml")
 }

@@ -36,6 +36,14 @@ macro_rules! defects {
                 &[$($crate::defects::DefectInfo { id: stringify!($id), title: $title }),+];
         }
 
+        /// Its id and its title.
+        impl From<Defect> for (&'static str, &'static str) {
+            fn from(defect: Defect) -> Self {
+                let info = Defect::ALL[defect as usize];
+                (info.id, info.title)
+            }
+        }
+
         /// The defects that are switched on in one process.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct Planted(u64);

@@ -56,17 +56,17 @@ impl Registry {
         Registry { roles, oracles, ..Registry::default() }
     }
 
-    /// Adds planted defects, each an id and a title, that `oracle` must catch in `scenario`, a path from the project's root. The
-    /// examples in the program's help name the first such scenario, unless [`Registry::example`] is set.
+    /// Adds a planted defect that `oracle` must catch in `scenario`, a path from the project's root. The examples in the
+    /// program's help name the first such scenario, unless [`Registry::example`] is set.
     #[must_use]
-    pub fn with_defects(
+    pub fn with_defect(
         mut self,
-        defects: impl IntoIterator<Item = (&'static str, &'static str)>,
+        defect: impl Into<(&'static str, &'static str)>,
         oracle: &'static str,
         scenario: &'static str,
     ) -> Registry {
-        let info = |(id, title)| DefectInfo { id, title, oracle, scenario };
-        self.defects.extend(defects.into_iter().map(info));
+        let (id, title) = defect.into();
+        self.defects.push(DefectInfo { id, title, oracle, scenario });
         self.example.get_or_insert(scenario);
         self
     }

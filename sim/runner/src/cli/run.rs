@@ -59,6 +59,9 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     if args.check_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
     }
+    if let Some(defect) = scenario.expect.defect.as_ref().filter(|_| !args.json && !verdict.failed()) {
+        session.console.say(format!("this seed did not trigger the planted defect {defect}; `sweep` tries many seeds"));
+    }
     if let Some(file) = &args.record {
         record::failure(session, file, &scenario, &finished.verdict)?;
     }

@@ -237,14 +237,14 @@ pub const WORKLOAD: &[Key] = keys! {
 
 impl Form {
     /// The expected value in words, with an example.
-    pub fn expected(self) -> (String, &'static str) {
+    pub fn expected(self) -> (String, String) {
         let (words, example) = match self {
             Form::Text => ("text", "\"disk fills, then the power goes\""),
             Form::File => ("the path of a scenario file", "\"../fast/edge_custody.toml\""),
-            Form::Integer(least, MANY) => return (format!("a whole number from {least}"), "500"),
-            Form::Integer(least, most) => return (format!("a whole number from {least} to {most}"), "500"),
+            Form::Integer(least, MANY) => return (format!("a whole number from {least}"), "500".into()),
+            Form::Integer(least, most) => return (format!("a whole number from {least} to {most}"), "500".into()),
             Form::Numbers(least, _) => {
-                return (format!("a whole number from {least} or a span of them"), "\"100..5000\"");
+                return (format!("a whole number from {least} or a span of them"), "\"100..5000\"".into());
             }
             Form::Occurrences => ("a list of whole numbers from 1", "[1, 4]"),
             Form::Marks => ("a kind of mark or a list of them", "[\"leader.elected\"]"),
@@ -259,16 +259,18 @@ impl Form {
             Form::Names(vocabulary) => {
                 let (noun, example) = vocabulary.expected();
                 let example = if vocabulary == Vocabulary::Oracle { "[\"custody\", \"convergence\"]" } else { example };
-                return (format!("{noun} or a list of them"), example);
+                return (format!("{noun} or a list of them"), example.into());
             }
-            Form::Table(_) => ("a table", "{ safety = \"120s\" }"),
+            Form::Table(keys) => {
+                return ("a table".into(), format!("{{ {} = {} }}", keys[0].name, keys[0].form.expected().1));
+            }
             Form::Counts => ("a table", "{ edge = 2, primary = 1 }"),
             Form::Damage => ("a table", "{ edge = 1 }"),
             Form::Knobs => ("a table", "{ edge = { workers = 2 } }"),
             Form::Tables(_) => ("an array of tables", "[{ kind = \"power_loss\" }]"),
             Form::Workloads => ("an array of tables", "[{ name = \"ingest\" }]"),
         };
-        (words.to_owned(), example)
+        (words.into(), example.into())
     }
 }
 

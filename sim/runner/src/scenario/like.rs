@@ -51,8 +51,8 @@ pub fn parse(
 fn check_keys(top: &Section<'_>) {
     let is_foreign = |name: &str| !BESIDE_LIKE.contains(&name) && keys::TOP.iter().any(|key| key.name == name);
     for (name, place, _) in top.entries().filter(|(name, ..)| is_foreign(name)) {
-        let help = format!("leave it out: with `like` a file takes {}", listed(BESIDE_LIKE));
-        top.push(format!("`{name}` beside `like`"), place, "the sound scenario's holds", Some(help));
+        let help = format!("`like` only adds a defect: keep to {}, or copy that scenario", listed(BESIDE_LIKE));
+        top.push(format!("`{name}` beside `like`"), place, "comes from the other scenario", Some(help));
     }
 }
 

@@ -221,7 +221,9 @@ impl Scenario {
             Err(error) => {
                 let place =
                     std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));
-                Err(LoadError::Unreadable(format!("cannot read scenario `{path}`{place}: {error}")))
+                let is_known = registry.defects.iter().any(|defect| defect.scenario == path);
+                let remedy = if is_known { "; run this in the project's top folder" } else { "" };
+                Err(LoadError::Unreadable(format!("cannot read scenario `{path}`{place}: {error}{remedy}")))
             }
         }
     }

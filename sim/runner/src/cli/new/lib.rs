@@ -157,6 +157,5 @@ roles! {
 
 /// Everything that scenario files can name.
 pub fn registry() -> Registry {
-    let defects = Defect::ALL.iter().map(|it| (it.id, it.title));
-    Registry::of(roles(), [judge::<Once>()]).with_defects(defects, Once::NAME, "scenarios/forgetful.toml")
+    Registry::of(roles(), [judge::<Once>()]).with_defect(Defect::D01, Once::NAME, "scenarios/forgetful.toml")
 }
