@@ -1,6 +1,7 @@
 //! Stubs for platforms on which child processes cannot be traced.
 
-use crate::{Condition, Line};
+use crate::{Condition, Line, Statement};
+use std::collections::BTreeSet;
 use std::io;
 use std::process::Command;
 use std::time::Duration;
@@ -47,6 +48,16 @@ impl Traced<'_> {
 
     /// Never called.
     pub fn conditions(self, _order: &str) -> io::Result<Vec<Condition>> {
+        match *self.0 {}
+    }
+
+    /// Never called.
+    pub fn statements(self, _order: &str) -> io::Result<Vec<Statement>> {
+        match *self.0 {}
+    }
+
+    /// Never called.
+    pub fn reached(&mut self, _order: &str, _among: &BTreeSet<u64>) -> io::Result<BTreeSet<u64>> {
         match *self.0 {}
     }
 

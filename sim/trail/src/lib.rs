@@ -25,6 +25,17 @@ pub struct Line {
     pub function: String,
 }
 
+/// An instruction with which a line begins or goes on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Statement {
+    /// Its address.
+    pub at: u64,
+    /// Its line, then the lines into which that was inlined.
+    pub lines: Vec<Line>,
+    /// The last moment before it first ran.
+    pub after: String,
+}
+
 /// An instruction that depends on a comparison: a conditional jump, move or set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {

@@ -18,6 +18,7 @@ fn main() {
     }
     parent::the_lines_that_run_are_told_in_their_order();
     parent::a_condition_decided_the_other_way_changes_the_end();
+    parent::only_the_statements_that_run_are_reached();
     parent::a_child_that_loops_is_killed();
     parent::a_program_that_does_not_take_part_is_an_error();
     parent::a_child_with_threads_can_be_given_up();
@@ -47,6 +48,9 @@ mod child {
             std::process::exit(if nix::sys::ptrace::traceme().is_err() { super::REFUSED } else { 0 });
         }
         let served = trail::serve(&mut |order| {
+            if order == "rest" {
+                return String::new();
+            }
             if order == "loop" {
                 trail::limit(std::time::Duration::from_millis(10));
                 while black_box(true) {}
@@ -114,6 +118,18 @@ mod parent {
         let mut ask = |forced| child.ask("decide", forced).expect("an answer");
         let answers = [Some((decides, decides.held)), Some((decides, !decides.held)), None].map(&mut ask);
         assert_eq!(answers, ["1", "0", "1"]);
+    }
+
+    pub fn only_the_statements_that_run_are_reached() {
+        let program = program();
+        let found = program.start(&mut command()).and_then(|child| child.statements("decide")).expect("statements");
+        let in_function = |name| found.iter().find(|it| it.lines[0].function.ends_with(name));
+        assert!(in_function("small").is_none());
+        let large = [in_function("large").expect("it ran").at].into();
+        let mut child = program.start(&mut command()).expect("a child");
+        assert_eq!(child.reached("decide", &large).expect("an answer"), large);
+        assert!(child.reached("rest", &large).expect("an answer").is_empty());
+        assert_eq!(child.ask("decide", None).expect("no breakpoint is left"), "1");
     }
 
     pub fn a_child_that_loops_is_killed() {

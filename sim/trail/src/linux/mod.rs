@@ -4,11 +4,11 @@ mod child;
 
 pub use child::{limit, moment, processor_time, serve};
 
-use crate::{Condition, Line};
+use crate::{Condition, Line, Statement};
 use addr2line::Loader;
 use child::{Followed, Stop};
 use iced_x86::{ConditionCode, Decoder, DecoderOptions, Instruction};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -176,7 +176,23 @@ impl Traced<'_> {
     }
 
     /// Gives an order, and returns the conditions that run after its first moment, in the order in which they first do.
-    pub fn conditions(mut self, order: &str) -> io::Result<Vec<Condition>> {
+    pub fn conditions(self, order: &str) -> io::Result<Vec<Condition>> {
+        let program = self.program;
+        let condition = |(Statement { at, lines, after }, flags)| {
+            let held = program.instructions(at).next().is_some_and(|it| holds(&it, flags));
+            Condition { at, lines, after, held }
+        };
+        Ok(self.first_runs(order, &program.armed(program.conditionals().iter()))?.into_iter().map(condition).collect())
+    }
+
+    /// The same for statements.
+    pub fn statements(self, order: &str) -> io::Result<Vec<Statement>> {
+        let armed = self.program.armed(self.program.lines.keys());
+        Ok(self.first_runs(order, &armed)?.into_iter().map(|(statement, _)| statement).collect())
+    }
+
+    /// The breakpoints of `armed` that are reached after the first moment, each with the processor's flags.
+    fn first_runs(mut self, order: &str, armed: &[u8]) -> io::Result<Vec<(Statement, u64)>> {
         let program = self.program;
         let loader = program.loader.lock().map_err(broken)?;
         let (mut found, mut last) = (Vec::new(), None);
@@ -185,19 +201,34 @@ impl Traced<'_> {
             match self.child.go_on()? {
                 Stop::Breakpoint(at) => {
                     let flags = self.child.flags()?;
-                    let held = program.instructions(self.pass(at)?).next().is_some_and(|it| holds(&it, flags));
-                    let lines = frames(&loader, at).skip_while(|line| is_glue(&line.file));
+                    let lines = frames(&loader, self.pass(at)?).skip_while(|line| is_glue(&line.file));
                     let lines = lines.take_while(|line| (program.wants)(&line.file)).collect();
-                    found.push(Condition { at, held, lines, after: last.clone().unwrap_or_default() });
+                    found.push((Statement { at, lines, after: last.clone().unwrap_or_default() }, flags));
                 }
                 Stop::Moment(name) => {
                     if last.replace(name).is_none() {
-                        self.child.write(program.first, &program.armed(program.conditionals().iter()))?;
+                        self.child.write(program.first, armed)?;
                     }
                 }
-                Stop::Answer(_) => return Ok(found.into_iter().filter(|it| !it.lines.is_empty()).collect()),
+                Stop::Answer(_) => return Ok(found.into_iter().filter(|(it, _)| !it.lines.is_empty()).collect()),
             }
         }
+    }
+
+    /// Gives an order, and returns the addresses of those statements `among` the given ones that run.
+    pub fn reached(&mut self, order: &str, among: &BTreeSet<u64>) -> io::Result<BTreeSet<u64>> {
+        among.iter().try_for_each(|at| self.child.write(*at, &[BREAKPOINT]))?;
+        self.child.order(order)?;
+        let mut reached = BTreeSet::new();
+        loop {
+            match self.child.go_on()? {
+                Stop::Breakpoint(at) => _ = reached.insert(self.pass(at)?),
+                Stop::Moment(_) => {}
+                Stop::Answer(_) => break,
+            }
+        }
+        among.difference(&reached).try_for_each(|at| self.child.write(*at, &[self.program.byte(*at)?]))?;
+        Ok(reached)
     }
 
     /// Gives an order and returns the answer. Meanwhile, one condition may be forced to hold or not to, which costs the
