@@ -122,8 +122,9 @@ fn sentence(run: &Run) -> String {
     let end = Time(run.end);
     match verdict.exit {
         Exit::Violated => {
-            let invariant = verdict.invariant.as_deref().unwrap_or("an invariant");
-            format!("Violated: {oracle} found invariant {invariant} broken{when}.")
+            let signature = verdict.signature.as_deref().and_then(|signature| signature.split_once(": "));
+            let (invariant, shape) = signature.unwrap_or((oracle, "an invariant was broken"));
+            format!("Violated{when}: {shape} ({invariant}).")
         }
         Exit::NotConverged => {
             format!("Not converged: the healed system still had work to do at {end}; {oracle} waits.")
