@@ -59,12 +59,23 @@ pub struct Restarts<'p, P: FileProtocol> {
     first: BTreeMap<u128, Rc<Restart<P>>>,
     /// Outcomes of recoveries from second crashes.
     second: BTreeMap<u128, Rc<Outcome<P>>>,
+    /// By the disk before a second crash, and the boot. Recoveries from different states soon lead to the same disk.
+    aftermaths: BTreeMap<(u128, u64), Rc<Aftermath<P>>>,
+}
+
+/// Everything that a second crash of one disk may lead to.
+struct Aftermath<P: FileProtocol> {
+    /// The digests of the states that it may leave.
+    states: Vec<u128>,
+    omitted: u64,
+    /// Their crashes do not say yet where they happened.
+    nexts: Vec<Next<P>>,
 }
 
 impl<'p, P: FileProtocol> Restarts<'p, P> {
     /// An empty cache.
     pub fn new(protocol: &'p P, options: &'p Options) -> Self {
-        Restarts { protocol, options, first: BTreeMap::new(), second: BTreeMap::new() }
+        Restarts { protocol, options, first: BTreeMap::new(), second: BTreeMap::new(), aftermaths: BTreeMap::new() }
     }
 
     /// The distinct states that a crash of `disk` in this boot may leave, likeliest first.
@@ -123,21 +134,35 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
         boot: u64,
         counts: &mut Counts,
     ) -> Vec<Next<P>> {
-        let (mut nexts, mut outcomes, mut states) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let (mut nexts, mut outcomes, mut states) = (Vec::new(), BTreeSet::new(), BTreeSet::<u128>::new());
         for (disk, place) in disks {
-            for left in self.crash(disk, boot, counts) {
-                if !states.insert(left.digest) {
-                    continue;
-                }
-                counts.second += 1;
-                let outcome = self.outcome(&left);
-                if outcomes.insert((*outcome).clone()) {
-                    let crash = Crash::new(disk, left.fates.as_ref(), &place);
-                    nexts.push(Next { crash, outcome: (*outcome).clone() });
-                }
+            let after = self.aftermath(disk, boot);
+            counts.omitted += after.omitted;
+            states.extend(&after.states);
+            for Next { crash, outcome } in after.nexts.iter().filter(|next| outcomes.insert(next.outcome.clone())) {
+                let crash = Crash { place: format!("{}{place}", crash.place), changes: crash.changes.clone() };
+                nexts.push(Next { crash, outcome: outcome.clone() });
             }
         }
+        counts.second += states.len() as u64;
         nexts
+    }
+
+    /// What a second crash of this disk may lead to.
+    fn aftermath(&mut self, disk: &FileSystem, boot: u64) -> Rc<Aftermath<P>> {
+        let key = (disk.digest(), boot);
+        if let Some(known) = self.aftermaths.get(&key) {
+            return Rc::clone(known);
+        }
+        let (mut counts, mut states, mut nexts) = (Counts::default(), Vec::new(), Vec::<Next<P>>::new());
+        for left in self.crash(disk, boot, &mut counts) {
+            states.push(left.digest);
+            let outcome = self.outcome(&left);
+            if nexts.iter().all(|next| next.outcome != *outcome) {
+                nexts.push(Next { crash: Crash::new(disk, left.fates.as_ref(), ""), outcome: (*outcome).clone() });
+            }
+        }
+        Rc::clone(self.aftermaths.entry(key).or_insert(Rc::new(Aftermath { states, omitted: counts.omitted, nexts })))
     }
 
     /// The outcome of a recovery from a second crash.
