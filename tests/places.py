@@ -69,7 +69,7 @@ def main():
     parser.add_argument("program", type=lambda it: Path(it).resolve())
     parser.add_argument("folder", type=lambda it: Path(it).resolve())
     parser.add_argument("defects", nargs="*")
-    parser.add_argument("--time", default="5s", help="how long to shrink each failure")
+    parser.add_argument("--time", default="10s", help="how long to shrink each failure")
     parser.add_argument("--before", type=lambda it: Path(it).resolve(), help="another checkout with a release build, to compare sizes with")
     args = parser.parse_intermixed_args()
     root, lines, rows = Path.cwd(), planted(), []

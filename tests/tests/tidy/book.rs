@@ -87,7 +87,8 @@ fn every_example_is_compiled() {
 #[test]
 fn an_example_that_is_not_compiled_is_seen() {
     let text = "\n```rust,ignore\nf( 1 );\n```\n```rust,ignore\nf(2);\n```\n```rust\nf(3);\n```\n";
-    let with = |source| unchecked_examples(&[TextFile::made_up("book/src/a.md", text), TextFile::made_up("a.rs", source)]);
+    let with =
+        |source| unchecked_examples(&[TextFile::made_up("book/src/a.md", text), TextFile::made_up("a.rs", source)]);
     assert_eq!(with("f(1);"), ["book/src/a.md: f(2);", "book/src/a.md: f(3);"]);
     assert!(with("f(1); f(2); #[doc = include_str!(\"../book/src/a.md\")]").is_empty());
 }

@@ -6,6 +6,7 @@
 
 pub mod causes;
 pub mod changes;
+mod cohort;
 pub mod deciding;
 pub mod difference;
 pub mod faults;
@@ -18,6 +19,7 @@ pub mod record;
 pub mod report;
 pub mod sites;
 mod source;
+pub mod spectrum;
 pub mod spots;
 pub mod story;
 pub mod suspects;

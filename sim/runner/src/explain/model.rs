@@ -166,6 +166,12 @@ impl Run {
         index(&self.events, number)
     }
 
+    /// Whether a client handled the event with this number.
+    pub fn is_in_client(&self, number: u64) -> bool {
+        let process = self.index(number).and_then(|index| self.events[index].process);
+        process.is_some_and(|process| self.processes[process].client)
+    }
+
     /// The name of a process; `nobody` if there is none.
     pub fn process_name(&self, process: Option<usize>) -> &str {
         process.map_or("nobody", |process| &self.processes[process].name)

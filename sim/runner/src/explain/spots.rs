@@ -1,14 +1,17 @@
 //! Finds the places in the code to look at first, by repeating the failure and tracing it line by line.
 //!
-//! There are two signals. The [suspects](super::suspects) are conditions that decide the failure. And code that ran right
-//! before the facts were stated, or before the files they name were changed, is close to the cause; of those functions, the
-//! last ones that decide something are reported. Both are experiments on the run: neither knows what is correct.
+//! There are three signals. The [suspects](super::suspects) are conditions that decide the failure. The
+//! [spectrum](super::spectrum) finds a line that only failing runs reach. And code that ran right before the facts were stated,
+//! or before the files they name were changed, is close to the cause; of those functions, the last ones that decide something
+//! are reported. All are experiments on the run: none knows what is correct.
 
 use super::causes::Slice;
+use super::cohort::Cohort;
 use super::model::{Deed, Run};
 use super::places::{Place, plain, shown};
 use super::sites::{names, telling};
 use super::source::Sources;
+use super::spectrum::{Spectrum, telltale};
 use super::suspects::{Similar, suspects};
 use super::twin::{Trails, Twin};
 use crate::exit::Exit;
@@ -44,6 +47,8 @@ pub struct Spot {
 pub enum Reason {
     /// The run passes when this condition is forced the other way.
     Decides(Similar),
+    /// It runs in the similar runs that fail, and hardly in those that pass.
+    Tells(Spectrum),
     /// It ran before this one of the event's effects.
     Precedes(usize),
 }
@@ -55,12 +60,16 @@ impl Spot {
         let event = &run.events[self.event];
         match self.reason {
             Reason::Decides(Similar { tried: 0, .. }) => format!("{PASSES}."),
-            Reason::Decides(Similar { tried, failed: 0, failed_before, .. }) => {
-                format!("{PASSES}, also from {tried} similar runs, of which {failed_before} fail now.")
+            Reason::Decides(similar @ Similar { tried, failed: 0, failed_before, .. }) => {
+                let doubt = if similar.changes_much() { " But it changes much else in them." } else { "" };
+                format!("{PASSES}, also from {tried} similar runs, of which {failed_before} fail now.{doubt}")
             }
             Reason::Decides(Similar { tried, failed, .. }) => {
                 format!("{PASSES}, but {failed} of {tried} similar runs fail.")
             }
+            Reason::Tells(Spectrum { failing: (failing, all_failing), passing: (passing, all_passing) }) => format!(
+                "This line runs in {failing} of {all_failing} similar runs that fail, and in {passing} of {all_passing} that pass."
+            ),
             Reason::Precedes(effect) => {
                 let then = event.effects.get(effect).map_or("it broke off".to_owned(), |effect| effect.words(run));
                 format!("Ran in event {}, shortly before {}: {then}", event.number, run.place(event))
@@ -91,11 +100,20 @@ pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> Vec<Spot> {
     }
     let Ok(program) = twin.program() else { return Vec::new() };
     let mut sources = Sources::default();
-    let suspects = suspects(run, twin, &program, &mut sources);
-    let suspects = suspects.iter().map(|it| (&it.line, run.index(it.event).unwrap_or(0), Reason::Decides(it.similar)));
-    let suspects = apart(suspects);
+    let (suspects, telltale) = match Cohort::of(&mut twin.lab(&program)) {
+        Some(cohort) => {
+            (suspects(run, twin, &program, &cohort, &mut sources), telltale(run, twin, &program, &cohort, &mut sources))
+        }
+        None => (Vec::new(), None),
+    };
+    let index = |event| run.index(event).unwrap_or(0);
+    let mut leads = apart(suspects.iter().map(|it| (&it.line, index(it.event), Reason::Decides(it.similar))));
+    if let Some(it) = &telltale {
+        // A third suspect is seldom right, and this is another kind of evidence.
+        leads.insert(leads.len().min(SPOTS_MAX - 1), (&it.line, index(it.event), Reason::Tells(it.spectrum)));
+    }
     let moments = moments(run, slice);
-    let events = moments.iter().map(|(event, _)| event).chain(suspects.iter().map(|(_, event, _)| event));
+    let events = moments.iter().map(|(event, _)| event).chain(leads.iter().map(|(_, event, _)| event));
     let trails = twin.follow(&program, &events.map(|event| run.events[*event].number).collect()).unwrap_or_default();
     let mut ran: Vec<Ran<'_>> = Vec::new();
     for (nth, &moment) in moments.iter().enumerate() {
@@ -110,7 +128,7 @@ pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> Vec<Spot> {
         let lines = trails.get(&run.events[event].number).into_iter().flatten().flatten();
         Spot { place, ran: lines.filter(|it| it.file == line.file).map(|it| it.line).collect(), event, reason }
     };
-    apart(suspects.into_iter().chain(near)).into_iter().map(spot).collect()
+    apart(leads.into_iter().chain(near)).into_iter().map(spot).collect()
 }
 
 /// A line, the event in which it ran, and why to look at it.

@@ -18,7 +18,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use trail::{Condition, Line, Program, Traced};
+use trail::{Condition, Line, Program, Statement, Traced};
 
 /// Tells a process that it is a twin.
 const ROLE: &str = "STORMPROOF_TWIN";
@@ -117,16 +117,15 @@ impl Twin {
         Ok(all.into_iter().filter(|condition| condition.after != JUDGES).collect())
     }
 
+    /// The statements that handlers run.
+    pub fn statements(&self, program: &Program) -> io::Result<Vec<Statement>> {
+        let all = program.start(&mut self.command())?.statements(&Order::Steps { effects: false }.line())?;
+        Ok(all.into_iter().filter(|statement| statement.after != JUDGES).collect())
+    }
+
     /// A place for trials on this thread.
     pub fn lab<'t>(&'t self, program: &'t Program) -> Lab<'t> {
         Lab { twin: self, program, child: None }
-    }
-}
-
-impl Trial {
-    /// A run like this one is in a loop if a slice of its virtual time takes longer.
-    pub fn slice_max(&self) -> Duration {
-        Duration::from_millis(10) + 2 * self.took
     }
 }
 
@@ -149,23 +148,33 @@ impl Lab<'_> {
         self.ask(&Order::Try { variant, events_max, slice_max: Duration::ZERO }, None)
     }
 
-    /// Runs a variant with a condition forced; `None` if the twin crashes or loops. `plain` is its trial without.
+    /// Runs a variant with a condition forced; `None` if the twin crashes, or a slice of its time takes more than `slice_max`.
     pub fn forced(
         &mut self,
         forced: (&Condition, bool),
         variant: Variant,
         events_max: u64,
-        plain: &Trial,
+        slice_max: Duration,
     ) -> Option<Trial> {
-        let slice_max = plain.slice_max();
         self.ask(&Order::Try { variant, events_max, slice_max }, Some(forced))
     }
 
+    /// Runs a variant as the program is, and says which of these statements ran.
+    pub fn reached(&mut self, variant: Variant, among: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
+        let order = Order::Try { variant, events_max: u64::MAX, slice_max: Duration::ZERO };
+        self.with_child(|child| child.reached(&order.line(), among).ok())
+    }
+
     fn ask(&mut self, order: &Order, forced: Option<(&Condition, bool)>) -> Option<Trial> {
+        self.with_child(|child| serde_json::from_str(&child.ask(&order.line(), forced).ok()?).ok())?
+    }
+
+    /// A twin that gives no result is not used again.
+    fn with_child<T>(&mut self, work: impl FnOnce(&mut Traced<'_>) -> Option<T>) -> Option<T> {
         let mut child = self.child.take().or_else(|| self.program.start(&mut self.twin.command()).ok())?;
-        let trial = serde_json::from_str(&child.ask(&order.line(), forced).ok()?).ok()?;
+        let result = work(&mut child)?;
         self.child = Some(child);
-        trial
+        Some(result)
     }
 }
 
@@ -245,9 +254,11 @@ fn trial(
     drawn.settings.events_max = drawn.settings.events_max.min(events_max);
     let mut engine = run::checked(&scenario, registry, &drawn);
     engine.explains = false;
+    // A forced condition can make every slice slow, and a stall has hundreds of them.
+    let time_max = Duration::from_millis(250) + 8 * slice_max;
     engine.alarm = Some(Arc::new(move || {
         trail::limit(slice_max);
-        false
+        !slice_max.is_zero() && trail::processor_time().saturating_sub(begun) > time_max
     }));
     let verdict = run::finished(&scenario, seed, engine.run()).verdict;
     let took = trail::processor_time().saturating_sub(begun);

@@ -149,7 +149,7 @@ function spots() {
   const one = (spot) => element("div", { class: "spot" },
     element("p", {}, element("code", {}, spot.file + ":" + spot.line), spot.function ? " in " + spot.function + " " : " ",
       element("button", { class: "link", type: "button", onclick: () => select(RUNS.failing.events[spot.event], "always") }, "event " + RUNS.failing.events[spot.event].n)),
-    element("p", { class: spot.decides ? "decides" : "why" }, spot.why),
+    element("p", { class: spot === DATA.spots[0] && spot.decides ? "decides" : "why" }, spot.why),
     element("pre", { class: "code" }, ...spot.code.map(line(spot, indent(spot)))));
   return [element("div", { class: "card look" }, element("h2", {}, "Look here first"), element("div", { class: "spots" }, ...DATA.spots.map(one)))];
 }

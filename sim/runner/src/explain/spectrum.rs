@@ -1,0 +1,124 @@
+//! Finds a line that runs in the failing runs of a cohort and hardly ever in the passing ones.
+//!
+//! This is spectrum-based fault localisation, with Ochiai's score. Unlike [forcing](super::suspects), it also finds a wrong
+//! value or call, provided that the line is on a rare path.
+
+use super::cohort::Cohort;
+use super::model::Run;
+use super::source::Sources;
+use super::twin::Twin;
+use contract::Duration;
+use std::collections::BTreeSet;
+use trail::{Line, Program};
+
+/// The most passing runs of each kind, and the most failing ones.
+const RUNS_MAX: usize = 16;
+/// The processor time for the passing runs, and that for the failing ones.
+const TIME_MAX: Duration = Duration::from_secs(2);
+/// A line is common if it runs in more than one in so many passing runs.
+const RARE: u64 = 4;
+/// A line with a lower score is not named.
+const SCORE_MIN: f64 = 0.9;
+/// If more lines have the best score, the passing runs did not come near the failure, and none is named.
+const EQUALS_MAX: usize = 20;
+
+/// A line that tells failing runs from passing ones.
+#[derive(Clone, Debug)]
+pub struct Telltale {
+    /// The line.
+    pub line: Line,
+    /// The number of the event in which it first ran.
+    pub event: u64,
+    /// Where else it runs.
+    pub spectrum: Spectrum,
+    at: u64,
+}
+
+/// In how many runs a line ran, and how many runs there were.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spectrum {
+    /// Among those that fail, with the run itself.
+    pub failing: (u64, u64),
+    /// Among those that pass.
+    pub passing: (u64, u64),
+}
+
+impl Spectrum {
+    fn ochiai(self) -> f64 {
+        let ((failing, all_failing), (passing, _)) = (self.failing, self.passing);
+        failing as f64 / ((all_failing * (failing + passing)) as f64).sqrt()
+    }
+}
+
+/// The line that tells best, if one stands out. Among equals it is the earliest: the others may only run because of it.
+pub(super) fn telltale(
+    run: &Run,
+    twin: &Twin,
+    program: &Program,
+    cohort: &Cohort,
+    sources: &mut Sources,
+) -> Option<Telltale> {
+    let mut all = Vec::new();
+    for statement in twin.statements(program).unwrap_or_default() {
+        let event = statement.after.parse().unwrap_or_default();
+        let Some(line) = statement.lines.into_iter().find(|line| sources.is_own(line)) else { continue };
+        if !run.is_in_client(event) {
+            all.push(Telltale {
+                line,
+                event,
+                spectrum: Spectrum { failing: (1, 1), passing: (0, 0) },
+                at: statement.at,
+            });
+        }
+    }
+    let mut lab = twin.lab(program);
+    // The passing runs first: they rule out most lines, and each line that is left costs a breakpoint in every run.
+    for fails in [false, true] {
+        let kinds = [&cohort.near, &cohort.origin].map(|runs| if fails { &runs.failing } else { &runs.passing });
+        let mut spent = Duration::ZERO;
+        for (variant, plain) in (0..RUNS_MAX).flat_map(|nth| kinds.map(|runs| runs.get(nth))).flatten() {
+            let Some(reached) = lab.reached(*variant, &all.iter().map(|it| it.at).collect()) else { continue };
+            for Telltale { spectrum, at, .. } in &mut all {
+                let (ran, runs) = if fails { &mut spectrum.failing } else { &mut spectrum.passing };
+                (*ran, *runs) = (*ran + u64::from(reached.contains(at)), *runs + 1);
+            }
+            all.retain(|it| it.spectrum.passing.0 <= 1 + it.spectrum.passing.1 / RARE);
+            spent += plain.took;
+            if all.is_empty() || spent > TIME_MAX {
+                break;
+            }
+        }
+    }
+    best(all)
+}
+
+fn best(mut all: Vec<Telltale>) -> Option<Telltale> {
+    let score = all.iter().map(|it| it.spectrum.ochiai()).fold(SCORE_MIN, f64::max);
+    all.retain(|it| it.spectrum.ochiai() >= score && it.spectrum.passing.1 >= RARE);
+    let lines: BTreeSet<(&str, u32)> = all.iter().map(|it| (&*it.line.file, it.line.line)).collect();
+    (lines.len() <= EQUALS_MAX).then(|| all.first().cloned())?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The best of lines that run in so many of ten failing and of `runs` passing runs.
+    fn best_of(runs: u64, lines: &[(u64, u64)]) -> Option<u32> {
+        let telltale = |(line, &(failing, passing))| Telltale {
+            line: Line { file: String::new(), line, function: String::new() },
+            event: 0,
+            spectrum: Spectrum { failing: (failing, 10), passing: (passing, runs) },
+            at: 0,
+        };
+        best((1..).zip(lines).map(telltale).collect()).map(|it| it.line.line)
+    }
+
+    #[test]
+    fn a_line_is_named_only_if_it_stands_out() {
+        assert_eq!(best_of(20, &[(10, 1), (10, 0), (10, 0), (9, 0)]), Some(2));
+        assert_eq!(best_of(20, &[(10, 4), (7, 0)]), None);
+        assert_eq!(best_of(20, &[(10, 0); EQUALS_MAX + 1]), None);
+        assert_eq!(best_of(0, &[(10, 0)]), None, "without passing runs, nothing tells");
+    }
+}
