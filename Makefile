@@ -254,8 +254,8 @@ lint: ## Checks format and lints; a warning is an error.
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 
-doc: ## Builds the interface documentation of the project's own crates.
-	cargo doc --workspace --no-deps --locked
+doc: ## Builds the interface documentation of the project's own crates; a warning is an error.
+	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
 
 book: ## Builds the book into target/book; needs `cargo install mdbook` and Python 3.
 	mdbook build book

@@ -15,7 +15,7 @@
 //! Some file systems cannot sync directories and answer `EINVAL` or `EISDIR`. There a save is acknowledged as
 //! [`Durability::NameWeak`]: the file is whole, but a power loss may bring its old version back.
 //!
-//! The file is one [sealed](crate::sealed) line: `{"version":3,"data":...,"crc":"89abcdef"}`.
+//! The file is one [sealed] line: `{"version":3,"data":...,"crc":"89abcdef"}`.
 
 use crate::lock::{self, Locker};
 use crate::planted::Defect;

@@ -7,11 +7,11 @@
 //! | to | read |
 //! |---|---|
 //! | write an actor | [`actor`], [`context`] |
-//! | define messages | [`message`], [`message!`], [`inbox!`] |
+//! | define messages | [`mod@message`], [`message!`], [`inbox!`] |
 //! | store data durably | [`disk`] |
 //! | test every possible crash of it | [`file_protocol`] |
 //! | retry, time out, deduplicate | [`calls`] |
-//! | report facts to oracles | [`mark`], [`history`] |
+//! | report facts to oracles | [`mod@mark`], [`history`] |
 //! | say what runs where | [`plan`], [`knobs`] |
 //! | encode bytes for the network or the disk | [`codec`] |
 //! | write a host | [`host`], [`cell`] |

@@ -5,7 +5,7 @@
 //! file's number it identifies the file, and the checksum of each record covers both.
 //!
 //! Directory entries change atomically, so a name is either complete or absent. Recovery therefore knows which files
-//! belong to the log before it reads any of them ([`live`]).
+//! belong to the log before it reads any of them (`live`).
 
 use contract::{Disk, DiskError};
 use std::fmt::{self, Write};

@@ -135,7 +135,7 @@ impl Verdict {
         verdict
     }
 
-    /// The same verdict with readable facts: see [`legible`].
+    /// The same verdict with readable facts: see `legible`.
     pub fn named(mut self, plan: &Plan) -> Verdict {
         if matches!(self.exit, Exit::Violated | Exit::NotConverged) {
             self.facts.iter_mut().for_each(|fact| *fact = legible::named(fact, plan));

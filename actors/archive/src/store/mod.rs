@@ -1,7 +1,7 @@
 //! The store: takes the messages of a stream, seals them into segments, and hides at once what is deleted.
 //!
 //! **The log comes first.** It has every message since the last segment. What is hidden follows from the messages alone
-//! ([`rules`](crate::rules)), so after a restart the log's messages are simply gone through again.
+//! ([`rules`]), so after a restart the log's messages are simply gone through again.
 //!
 //! | step of sealing | if the process ends before it |
 //! |---|---|
@@ -9,7 +9,7 @@
 //! | 2. what was hidden in the window is hidden in the segment | the same messages hide it again |
 //! | 3. the log goes on from here | that is done before the next message is taken |
 //!
-//! **Damage.** What cannot be read is set aside ([`shelf`]), and each answer names the messages that it may lack.
+//! **Damage.** What cannot be read is set aside (`shelf`), and each answer names the messages that it may lack.
 
 mod admin;
 mod hiding;

@@ -1,4 +1,4 @@
-//! Conformance test: a [`script`] of requests to the service, each with the answer that it must get.
+//! Conformance test: a `script` of requests to the service, each with the answer that it must get.
 //!
 //! One script serves every engine that speaks [`crate::rcs::message`]: our own replicas, simulated or on real machines,
 //! and a gateway to a real etcd. It tests nothing on which these may differ: it compares revisions with each other and

@@ -1,8 +1,8 @@
 //! The ingest buffer: takes custody of records and gives them up only once they are durable elsewhere.
 //!
 //! A record is accepted once it is synced in the active log or, if that fails, in the quarantine log. If both fail, it
-//! stays in memory as a volatile write error, and its client waits and retries. The two phases of a pass ([`drain`],
-//! [`commit`]) run under one gate; [`recovery`] runs at boot.
+//! stays in memory as a volatile write error, and its client waits and retries. The two phases of a pass (`drain`,
+//! `commit`) run under one gate; `recovery` runs at boot.
 
 mod commit;
 mod drain;

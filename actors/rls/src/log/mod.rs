@@ -9,7 +9,7 @@
 //! ```
 //!
 //! It has no disk. Everything durable is at the bookies and in the routing service, so any of these processes can take
-//! the log over at any time. Each event ends with [`TerritoryLog::steer`], which compares what is with what should be
+//! the log over at any time. Each event ends with `TerritoryLog::steer`, which compares what is with what should be
 //! and takes the next step. At most one change of the list is under way.
 
 mod appending;

@@ -6,7 +6,7 @@
 //! answer. The watermark itself is never synced: it is for processes that share the writer's page cache. After a boot
 //! everything on the disk is durable, and a watermark from an earlier boot only helps to detect damage.
 //!
-//! The file has two slots of [`SLOT`] bytes, each a [sealed](crate::sealed) object padded with spaces to a full line. A
+//! The file has two slots of [`SLOT`] bytes, each a [sealed] object padded with spaces to a full line. A
 //! writer fills the slot that does not hold the newest watermark, so a torn write never destroys the current one.
 
 use super::line::number;

@@ -3,7 +3,7 @@
 //! A locker has a *ticket*, a file that identifies it ([`ticket`]). It takes a lock by linking the ticket to the lock's
 //! name: name and content appear together, or not at all. If the lock is taken, the locker retries with exponential
 //! backoff and jitter until its patience runs out; it never breaks the lock of a running process. The lock of a dead
-//! holder is taken over at once ([`takeover`]).
+//! holder is taken over at once (`takeover`).
 //!
 //! ```text
 //!            link: ok                                  stat: my file, unlink

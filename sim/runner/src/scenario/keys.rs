@@ -182,7 +182,7 @@ table! {
         "Each seed draws which faults exist and the rates that the file leaves open.";
     knobs: bool = true, Form::Switch, "Some seeds draw some of the knobs that the file leaves open.";
     capacities: bool = true, Form::Switch,
-        "Each seed draws what the file leaves open of [machines], [network] and [disk]; room on disks only within spans.";
+        "Each seed draws what the file leaves open of `[machines]`, `[network]` and `[disk]`; room on disks only within spans.";
     choices: bool = true, Form::Switch, "Some seeds take rare legal choices inside actors.";
     safety: bool = true, Form::Switch, "Some seeds heal the system early, in the middle of the storm.";
     liveness: bool = true, Form::Switch,

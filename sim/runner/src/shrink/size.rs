@@ -58,7 +58,7 @@ impl Size {
         self.occurrences + self.messages + self.requests + self.nodes + self.knobs
     }
 
-    /// What the search minimises: the parts, each worth [`super::knobs::PRICE`] events, plus the events.
+    /// What the search minimises: the parts, each worth `PRICE` events, plus the events.
     pub fn cost(&self) -> u64 {
         self.parts() * super::knobs::PRICE + self.events
     }

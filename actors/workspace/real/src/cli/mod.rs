@@ -1,7 +1,7 @@
 //! `stormproof workspace`: the commands, their flags and their help.
 //!
 //! Results go to standard output, everything else to standard error. Each failure says what went wrong and
-//! which command resolves it ([`remedy`]).
+//! which command resolves it (`remedy`).
 
 mod lock;
 mod remedy;
