@@ -15,7 +15,8 @@ use trail::{Line, Program};
 const RUNS_MAX: usize = 16;
 /// The processor time for the passing runs, and that for the failing ones.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// A line is common if it runs in more than one in so many passing runs.
+/// A line is dropped if it runs in more than one in so many passing runs, with one to spare. With fewer passing runs than
+/// this, no line is named.
 const RARE: u64 = 4;
 /// A line with a lower score is not named.
 const SCORE_MIN: f64 = 0.9;

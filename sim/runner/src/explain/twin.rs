@@ -149,6 +149,7 @@ impl Lab<'_> {
     }
 
     /// Runs a variant with a condition forced; `None` if the twin crashes, or a slice of its time takes more than `slice_max`.
+    /// A run that takes many times that as a whole is ended, and counts as stalled.
     pub fn forced(
         &mut self,
         forced: (&Condition, bool),

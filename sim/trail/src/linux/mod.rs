@@ -216,6 +216,9 @@ impl Traced<'_> {
     }
 
     /// Gives an order, and returns the addresses of those statements `among` the given ones that run.
+    ///
+    /// # Errors
+    /// If the child crashes, or an address is not that of a [`Statement`]. Start another child then.
     pub fn reached(&mut self, order: &str, among: &BTreeSet<u64>) -> io::Result<BTreeSet<u64>> {
         among.iter().try_for_each(|at| self.child.write(*at, &[BREAKPOINT]))?;
         self.child.order(order)?;
