@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// Virtual time between two passes of the oracles over the new marks.
 const SLICE: Duration = Duration::from_millis(100);
+/// For how long a run beyond its budget may wait for the same things before it is given up.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A run in progress.
 #[derive(Clone)]
@@ -46,6 +48,8 @@ pub struct Engine {
     healed: Option<Box<World>>,
     /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
     pub(crate) explains: bool,
+    /// What the oracles waited for in a run beyond its budget, and when to ask them again.
+    awaited: (Vec<(&'static str, String)>, Time),
     warnings: Vec<String>,
     /// Ends the run when it returns true.
     pub(crate) alarm: Option<Alarm>,
@@ -123,6 +127,7 @@ impl Engine {
             check: None,
             healed: None,
             explains: true,
+            awaited: (Vec::new(), Time::ZERO),
             warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
@@ -301,8 +306,25 @@ impl Engine {
                 self.phase.clone()
             }
             Phase::Calm(_) if late => self.give_up(),
+            Phase::Calm(_) => {
+                if self.is_stuck_for_good() {
+                    self.give_up()
+                } else {
+                    self.phase.clone()
+                }
+            }
             _ => self.phase.clone(),
         }
+    }
+
+    /// Whether the run is beyond its budget and has stopped making progress. Such a run need not converge, and would
+    /// spend the rest of its time restarting a process that has lost its data.
+    fn is_stuck_for_good(&mut self) -> bool {
+        if self.world.now() < self.awaited.1 || !self.scenario.is_beyond_budget(self.world.damaged()) {
+            return false;
+        }
+        let before = std::mem::replace(&mut self.awaited, (self.judge.panel.pending(), self.world.now() + PATIENCE));
+        !before.0.is_empty() && before.0 == self.awaited.0
     }
 
     /// Whether no oracle is waiting any more after healing. Lists the system's files first if an oracle needs them.

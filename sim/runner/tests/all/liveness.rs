@@ -165,6 +165,14 @@ fn a_run_that_nothing_could_repair_passes_with_a_warning() {
 }
 
 #[test]
+fn a_run_beyond_its_budget_is_given_up_when_nothing_moves() {
+    let patient = scenario(&SINGLE.replace(r#"liveness = "20s""#, r#"liveness = "600s""#));
+    let verdict = runner::run::run(&patient, &quorum_registry(), 0, runner::run::Keep::LITTLE).unwrap().verdict;
+    assert!(verdict.warnings[0].starts_with("hopeless: not converged"), "{verdict:?}");
+    assert!((50..90).contains(&(verdict.virtual_time / 1_000_000_000)), "{verdict:?}");
+}
+
+#[test]
 fn what_an_oracle_could_not_decide_is_said() {
     let folder = Folder::new("undecided");
     let file = folder.write("unsure.toml", &QUORUM.replace("\"promise\"", "\"unsure\""));
