@@ -6,6 +6,9 @@
 
 use crate::address::ProcessId;
 use crate::message::Protocol;
+use bincode::de::read::{BorrowReader, SliceReader};
+use bincode::de::{BorrowDecode, Decoder, DecoderImpl};
+use bincode::serde::BorrowCompat;
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -52,12 +55,8 @@ impl std::error::Error for CodecError {}
 
 /// bincode's limit counts decoded sizes, and one encoded byte can decode to a 16-byte `u128`.
 const CLAIM_PER_BYTE: usize = 16;
-/// Inputs up to this many bytes are decoded under the smaller limit.
-const SHORT_INPUT: usize = BODY_MAX / CLAIM_PER_BYTE;
-
-fn limited<const CLAIMS: usize>() -> impl bincode::config::Config {
-    bincode::config::standard().with_limit::<CLAIMS>()
-}
+/// The most that any input may claim.
+const CLAIM_MAX: usize = BODY_MAX * CLAIM_PER_BYTE;
 
 /// Appends the encoding of `value` to `out`. On an error, `out` is unchanged.
 pub fn encode_into<T: Serialize>(value: &T, out: &mut Vec<u8>) -> Result<(), CodecError> {
@@ -66,7 +65,7 @@ pub fn encode_into<T: Serialize>(value: &T, out: &mut Vec<u8>) -> Result<(), Cod
     let failure = match result {
         Ok(()) if out.len() - start <= BODY_MAX => return Ok(()),
         Ok(()) => CodecError::TooLong,
-        Err(error) => CodecError::Invalid(error.to_string()),
+        Err(error) => invalid(error),
     };
     out.truncate(start);
     Err(failure)
@@ -97,13 +96,20 @@ pub fn decode_front<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), Cod
     if bytes.len() > BODY_MAX {
         return Err(CodecError::TooLong);
     }
-    // The limit must be a constant. There are two, so that a short input cannot claim as much as a long one.
-    let decoded = if bytes.len() <= SHORT_INPUT {
-        bincode::serde::borrow_decode_from_slice(bytes, limited::<{ SHORT_INPUT * CLAIM_PER_BYTE }>())
-    } else {
-        bincode::serde::borrow_decode_from_slice(bytes, limited::<{ BODY_MAX * CLAIM_PER_BYTE }>())
-    };
-    decoded.map_err(|error| CodecError::Invalid(error.to_string()))
+    let mut decoder =
+        DecoderImpl::new(SliceReader::new(bytes), bincode::config::standard().with_limit::<CLAIM_MAX>(), ());
+    // The limit must be a constant, so a short input starts with most of it used up. A second limit would compile every
+    // decoder twice.
+    let used_up = CLAIM_MAX - BODY_MAX.max(bytes.len() * CLAIM_PER_BYTE);
+    decoder.claim_bytes_read(used_up).map_err(invalid)?;
+    let BorrowCompat(value) = BorrowDecode::borrow_decode(&mut decoder).map_err(invalid)?;
+    let rest = decoder.reader().take_bytes(0).map_err(invalid)?;
+    Ok((value, rest.as_ptr().addr() - bytes.as_ptr().addr()))
+}
+
+#[cold]
+fn invalid(error: impl fmt::Display) -> CodecError {
+    CodecError::Invalid(error.to_string())
 }
 
 struct VecWriter<'a>(&'a mut Vec<u8>);
@@ -281,12 +287,27 @@ fn find_record(log: &[u8], offset: usize, seed: impl Fn(usize) -> u64) -> Record
     }
     match whole_record(log, offset, seed(offset)) {
         Some((body, next)) => RecordAt::Record(body, next),
-        None => {
-            let resumes_at = (offset + 1..log.len()).find(|&at| whole_record(log, at, seed(at)).is_some());
-            RecordAt::Damaged { resumes_at }
+        None => RecordAt::Damaged { resumes_at: next_record(log, offset + 1, seed) },
+    }
+}
+
+/// The first offset from `at` on with an intact record.
+fn next_record(log: &[u8], mut at: usize, seed: impl Fn(usize) -> u64) -> Option<usize> {
+    loop {
+        let header: &[u8; RECORD_HEADER] = log.get(at..)?.first_chunk()?;
+        if *header == [0; RECORD_HEADER] {
+            // Gaps and lost sectors are zeros, and no length is.
+            at += RECORD_HEADER - 3;
+        } else if header[3] == 0 && whole_record(log, at, seed(at)).is_some() {
+            return Some(at);
+        } else {
+            at += 1;
         }
     }
 }
+
+/// The last byte of a record's length is zero.
+const _: () = assert!(BODY_MAX < 1 << 24);
 
 fn whole_record(log: &[u8], offset: usize, seed: u64) -> Option<(&[u8], usize)> {
     let header = log.get(offset..offset + RECORD_HEADER)?;

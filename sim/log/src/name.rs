@@ -47,7 +47,7 @@ impl Name {
         let (number, previous, start, first) = (next()?, next()?, next()?, next()?);
         let salt = u64::from_str_radix(parts.next()?, 16).ok()?;
         let name = Name { log, number, previous, start, first, salt };
-        (name.to_string() == path).then_some(name)
+        (name.path() == path).then_some(name)
     }
 
     /// Added to record offsets in checksums. Values of different files are far apart.

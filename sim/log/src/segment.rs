@@ -187,7 +187,8 @@ impl Segment {
         entries: &[T],
         disk: &mut Disk<'_>,
     ) -> Result<Range<u64>, Failure> {
-        let mut bytes = Vec::new();
+        // Most groups fit, and growing from nothing would copy them five times.
+        let mut bytes = Vec::with_capacity(distance + 512);
         let place = self.encode(distance, entries, &mut bytes)?;
         match self.health {
             Health::Sealed => return Err(Failure::Refused(DiskError::Io)),
