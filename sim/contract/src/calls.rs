@@ -8,7 +8,7 @@ use crate::address::Addr;
 use crate::context::Context;
 use crate::message::{Inbox, Message};
 use crate::time::{Duration, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// When to retry a request, and when to give up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,12 +50,14 @@ pub struct Call<M> {
 pub struct Calls<K, M> {
     retry: Retry,
     pending: BTreeMap<K, Call<M>>,
+    /// The same requests by the time when they are due, so that no event has to look at all of them.
+    due: BTreeSet<(Time, K)>,
 }
 
 impl<K: Copy + Ord, M: Message> Calls<K, M> {
     /// No outstanding requests.
     pub fn new(retry: Retry) -> Self {
-        Calls { retry, pending: BTreeMap::new() }
+        Calls { retry, pending: BTreeMap::new(), due: BTreeSet::new() }
     }
 
     /// Sends `message` and remembers it under `id`, replacing an older request with that id.
@@ -64,21 +66,28 @@ impl<K: Copy + Ord, M: Message> Calls<K, M> {
         let next = now + self.retry.wait(1, ctx.random());
         let expires = self.retry.deadline.map(|deadline| now + deadline);
         ctx.send(to, message.clone());
-        self.pending.insert(id, Call { to, message, attempts: 1, next, expires });
+        self.finish(id);
+        self.keep(id, Call { to, message, attempts: 1, next, expires });
+    }
+
+    fn keep(&mut self, id: K, call: Call<M>) {
+        self.due.insert((call.due(), id));
+        self.pending.insert(id, call);
     }
 
     /// Removes the request that was answered. `None` if it is not outstanding: the answer is late or a duplicate.
     pub fn finish(&mut self, id: K) -> Option<Call<M>> {
-        self.pending.remove(&id)
+        self.pending.remove(&id).inspect(|call| _ = self.due.remove(&(call.due(), id)))
     }
 
     /// Resends the requests that are due. Removes those past their deadline and returns them.
     pub fn poll<A: Actor>(&mut self, ctx: &mut Context<'_, A>) -> Vec<(K, Call<M>)> {
         let now = ctx.now();
-        let due: Vec<K> = self.pending.iter().filter(|(_, call)| call.due() <= now).map(|(&id, _)| id).collect();
+        let mut due: Vec<K> = self.due.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| *id).collect();
+        due.sort_unstable();
         let mut expired = Vec::new();
         for id in due {
-            let Some(mut call) = self.pending.remove(&id) else { continue };
+            let Some(mut call) = self.finish(id) else { continue };
             if call.expires.is_some_and(|expires| expires <= now) {
                 expired.push((id, call));
                 continue;
@@ -86,14 +95,14 @@ impl<K: Copy + Ord, M: Message> Calls<K, M> {
             call.attempts += 1;
             call.next = now + self.retry.wait(call.attempts, ctx.random());
             ctx.send(call.to, call.message.clone());
-            self.pending.insert(id, call);
+            self.keep(id, call);
         }
         expired
     }
 
     /// When [`Calls::poll`] should next be called; `None` while nothing is outstanding.
     pub fn next_due(&self) -> Option<Time> {
-        self.pending.values().map(Call::due).min()
+        self.due.first().map(|(due, _)| *due)
     }
 
     /// Sets `timer` for the next poll, or cancels it if nothing is outstanding.
