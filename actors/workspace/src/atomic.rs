@@ -24,6 +24,7 @@ use contract::mark;
 use serde::Deserialize;
 use serde_json::Value;
 use shared::Tried;
+use std::sync::Arc;
 
 pub use shared::Durability;
 
@@ -96,7 +97,7 @@ fn sum(json: &str) -> u64 {
 }
 
 fn domain(name: &str) -> String {
-    format!("state-{name}")
+    ["state-", name].concat()
 }
 
 /// Runs `work` under a file's lock. The lock is kept if the file's last version may still be lost.
@@ -143,7 +144,9 @@ pub fn parse(bytes: &[u8]) -> Option<Loaded> {
 /// Writes the version after the current one. The caller holds the lock.
 fn save_next(turn: &mut Turn<'_>, locker: &Locker, name: &str, data: &Value) -> Step<Saved> {
     let path = locker.paths.state(name);
-    let draft = locker.paths.temporary(&format!("{}.{:016x}.save", locker.ticket.name, turn.random()?));
+    let draft: Arc<str> = turn.part("", |turn| {
+        Step::Ok(locker.paths.temporary(&format!("{}.{:016x}.save", locker.ticket.name, turn.random()?)).into())
+    })?;
     let replaced = replace(turn, &path, &draft, data).tried()?;
     if !matches!(replaced, Ok(_) | Err(Error::Unsafe(_))) {
         // If this fails too, the next sweep finds the draft by its name.

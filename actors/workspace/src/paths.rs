@@ -42,7 +42,7 @@ impl Paths {
     /// The paths of the workspace in directory `root`, which must not end with a slash.
     pub fn of(root: &str) -> Paths {
         assert!(!root.is_empty() && !root.ends_with('/'), "a workspace has a directory of its own: {root:?}");
-        let below = |name: &str| format!("{root}/{name}");
+        let below = |name: &str| [root, "/", name].concat();
         Paths {
             root: root.to_owned(),
             format: below("format.json"),
@@ -65,7 +65,7 @@ impl Paths {
 
     /// The path of an unfinished file.
     pub fn temporary(&self, name: &str) -> String {
-        format!("{}/{name}", self.temporaries)
+        [&self.temporaries, "/", name].concat()
     }
 
     /// The path of a domain's lock, such as `events`.
@@ -75,7 +75,7 @@ impl Paths {
 
     /// The path of a file that is saved atomically.
     pub fn state(&self, name: &str) -> String {
-        format!("{}/{name}.json", self.states)
+        [&self.states, "/", name, ".json"].concat()
     }
 
     /// The path of a snapshot.

@@ -25,8 +25,8 @@
 //! different argument, it panics, because the function is wrong.
 //!
 //! **The cost**: an operation of `n` calls runs `n` times in the simulator. Put work that is expensive to compute or to
-//! repeat into a [part](Turn::part), which does not run again once it has an outcome. Decision record 0003 has the
-//! numbers and the alternatives.
+//! repeat into a [part](Turn::part), which does not run again once it has an outcome, and write a loop that may run
+//! long with [`Turn::repeat`]. Decision record 0003 has the numbers and the alternatives.
 //!
 //! [`Process`] runs operations in tests.
 

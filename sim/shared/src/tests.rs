@@ -3,6 +3,7 @@
 use crate::{Journal, Over, Pace, Process, Step, Stop, Tried, Turn};
 use contract::{Disk, DiskError, Duration, Mark, Open};
 use kit::FakeDisk;
+use std::ops::ControlFlow::{Break, Continue};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -64,6 +65,28 @@ fn a_part_that_has_returned_is_not_run_again() {
     };
     assert_eq!((result, runs, process.drawn), (123, 1, 3));
     assert_eq!(lengths, [2, 2, 3], "one answer stands for each part that has returned");
+}
+
+/// Adds up random numbers, with a wait after each, until the sum has three digits.
+fn in_rounds(turn: &mut Turn<'_>) -> Step<u64> {
+    let sum = turn.repeat(0, |turn, sum| {
+        let sum = sum + turn.random()?;
+        turn.wait(SECOND)?;
+        Step::Ok(if sum < 100 { Continue(sum) } else { Break(sum) })
+    })?;
+    turn.wait(SECOND)?;
+    Ok(sum)
+}
+
+#[test]
+fn the_journal_of_a_loop_does_not_grow() {
+    let mut disk = FakeDisk::default();
+    let disk = &mut Disk::new(&mut disk);
+    assert_eq!(process().run(disk, in_rounds), Ok(105));
+    let (mut process, mut journal) = (process(), Journal::default());
+    while process.turn(disk, &mut journal, (), in_rounds) != Ok(105) {
+        assert!(journal.len() <= 4 && process.drawn <= 14, "{journal:?}");
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -262,6 +262,49 @@ impl<'t, P> Turn<'t, P> {
         self.as_one(Call::of("part", of, with), run)
     }
 
+    /// Runs `round` until it breaks, each time with the state that the round before left. The journal keeps that state in
+    /// place of all earlier rounds, so a turn costs the same however long the loop has run.
+    ///
+    /// # Errors
+    /// Those of `round`.
+    #[track_caller]
+    pub fn repeat<S: Answer + Clone, T, E>(
+        &mut self,
+        mut state: S,
+        mut round: impl FnMut(&mut Self, S) -> Step<ControlFlow<T, S>, E>,
+    ) -> Step<T, E> {
+        let (call, start) = (Call::of("rounds", "", With::Place(Location::caller(), self.depth)), self.next);
+        state = self.kept(&call).unwrap_or(state);
+        loop {
+            self.depth += 1;
+            let outcome = round(self, state);
+            self.depth -= 1;
+            match outcome? {
+                ControlFlow::Break(done) => return Ok(done),
+                ControlFlow::Continue(next) => state = next,
+            }
+            self.keep(start, call.clone(), &state);
+        }
+    }
+
+    /// What the journal keeps in place of the calls that `call` stands for, if they have been made.
+    fn kept<T: Answer + Clone>(&mut self, call: &Call<'_>) -> Option<T> {
+        let Run::Once(journal) = &self.run else { return None };
+        let entry = journal.entries.get(self.next).filter(|entry| journal.matches(entry, call))?;
+        self.next += 1;
+        Some(recall(&entry.answer))
+    }
+
+    /// Replaces the journal's entries from `start` on with one.
+    fn keep<T: Answer + Clone>(&mut self, start: usize, call: Call<'_>, answer: &T) {
+        if let Run::Once(journal) = &mut self.run {
+            assert!(self.next == journal.len(), "{call:?} ends where its earlier runs asked for more");
+            journal.truncate(start);
+            self.next = start;
+        }
+        self.note(call, answer);
+    }
+
     /// Records several calls as one.
     pub(crate) fn as_one<T, E>(&mut self, call: Call<'_>, run: impl FnOnce(&mut Self) -> Step<T, E>) -> Step<T, E>
     where
@@ -269,23 +312,14 @@ impl<'t, P> Turn<'t, P> {
         E: Answer + Clone,
     {
         let start = self.next;
-        if let Run::Once(journal) = &self.run
-            && let Some(entry) = journal.entries.get(start)
-            && journal.matches(entry, &call)
-        {
-            self.next += 1;
-            return recall::<Result<T, E>>(&entry.answer).map_err(Stop::Failed);
+        if let Some(outcome) = self.kept::<Result<T, E>>(&call) {
+            return outcome.map_err(Stop::Failed);
         }
         self.depth += 1;
         let outcome = run(self).tried();
         self.depth -= 1;
         let outcome = outcome?;
-        if let Run::Once(journal) = &mut self.run {
-            assert!(self.next == journal.len(), "{call:?} ends where its earlier runs asked for more");
-            journal.truncate(start);
-            self.next = start;
-        }
-        self.note(call, &outcome);
+        self.keep(start, call, &outcome);
         outcome.map_err(Stop::Failed)
     }
 

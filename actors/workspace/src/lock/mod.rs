@@ -26,6 +26,7 @@ use crate::{Error, Step, Turn};
 use contract::disk::Stat;
 use contract::{DiskError, Duration, Mark, Time, mark};
 use shared::{Durability, Stop, Tried};
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 use ticket::{Found, Ticket};
 use token::Token;
@@ -194,10 +195,8 @@ fn tell(turn: &mut Turn<'_>, kind: &'static str, path: &str, locker: &Locker) ->
 }
 
 fn wait_for(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, depth: usize) -> Step<Held> {
-    let held = |inode, recovered| Ok(Held { path: path.into(), inode, recovered });
-    let mut pause = locker.limits.backoff_first;
-    let mut empty = None;
-    loop {
+    let held = |inode, recovered| Ok(Break(Held { path: path.into(), inode, recovered }));
+    turn.repeat((locker.limits.backoff_first, None), |turn, (pause, mut empty)| {
         let published = publish(turn, locker, path).tried()?;
         if let Ok(Some(inode)) = published {
             return held(inode, false);
@@ -210,7 +209,7 @@ fn wait_for(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, de
         published?;
         if found == Found::Gone {
             // It was just released. Retry at once: one of the waiters always makes progress.
-            continue;
+            return Ok(Continue((pause, empty)));
         }
         if is_stale(turn, locker, path, found, &mut empty, deadline)?
             && takeover::replace(turn, locker, path, found, deadline, depth)?
@@ -221,8 +220,8 @@ fn wait_for(turn: &mut Turn<'_>, locker: &Locker, path: &str, deadline: Time, de
         let half = pause / 2;
         let jitter = Duration::from_nanos(turn.random()? % (half.as_nanos() as u64 + 1));
         turn.wait(half + jitter)?;
-        pause = (pause * 2).min(locker.limits.backoff_longest);
-    }
+        Ok(Continue(((pause * 2).min(locker.limits.backoff_longest), empty)))
+    })
 }
 
 /// Whether the lock that was found may be replaced; if not, it is worth waiting for. An empty file is stale once
