@@ -8,6 +8,7 @@ use crate::rcs::store::{Applied, LeaseEvent, digest};
 use crate::rcs::{Command, Store};
 use component::Ctx;
 use contract::{Halt, mark};
+use std::fmt::{Display, Write};
 
 impl Serving {
     pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
@@ -30,11 +31,14 @@ impl Serving {
             };
         assert!(at.index == self.applied + 1, "entries are applied in order, each once");
         self.applied = at.index;
-        let name = match (&command, &entry.payload) {
-            (Some(command), _) => format!("{command} (term {})", at.term),
-            (None, Payload::Configure(_)) => format!("Configure (term {})", at.term),
-            (None, _) => format!("Noop (term {})", at.term),
+        let what: &dyn Display = match (&command, &entry.payload) {
+            (Some(command), _) => command,
+            (None, Payload::Configure(_)) => &"Configure",
+            (None, _) => &"Noop",
         };
+        // `format!` would grow the text three times.
+        let mut name = String::with_capacity(64);
+        let _ = write!(name, "{what} (term {})", at.term);
         ctx.mark(mark!("log.committed", log = "rcs", index = at.index, digest = digest, entry = name));
         let waiting = self.proposals.remove(&at.index);
         let Some(command) = command else { return Ok(()) };

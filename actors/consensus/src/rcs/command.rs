@@ -57,19 +57,23 @@ impl fmt::Display for Command {
             Operation::Revoke { lease } => write!(f, "Revoke lease {lease}"),
             Operation::Compact { revision } => write!(f, "Compact up to {revision}"),
             Operation::Transact(transaction) => {
-                let steps: Vec<String> = transaction.then.iter().map(step).collect();
-                let condition = if transaction.compare.is_empty() { "" } else { " with a condition" };
-                write!(f, "{}{condition}", steps.join(", "))
+                for (nth, it) in transaction.then.iter().enumerate() {
+                    f.write_str(if nth == 0 { "" } else { ", " })?;
+                    step(it, f)?;
+                }
+                f.write_str(if transaction.compare.is_empty() { "" } else { " with a condition" })
             }
         }
     }
 }
 
-fn step(step: &Step) -> String {
-    match step {
-        Step::Put { key, .. } => format!("Put {}", String::from_utf8_lossy(key)),
-        Step::Delete(Keys::One(key)) => format!("Delete {}", String::from_utf8_lossy(key)),
-        Step::Delete(Keys::Prefix(_) | Keys::Between(..)) => "Delete several keys".to_owned(),
-        Step::Range { .. } => "Read".to_owned(),
-    }
+fn step(step: &Step, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let (verb, key): (_, &[u8]) = match step {
+        Step::Put { key, .. } => ("Put ", key),
+        Step::Delete(Keys::One(key)) => ("Delete ", key),
+        Step::Delete(Keys::Prefix(_) | Keys::Between(..)) => ("Delete several keys", &[]),
+        Step::Range { .. } => ("Read", &[]),
+    };
+    f.write_str(verb)?;
+    f.write_str(&String::from_utf8_lossy(key))
 }
