@@ -16,8 +16,8 @@ use xxhash_rust::xxh3::Xxh3;
 /// A time at which every sync that has begun is over.
 const LATER: u64 = u64::MAX - 1;
 
-/// Combinations beyond the limit are counted only up to this number.
-const COUNT_MAX: u64 = 1_000_000;
+/// Combinations beyond the limit are counted only up to this number: counting one takes about as long as trying it.
+const COUNT_MAX: u64 = 1_000;
 
 impl FileSystem {
     /// The disk after all processes have died: every change survives, and no handle is open.
@@ -36,7 +36,7 @@ impl FileSystem {
     }
 
     /// Calls `visit` with at most `limit` of the combinations of fates that the profile allows within the bounds
-    /// above, in a fixed order, likely ones first. Returns how many more there are (counted up to a million).
+    /// above, in a fixed order, likely ones first. Returns how many more there are (counted up to a thousand).
     pub fn every_power_loss(&self, limit: usize, visit: &mut dyn FnMut(&Fates)) -> u64 {
         let (mut every, mut visited, mut omitted) = (EveryWay::default(), 0, 0);
         while omitted < COUNT_MAX {

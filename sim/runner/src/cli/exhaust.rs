@@ -136,7 +136,7 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     }
     let (word, line) = if omitted > 0 {
         let limit = trial.options.states_max;
-        let line = format!("{omitted} states left out beyond {limit} a point: no certificate (see --states)");
+        let line = format!("{omitted} or more states left out beyond {limit} a point: no certificate (see --states)");
         (console.paint(Tone::Doubtful, "CUT SHORT"), line)
     } else {
         let line = format!("{states} of {states} states, {second} of {second} after a second crash");

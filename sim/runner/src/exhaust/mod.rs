@@ -59,7 +59,7 @@ pub struct Counts {
     pub recoveries: u64,
     /// States after a second crash: during a recovery, after it, or after one more operation.
     pub second: u64,
-    /// States omitted because of [`Options::states_max`]. If there are any, the certificate is incomplete.
+    /// States omitted because of [`Options::states_max`], up to 1,000 a crash point. If there are any, the certificate is incomplete.
     pub omitted: u64,
 }
 
