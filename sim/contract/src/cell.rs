@@ -85,6 +85,7 @@ struct Running<A: Actor> {
 }
 
 impl<A: Actor> Running<A> {
+    #[inline]
     fn handle(&mut self, from: ProcessId, message: Result<A::Inbox, Refused>, host: &mut dyn Host) -> Result<(), Stop> {
         let message = message.map_err(Stop::Refused)?;
         Ok(self.actor.on_message(from, message, &mut Context::new(host, &mut self.timers))?)

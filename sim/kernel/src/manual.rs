@@ -21,9 +21,7 @@ impl World {
                 self.now = self.now.max(limit.0);
                 return Some(if self.queue.is_empty() { Progress::Idle } else { Progress::Reached });
             }
-            let (time, event) = self.queue.pop()?;
-            self.now = time;
-            self.dispatch(event);
+            self.dispatch();
         }
         None
     }

@@ -119,21 +119,36 @@ impl<E: Touch> Queue<E> {
     }
 
     /// Schedules `event`. Events of equal time come out in the order in which they were pushed.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, time: u64, event: E) {
-        let date = Date { time, sequence: self.sequence, next: NONE };
-        self.sequence += 1;
-        self.len += 1;
-        let slot = self.free;
-        if slot == NONE {
-            self.dates.push(date);
-            self.events.push(Line(Some(event)));
-            return self.place(self.dates.len() as u32 - 1);
+        if self.free == NONE {
+            self.free = self.dates.len() as u32;
+            self.dates.push(Date { time, sequence: 0, next: NONE });
+            self.events.push(Line(None));
         }
-        self.free = self.dates[slot as usize].next;
-        self.dates[slot as usize] = date;
-        self.events[slot as usize].0 = Some(event);
-        self.place(slot);
+        let (slot, sequence) = (self.free, self.sequence);
+        (self.sequence, self.len) = (sequence + 1, self.len + 1);
+        self.free = std::mem::replace(&mut self.dates[slot as usize], Date { time, sequence, next: NONE }).next;
+        // The slot is empty, and dropping what it holds would take a test and a call.
+        std::mem::forget(self.events[slot as usize].0.replace(event));
+        let day = time >> self.shift;
+        if !(day > self.day && day - self.day < self.days.len() as u64 && self.name_in(day, slot)) {
+            self.place(slot);
+        }
+    }
+
+    /// Puts a slot into the line of a day within reach, if there is room. Most events go there.
+    #[inline(always)]
+    fn name_in(&mut self, day: u64, slot: u32) -> bool {
+        let bucket = self.bucket(day);
+        self.occupied[bucket / 64] |= 1 << (bucket % 64);
+        let line = &mut self.days[bucket];
+        let named = line[0] as usize;
+        if named < NAMED {
+            line[0] += 1;
+            line[1 + named] = slot;
+        }
+        named < NAMED
     }
 
     /// The time of the next event.
@@ -193,7 +208,7 @@ impl<E: Touch> Queue<E> {
     }
 
     /// Puts a slot into today, a later day or an era, depending on its time.
-    #[inline]
+    #[inline(never)]
     fn place(&mut self, slot: u32) {
         let Date { time, sequence, .. } = self.dates[slot as usize];
         let day = time >> self.shift;
@@ -202,17 +217,11 @@ impl<E: Touch> Queue<E> {
             let at = self.today.partition_point(|other| *other > entry);
             self.today.insert(at, entry);
         } else if day - self.day < self.days.len() as u64 {
-            let bucket = self.bucket(day);
-            let line = &mut self.days[bucket];
-            let named = line[0] as usize;
-            if named < NAMED {
-                line[0] += 1;
-                line[1 + named] = slot;
-            } else {
-                self.dates[slot as usize].next = line[15].wrapping_sub(1);
-                line[15] = slot + 1;
+            if !self.name_in(day, slot) {
+                let bucket = self.bucket(day);
+                let head = std::mem::replace(&mut self.days[bucket][15], slot + 1);
+                self.dates[slot as usize].next = head.wrapping_sub(1);
             }
-            self.occupied[bucket / 64] |= 1 << (bucket % 64);
         } else {
             let head = self.eras.entry(self.era(day)).or_insert(NONE);
             self.dates[slot as usize].next = *head;
@@ -259,10 +268,11 @@ impl<E: Touch> Queue<E> {
         let bucket = self.bucket(self.day);
         let line = std::mem::take(&mut self.days[bucket]);
         self.occupied[bucket / 64] &= !(1 << (bucket % 64));
-        for &slot in &line[1..=line[0] as usize] {
+        // Later pushes tend to be due later, so this leaves less to sort.
+        self.today.extend(line[1..=line[0] as usize].iter().rev().map(|&slot| {
             let Date { time, sequence, .. } = self.dates[slot as usize];
-            self.today.push(Entry { time, sequence, slot });
-        }
+            Entry { time, sequence, slot }
+        }));
         let mut slot = line[15].wrapping_sub(1);
         while slot != NONE {
             let Date { time, sequence, next } = self.dates[slot as usize];

@@ -72,26 +72,28 @@ impl<'w> Scope<'w> {
     }
 
     /// Ends the handler; returns the end of the process's span.
-    #[inline]
+    #[inline(always)]
     pub fn end(&mut self) -> u64 {
-        if self.read_drifting.get() {
-            self.clock_fault(FaultKind::ClockDrift);
-        }
-        if let Some(at) = self.read_date.get() {
-            self.date_was_read(at);
-        }
-        if let Some(slot) = self.kept_from.get() {
-            self.world.storm.fired(slot);
+        if self.read_drifting.get() | self.read_date.get().is_some() | self.kept_from.get().is_some() {
+            self.count_faults();
         }
         self.world.processes[self.process.0 as usize].last_now = self.last_now.get();
         self.local
     }
 
-    /// Few handlers read the date. This is a separate function so that `end` stays short for the others.
+    /// Counts the faults that the handler has met in its readings. Few handlers meet any.
     #[inline(never)]
-    fn date_was_read(&mut self, at: u64) {
-        let World { nodes, storm, .. } = &mut *self.world;
-        nodes[self.node.0 as usize].clock.falsified(at).for_each(|slot| storm.fired(slot));
+    fn count_faults(&mut self) {
+        if self.read_drifting.get() {
+            self.clock_fault(FaultKind::ClockDrift);
+        }
+        if let Some(at) = self.read_date.get() {
+            let World { nodes, storm, .. } = &mut *self.world;
+            nodes[self.node.0 as usize].clock.falsified(at).for_each(|slot| storm.fired(slot));
+        }
+        if let Some(slot) = self.kept_from.get() {
+            self.world.storm.fired(slot);
+        }
     }
 
     /// The number of the next message among those that this handler sends to `to`. Together with

@@ -1,6 +1,5 @@
 //! The trace of a run: a bounded ring of fixed-size records, and a rolling fingerprint over all events.
 
-use crate::draw::index;
 use crate::note::{Finder, Note, Notes, Origin};
 use crate::settings::Settings;
 use contract::{NodeId, ProcessId, Time};
@@ -75,6 +74,8 @@ pub struct Record {
 pub struct Trace {
     ring: Vec<Record>,
     capacity: usize,
+    /// The place of the oldest record, which the next one takes once the ring is full.
+    oldest: usize,
     written: u64,
     fingerprint: u64,
     /// What events carried and did; only in narrated runs.
@@ -89,6 +90,7 @@ impl Trace {
         Trace {
             ring: Vec::with_capacity(capacity.min(1024)),
             capacity: capacity.max(1),
+            oldest: 0,
             written: 0,
             fingerprint: 0,
             notes: narrate.then(|| Notes::new(capacity)),
@@ -99,7 +101,7 @@ impl Trace {
     /// Keeps every event from now on.
     pub fn keep_all(&mut self) {
         self.ring = self.records().copied().collect();
-        self.capacity = usize::MAX;
+        (self.capacity, self.oldest) = (usize::MAX, 0);
     }
 
     /// Events so far.
@@ -133,8 +135,8 @@ impl Trace {
         if self.ring.len() < self.capacity {
             self.ring.push(record);
         } else {
-            let place = index(self.written - 1, self.capacity);
-            self.ring[place] = record;
+            self.ring[self.oldest] = record;
+            self.oldest = if self.oldest + 1 == self.capacity { 0 } else { self.oldest + 1 };
         }
         self.written
     }
@@ -180,8 +182,7 @@ impl Trace {
 
     /// The kept records, oldest first.
     pub fn records(&self) -> impl Iterator<Item = &Record> {
-        let split = if self.ring.len() < self.capacity { 0 } else { index(self.written, self.capacity) };
-        self.ring[split..].iter().chain(&self.ring[..split])
+        self.ring[self.oldest..].iter().chain(&self.ring[..self.oldest])
     }
 
     /// The notes of an event: what it carried, then what its handler did.

@@ -21,7 +21,7 @@ use crate::trace::{Trace, What};
 use contract::cell::{Cell, Stop};
 use contract::plan::Plan;
 use contract::time::nanos;
-use contract::{Halt, Mark, Observed, Payload, ProcessId, Time};
+use contract::{Halt, Mark, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
@@ -107,20 +107,6 @@ impl World {
         Time(self.now)
     }
 
-    /// Handles one event and returns its number, or `None` if no events are left.
-    pub fn step(&mut self) -> Option<u64> {
-        let before = self.trace.events();
-        loop {
-            let (time, event) = self.queue.pop()?;
-            assert!(time >= self.now, "time never goes back");
-            self.now = time;
-            self.dispatch(event);
-            if self.trace.events() > before {
-                return Some(self.trace.events());
-            }
-        }
-    }
-
     /// Handles every event up to and including `limit`, then advances the time to `limit`.
     pub fn run_until(&mut self, limit: Time) -> Progress {
         while let Some(time) = self.queue.next_time() {
@@ -131,9 +117,7 @@ impl World {
             if self.trace.events() >= self.settings.events_max {
                 return Progress::Exhausted;
             }
-            let Some((time, event)) = self.queue.pop() else { break };
-            self.now = time;
-            self.dispatch(event);
+            self.dispatch();
         }
         self.now = self.now.max(limit.0);
         Progress::Idle
@@ -141,10 +125,8 @@ impl World {
 
     /// Handles events until `count` messages have been delivered in total, or no events are left.
     pub fn run_deliveries(&mut self, count: u64) {
-        while self.deliveries < count {
-            let Some((time, event)) = self.queue.pop() else { break };
-            self.now = time;
-            self.dispatch(event);
+        while self.deliveries < count && !self.is_idle() {
+            self.dispatch();
         }
     }
 
@@ -186,7 +168,12 @@ impl World {
         self.deliveries
     }
 
-    pub(crate) fn dispatch(&mut self, event: Event) {
+    /// Handles the next event, if there is one.
+    #[inline(always)]
+    pub(crate) fn dispatch(&mut self) {
+        let Some((time, event)) = self.queue.pop() else { return };
+        assert!(time >= self.now, "time never goes back");
+        self.now = time;
         match event {
             Event::Message(message) => self.arrive(message),
             Event::Alarm { process, incarnation, .. } => {
@@ -203,6 +190,7 @@ impl World {
         }
     }
 
+    #[inline(always)]
     fn arrive(&mut self, message: Message) {
         let to = message.to;
         if self.net.is_cut() {
@@ -251,6 +239,7 @@ impl World {
         it.busy_until > self.now || !it.mailbox.is_empty()
     }
 
+    #[inline(never)]
     fn park(&mut self, process: ProcessId, event: Event) {
         self.processes[process.0 as usize].mailbox.push_back(event);
         self.schedule_wake(process);
@@ -266,6 +255,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn wake(&mut self, process: ProcessId) {
         let it = &mut self.processes[process.0 as usize];
         if it.wake_at != Some(self.now) {
@@ -333,20 +323,28 @@ impl World {
         self.finish(to, cell, local, result);
     }
 
-    #[inline]
+    #[inline(always)]
     fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
         let it = &mut self.processes[process.0 as usize];
-        it.busy_until = local;
-        match result {
-            Ok(()) => it.cell = Some(cell),
-            Err(Stop::Refused(refused)) => {
-                it.cell = Some(cell);
+        (it.busy_until, it.cell) = (local, Some(cell));
+        if let Err(stop) = result {
+            self.stopped(process, local, stop);
+        }
+    }
+
+    #[cold]
+    fn stopped(&mut self, process: ProcessId, local: u64, stop: Stop) {
+        match stop {
+            Stop::Refused(refused) => {
                 self.trace.record(What::Refuse, self.now, self.trace.events(), process.0, process.0, 0, 0);
                 if self.trace.narrates() {
                     self.trace.narrate(format!("{refused:?}"));
                 }
             }
-            Err(Stop::Halt(halt)) => self.halt(process, local, &halt),
+            Stop::Halt(halt) => {
+                self.processes[process.0 as usize].cell = None;
+                self.halt(process, local, &halt);
+            }
         }
     }
 
@@ -456,14 +454,20 @@ impl World {
     }
 
     /// Sends a message, at its sender's local time.
-    #[inline]
-    pub(crate) fn send(&mut self, mut message: Message) {
+    #[inline(always)]
+    pub(crate) fn send(&mut self, message: Message) {
         let from = self.topology.node_of(message.from);
         let Some(to) = self.topology.find(message.to) else { return self.lose(&message) };
         if from == to || self.net.is_quiet() {
             let delay = self.net.latency(&self.draw, message.identity, from == to);
             return self.queue.push(message.sent + delay, Event::Message(message));
         }
+        self.send_under_faults(message, from, to);
+    }
+
+    /// Apart from [`World::send`], which then needs few registers.
+    #[inline(never)]
+    fn send_under_faults(&mut self, mut message: Message, from: NodeId, to: NodeId) {
         let journey = self.net.journey(&self.draw, message.identity, message.sent, from, to);
         for &slot in &journey.struck {
             // A late replay counts as fired when the copy arrives.

@@ -86,12 +86,12 @@ fn differ(one: &Engine, other: &Engine) -> bool {
 /// Steps both worlds from their last common state to the first event that differs.
 fn explain(other: &str, mut one: World, mut two: World, after_one: &Engine, after_two: &Engine) -> Vec<String> {
     let end = after_one.world().now().max(after_two.world().now());
-    while one.now() <= end {
-        let stepped = (one.step(), two.step());
+    loop {
+        let stepped = (one.step_until(end), two.step_until(end));
         if one.fingerprint() != two.fingerprint() || stepped.0 != stepped.1 {
             return compare(other, &one, &two);
         }
-        if stepped.0.is_none() {
+        if stepped.0.is_some() {
             break;
         }
     }

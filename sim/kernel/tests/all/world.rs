@@ -23,7 +23,7 @@ fn equal_seeds_give_equal_runs_event_by_event_and_others_do_not() {
         let mut a = World::new(probe::plan(5), &stormy(), seed);
         let mut b = World::new(probe::plan(5), &stormy(), seed);
         for _ in 0..3_000 {
-            assert_eq!(a.step(), b.step());
+            assert_eq!(a.step_until(Time::MAX), b.step_until(Time::MAX));
             assert_eq!(a.fingerprint(), b.fingerprint());
         }
         let mut c = World::new(probe::plan(5), &stormy(), seed + 1_000);
@@ -53,7 +53,7 @@ fn a_copy_goes_on_as_the_original_would_have() {
 fn stepping_and_running_are_the_same_and_narration_changes_nothing() {
     let mut stepped = World::new(probe::plan(5), &stormy(), 7);
     while stepped.now() < Time(2_000_000_000) {
-        stepped.step();
+        stepped.step_until(Time::MAX);
     }
     let mut run = World::new(probe::plan(5), &Settings { narrate: true, trace_capacity: 3, ..stormy() }, 7);
     run.run_until(stepped.now());
