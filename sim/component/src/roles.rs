@@ -134,8 +134,8 @@ macro_rules! roles {
                             $(.several(stringify!($several), $crate::config::$source($($argument),*)))?
                     ),+]
                 }
-                static KNOBS: std::sync::LazyLock<Vec<$crate::contract::knobs::Knob>> =
-                    std::sync::LazyLock::new(|| $crate::roles::knobs(&parts()));
+                // Not a `LazyLock`: what a static refers to is always compiled, so unit tests would compile every actor.
+                static KNOBS: std::sync::OnceLock<Vec<$crate::contract::knobs::Knob>> = std::sync::OnceLock::new();
                 #[allow(unused_mut, unused_assignments, reason = "most roles need all their nodes")]
                 let core = {
                     let mut core = $crate::contract::plan::Core::All;
@@ -147,7 +147,7 @@ macro_rules! roles {
                     about: $about,
                     kind: $crate::roles!(@$kind),
                     core,
-                    knobs: &KNOBS,
+                    knobs: KNOBS.get_or_init(|| $crate::roles::knobs(&parts())),
                     processes: |knobs| $crate::roles::names(&parts(), knobs),
                     build: |site| {
                         $($crate::roles::at_most($most, site, $role)?;)?
