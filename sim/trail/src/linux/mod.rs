@@ -66,9 +66,11 @@ impl Program {
         let loader = Loader::new(Path::new(command.get_program())).map_err(broken)?;
         let text = loader.get_section_range(b".text").ok_or_else(|| broken("the program has no code"))?;
         let (mut lines, mut ranges, mut last_wanted) = (BTreeMap::new(), Vec::new(), 0);
+        // There are millions of places, in a few thousand files.
+        let mut wanted = BTreeMap::new();
         for (address, length, place) in loader.find_location_range(text.begin, text.end).map_err(broken)? {
             let Some(file) = place.file.filter(|_| length > 0) else { continue };
-            if wants(file) {
+            if *wanted.entry((file.len(), file)).or_insert_with(|| wants(file)) {
                 last_wanted = address;
                 lines.extend(frames(&loader, address).next().filter(|it| it.line > 0).map(|line| (address, line)));
             } else if !(is_glue(file) && address.wrapping_sub(last_wanted) < 4096) {
