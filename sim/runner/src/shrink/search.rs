@@ -39,6 +39,8 @@ const ROUTES: [(Route, u32, u64); 5] = [
     (Route::CoarseRedrawn, 3, 16_000_000),
     (Route::Elsewhere, 6, 24_000_000),
 ];
+/// A run of one request and so few events is read at a glance. Other routes would try tens of thousands more.
+const SHORT_ENOUGH: u64 = 12;
 /// A run that does not converge mostly waits. The search uses the shortest of these times, in seconds, in which the failure
 /// still looks the same, and checks its results with the original time: see [`Bench::outlasts`].
 const BRIEF: [u64; 4] = [60, 30, 10, 5];
@@ -49,6 +51,12 @@ struct Best {
     minimal: bool,
     scenario: Scenario,
     failing: Failing,
+}
+
+impl Best {
+    fn is_short_enough(&self) -> bool {
+        self.minimal && self.scenario.limits.requests <= 1 && self.failing.events <= SHORT_ENOUGH
+    }
 }
 
 /// A search in progress, with the smallest failing scenario so far.
@@ -97,7 +105,8 @@ impl<'a> Search<'a> {
         for (route, times, events_max) in ROUTES {
             self.storms = 0;
             for _ in 0..times {
-                if best.is_some() && (self.bench.is_late || self.bench.events > events_max) {
+                let is_spent = self.bench.is_late || self.bench.events > events_max;
+                if best.as_ref().is_some_and(|best| is_spent || best.is_short_enough()) {
                     break;
                 }
                 (self.current, self.failing) = match &best {
