@@ -1,5 +1,6 @@
 //! A contestant: a program that runs as a separate process and prints one line of JSON.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -91,6 +92,19 @@ impl Contestant {
         Ok(outcome)
     }
 
+    /// The instructions that the whole program executes for a workload; `None` if Valgrind is not installed.
+    pub fn instructions(&self, workload: &[String]) -> Result<Option<u64>> {
+        let mut valgrind = Command::new("valgrind");
+        valgrind.args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]);
+        let output = match valgrind.arg(&self.program).args(workload).args(&self.arguments).output() {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            other => other?,
+        };
+        let said = String::from_utf8_lossy(&output.stderr);
+        let count = counted(&said).filter(|_| output.status.success());
+        count.map(Some).with_context(|| format!("{} under Valgrind: {said}", self.name))
+    }
+
     fn output(&self, workload: &[String]) -> Result<String> {
         let mut child = Command::new(&self.program)
             .args(workload)
@@ -112,5 +126,19 @@ impl Contestant {
         let output = child.wait_with_output()?;
         ensure!(output.status.success(), "failed with {}", output.status);
         Ok(String::from_utf8(output.stdout)?)
+    }
+}
+
+/// Reads the total from what Cachegrind prints.
+fn counted(said: &str) -> Option<u64> {
+    said.lines().find_map(|line| line.split_once(" refs:"))?.1.trim().replace(',', "").parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_total_is_read_and_never_guessed() {
+        assert_eq!(super::counted("==7== Command: x\n==7== I refs:      1,039,000,123\n"), Some(1_039_000_123));
+        assert_eq!(super::counted("valgrind: x: No such file or directory"), None);
     }
 }

@@ -1,16 +1,20 @@
-//! The minimum speed required of Stormproof, as ratios within one interleaved run.
+//! The minimum speed required of Stormproof, as ratios within one interleaved run, and in instructions.
 
 use crate::plan::{A, A_DENSE, B, MADSIM, SCALING_LARGE, SCALING_SMALL, STORMPROOF, TURMOIL};
 use crate::report::{Bound, Floor, Report, Spread, Verdict};
 use crate::{MISSED, NOT_JUDGED};
 
-/// Each peer must take at least this many times as long as Stormproof.
-const PEERS: [(&str, &str, &str, f64); 4] = [
-    ("A, over madsim", A, MADSIM, 10.0),
-    ("A dense, over turmoil", A_DENSE, TURMOIL, 4.0),
-    ("B, over madsim, whose disk takes no time", B, MADSIM, 4.5),
-    ("B, over turmoil with its disk", B, TURMOIL, 11.0),
+/// Each peer must take at least this many times as long as Stormproof; the second figure is the aim.
+const PEERS: [(&str, &str, &str, f64, Option<f64>); 4] = [
+    ("A, times madsim", A, MADSIM, 10.0, Some(18.0)),
+    ("A dense, times turmoil", A_DENSE, TURMOIL, 4.0, None),
+    ("B, times madsim, whose disk takes no time", B, MADSIM, 4.5, Some(6.0)),
+    ("B, times turmoil with its disk", B, TURMOIL, 11.0, Some(15.0)),
 ];
+
+/// The most instructions on x86-64. They do not depend on what else the machine does, so the margin is small.
+const INSTRUCTIONS: [(&str, &str, f64); 2] =
+    [("A, instructions a delivery", A, 1_080.0), ("B, instructions an append", B, 11_300.0)];
 
 /// A delivery among 4,096 nodes may take at most this many times as long as one among 64.
 const SCALING_MAX: f64 = 2.0;
@@ -18,15 +22,19 @@ const SCALING_MAX: f64 = 2.0;
 pub fn judge(report: &Report) -> Vec<Floor> {
     let mut floors: Vec<_> = PEERS
         .iter()
-        .map(|&(name, section, peer, required)| {
+        .map(|&(name, section, peer, required, aim)| {
             let ratios = report.row(section, peer).map(|row| row.times_stormproof.as_slice());
-            floor(name, Bound::AtLeast, required, ratios.unwrap_or_default())
+            Floor { aim, ..floor(name, Bound::AtLeast, required, ratios.unwrap_or_default()) }
         })
         .collect();
     let nanos = |section| report.row(section, STORMPROOF).map(|row| row.nanos.as_slice()).unwrap_or_default();
     let growth: Vec<_> =
         nanos(SCALING_LARGE).iter().zip(nanos(SCALING_SMALL)).map(|(large, small)| large / small).collect();
-    floors.push(floor("A, from 64 to 4,096 nodes", Bound::AtMost, SCALING_MAX, &growth));
+    floors.push(floor("A, times as long from 64 to 4,096 nodes", Bound::AtMost, SCALING_MAX, &growth));
+    for (name, section, most) in INSTRUCTIONS.into_iter().filter(|_| cfg!(target_arch = "x86_64")) {
+        let counted = report.row(section, STORMPROOF).and_then(|row| row.instructions);
+        floors.push(floor(name, Bound::AtMost, most, counted.as_slice()));
+    }
     floors
 }
 
@@ -42,7 +50,7 @@ fn floor(name: &'static str, bound: Bound, required: f64, ratios: &[f64]) -> Flo
             if met { Verdict::Met } else { Verdict::Missed }
         }
     };
-    Floor { name, required, bound, measured, verdict }
+    Floor { name, required, aim: None, bound, measured, verdict }
 }
 
 pub fn exit_code(floors: &[Floor]) -> u8 {
@@ -67,6 +75,7 @@ mod tests {
             units: 1,
             nanos: vec![nanos],
             times_stormproof: vec![ratio],
+            instructions: Some(1_000.0),
             checksum: serde_json::Value::Null,
             repeats: true,
         });
@@ -78,9 +87,9 @@ mod tests {
             quick: false,
             skipped: Vec::new(),
             sections: vec![
-                measured(A, &[(MADSIM, 0.0, madsim_on_a)]),
+                measured(A, &[(STORMPROOF, 0.0, 1.0), (MADSIM, 0.0, madsim_on_a)]),
                 measured(A_DENSE, &[(TURMOIL, 0.0, 4.0)]),
-                measured(B, &[(MADSIM, 0.0, 4.5), (TURMOIL, 0.0, 11.0)]),
+                measured(B, &[(STORMPROOF, 0.0, 1.0), (MADSIM, 0.0, 4.5), (TURMOIL, 0.0, 11.0)]),
                 measured(SCALING_SMALL, &[(STORMPROOF, 50.0, 1.0)]),
                 measured(SCALING_LARGE, &[(STORMPROOF, 100.0, 1.0)]),
             ],
@@ -99,6 +108,16 @@ mod tests {
         assert_eq!(exit_code(&judge(&report)), MISSED);
         report.sections.truncate(1);
         assert_eq!(exit_code(&judge(&report)), MISSED);
+    }
+
+    #[test]
+    #[cfg(target_arch = "x86_64")]
+    fn too_many_instructions_decide_however_good_the_times_are() {
+        let mut report = report(30.0);
+        report.sections[0].rows[0].instructions = Some(1_200.0);
+        assert_eq!(exit_code(&judge(&report)), MISSED);
+        report.sections[0].rows[0].instructions = None;
+        assert_eq!(exit_code(&judge(&report)), NOT_JUDGED);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::arguments::Arguments;
 use crate::contestant::Contestant;
-use crate::plan::{SECTIONS, STORMPROOF, Section, Share};
+use crate::plan::{A, B, SECTIONS, STORMPROOF, Section, Share};
 use crate::report::{Measured, Row};
 
 /// Runs the whole plan, round after round.
@@ -19,6 +19,10 @@ pub fn measure(contestants: &[Contestant], arguments: &Arguments) -> Result<Vec<
                 }
             }
         }
+    }
+    for section in sections.iter_mut().filter(|it| [A, B].contains(&it.section.id)) {
+        eprintln!("instructions: {}", section.section.id);
+        contestants.iter().try_for_each(|contestant| section.count(contestant))?;
     }
     Ok(sections.into_iter().map(Running::finish).collect())
 }
@@ -45,6 +49,7 @@ impl Running {
                     units: share.units,
                     nanos: Vec::new(),
                     times_stormproof: Vec::new(),
+                    instructions: None,
                     checksum: serde_json::Value::Null,
                     repeats: true,
                 };
@@ -71,6 +76,17 @@ impl Running {
         } else {
             row.repeats &= row.checksum == outcome.checksum;
         }
+        Ok(())
+    }
+
+    /// Counts a contestant's instructions per unit, from the difference between two runs, which leaves out their start.
+    fn count(&mut self, contestant: &Contestant) -> Result<()> {
+        let entry = self.entries.iter_mut().find(|entry| entry.row.contestant == contestant.name);
+        let (Some(entry), Some(share)) = (entry, self.section.share(&contestant.name, true, 1)) else { return Ok(()) };
+        let units = share.units / 4;
+        let count = |units| contestant.instructions(&self.section.command_line(units));
+        let both = count(units)?.zip(count(2 * units)?);
+        entry.row.instructions = both.map(|(once, twice)| twice.saturating_sub(once) as f64 / units as f64);
         Ok(())
     }
 

@@ -34,6 +34,8 @@ pub struct Row {
     pub nanos: Vec<f64>,
     /// Time relative to Stormproof's, for each round in which both took part.
     pub times_stormproof: Vec<f64>,
+    /// Instructions per unit, if they were counted.
+    pub instructions: Option<f64>,
     /// The digest of the first round. It must be the same in every round.
     pub checksum: serde_json::Value,
     pub repeats: bool,
@@ -43,6 +45,8 @@ pub struct Row {
 pub struct Floor {
     pub name: &'static str,
     pub required: f64,
+    /// What the project would like to reach. Missing it fails nothing.
+    pub aim: Option<f64>,
     /// Whether the measured value must be at least or at most `required`.
     pub bound: Bound,
     pub measured: Option<Spread>,

@@ -20,6 +20,9 @@ pub fn render(report: &Report) -> String {
         );
     }
     render_floors(&mut text, &report.floors);
+    if report.sections.iter().flat_map(|section| &section.rows).all(|row| row.instructions.is_none()) {
+        line(&mut text, format_args!("instructions were not counted: install Valgrind"));
+    }
     let unrest = report.sections.iter().flat_map(|section| &section.rows);
     let unrest = unrest.filter_map(|row| Spread::of(&row.nanos)).map(|spread| spread.max / spread.min);
     let unrest = unrest.fold(1.0, f64::max);
@@ -40,11 +43,15 @@ pub fn render(report: &Report) -> String {
 
 fn render_section(text: &mut String, section: &Measured) {
     line(text, format_args!("{}", section.title));
-    let per_second = if section.id == SHORT { "seeds/s" } else { "" };
+    let last = match section.id {
+        SHORT => "seeds/s",
+        _ if section.rows.iter().any(|row| row.instructions.is_some()) => "instructions",
+        _ => "",
+    };
     line(
         text,
         format_args!(
-            "  {:<18}{:>12}{:>8}{:>14}  {:<25}{:>12}  {:<20}{per_second:>10}",
+            "  {:<18}{:>12}{:>8}{:>14}  {:<25}{:>12}  {:<20}{last:>12}",
             "contestant",
             format!("{}s", plural_stem(section.unit)),
             "rounds",
@@ -76,12 +83,12 @@ fn render_row(text: &mut String, row: &Row, per_second: bool) {
         Some(times) => (number(times.median), range(times)),
         None => ("-".to_owned(), String::new()),
     };
-    let seeds = if per_second { number(1e9 / nanos.median) } else { String::new() };
+    let last = if per_second { Some(1e9 / nanos.median) } else { row.instructions }.map_or(String::new(), number);
     let note = if row.repeats { "" } else { "  NOT DETERMINISTIC: the digest differed between rounds" };
     line(
         text,
         format_args!(
-            "  {:<18}{:>12}{:>8}{:>14}  {:<25}{times:>12}  {times_range:<20}{seeds:>10}{note}",
+            "  {:<18}{:>12}{:>8}{:>14}  {:<25}{times:>12}  {times_range:<20}{last:>12}{note}",
             row.contestant,
             row.units,
             row.nanos.len(),
@@ -103,9 +110,13 @@ fn render_floors(text: &mut String, floors: &[Floor]) {
             Verdict::Missed => "NOT MET",
             Verdict::NotMeasured => "not measured",
         };
-        let measured =
-            floor.measured.map_or(String::new(), |spread| format!("{} {}", number(spread.median), range(spread)));
-        line(text, format_args!("  {:<42}{bound} {:>4} x   {measured:<28}{verdict}", floor.name, floor.required));
+        let measured = floor.measured.map_or(String::new(), |spread| match spread.min < spread.max {
+            true => format!("{} {}", number(spread.median), range(spread)),
+            false => number(spread.median),
+        });
+        let aim = floor.aim.map_or(String::new(), |aim| format!("the aim is {aim}"));
+        let Floor { name, required, .. } = floor;
+        line(text, format_args!("  {name:<48}{bound} {required:>5}   {measured:<24}{verdict:<14}{aim}"));
     }
 }
 
