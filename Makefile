@@ -35,8 +35,19 @@ picture: run ## Takes the picture of the report in the README. Needs Chromium.
 		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
 
 test: lint ## All that a change must pass: format, lints, tests, the build without defects.
-	cargo test --workspace --locked
-	cargo clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
+	cargo test --workspace --locked --tests --no-run
+	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
+
+# Together these two are `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
+# Cargo would complain that it cannot reach the job server of `make -j`.
+ALONE := env -u MAKEFLAGS -u MFLAGS cargo
+LANE = $(ALONE) test --quiet --workspace --locked --tests --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
+computing-tests: ## The tests that keep the processor busy.
+	nice $(LANE)
+waiting-tests: ## The other tests, those of the documentation, and the build without defects.
+	$(LANE)
+	nice $(ALONE) test --workspace --locked --doc
+	nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 fingerprints: ## Writes the fingerprints of runs anew, after a change that is meant to change them.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
@@ -117,9 +128,9 @@ faults-cost: ## Measures what each fault costs the kernel per event, alone and w
 	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
 	$(TARGET)/release/bench-kernel faults
 
-bench: peers ## Measures the kernel side by side with three other simulators; about five minutes.
+bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three other simulators; ten minutes; needs Python 3 and Valgrind. BEFORE names another built checkout.
 	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
-	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel
+	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel $(if $(BEFORE),--contestant before=$(BEFORE)/target/release/bench-kernel)
 
 bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE names another built checkout to compare with.
 	cargo build --quiet --release --locked
@@ -263,4 +274,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook` and Pyth
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help chaos runbook run picture test fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help chaos runbook run picture test computing-tests waiting-tests fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz

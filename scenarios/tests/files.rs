@@ -16,6 +16,10 @@ use kernel::Profile;
 use runner::exhaust::{Options, Report, explore};
 use workspace::files as shared;
 
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Above the default, because a torn append whose repair is itself interrupted leads to many states.
 const STATES_MAX: usize = 300_000;
 
@@ -23,7 +27,9 @@ fn run<P: FileProtocol>(protocol: &P, profile: Profile, length: usize) -> Report
     explore(protocol, &Options { profile, length, states_max: STATES_MAX, ..Options::default() }, &mut |_| {})
 }
 
-fn assert_right<P: FileProtocol>(protocol: &P) {
+fn assert_right<P: FileProtocol>(protocol: P) {
+    // With the type of the other tests, the search is compiled only once for each protocol.
+    let protocol = &Without { protocol, skip: None, in_recovery: false };
     for (word, profile) in Profile::ALL {
         // The command tries three operations. Two keep this test quick.
         let report = run(protocol, profile, 2);
@@ -35,59 +41,59 @@ fn assert_right<P: FileProtocol>(protocol: &P) {
 
 #[test]
 fn the_logs_files_are_right_under_every_profile() {
-    assert_right(&LogFiles::Log);
-    assert_right(&LogFiles::Guarded);
+    assert_right(LogFiles::Log);
+    assert_right(LogFiles::Guarded);
 }
 
 #[test]
 fn the_archives_files_are_right_under_every_profile() {
-    assert_right(&SegmentFiles::default());
-    assert_right(&TombstoneFiles);
+    assert_right(SegmentFiles::default());
+    assert_right(TombstoneFiles);
 }
 
 #[test]
 fn the_append_processs_files_are_right_under_every_profile() {
-    assert_right(&WalFiles);
+    assert_right(WalFiles);
 }
 
 #[test]
 fn the_buffers_files_are_right_under_every_profile() {
-    assert_right(&BufferFiles);
+    assert_right(BufferFiles);
 }
 
 #[test]
 fn the_ledgers_file_is_right_under_every_profile() {
-    assert_right(&LedgerFiles);
+    assert_right(LedgerFiles);
 }
 
 #[test]
 fn the_object_stores_files_are_right_under_every_profile() {
-    assert_right(&StoreFiles);
+    assert_right(StoreFiles);
 }
 
 #[test]
 fn the_workspaces_ledger_is_right_under_every_profile() {
-    assert_right(&shared::LedgerFiles);
+    assert_right(shared::LedgerFiles);
 }
 
 #[test]
 fn the_workspaces_saved_files_are_right_under_every_profile() {
-    assert_right(&shared::SaveFiles);
+    assert_right(shared::SaveFiles);
 }
 
 #[test]
 fn the_workspaces_locks_are_right_under_every_profile() {
-    assert_right(&shared::LockFiles);
+    assert_right(shared::LockFiles);
 }
 
 #[test]
 fn the_workspaces_restores_are_right_under_every_profile() {
-    assert_right(&shared::RestoreFiles);
+    assert_right(shared::RestoreFiles);
 }
 
 #[test]
 fn the_workspaces_migration_is_right_under_every_profile() {
-    assert_right(&shared::MigrateFiles);
+    assert_right(shared::MigrateFiles);
 }
 
 /// A kind of sync to leave out.
@@ -100,18 +106,18 @@ enum Skip {
 /// A protocol in which one kind of sync does nothing, in operations or in recovery.
 struct Without<P> {
     protocol: P,
-    skip: Skip,
+    skip: Option<Skip>,
     in_recovery: bool,
 }
 
-struct Lies<'l, 'd>(&'l mut Disk<'d>, Skip);
+struct Lies<'l, 'd>(&'l mut Disk<'d>, Option<Skip>);
 
 impl Storage for Lies<'_, '_> {
     fn sync(&mut self, file: File) -> Result<(), DiskError> {
-        if self.1 == Skip::File { Ok(()) } else { self.0.sync(file) }
+        if self.1 == Some(Skip::File) { Ok(()) } else { self.0.sync(file) }
     }
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
-        if self.1 == Skip::Directory { Ok(()) } else { self.0.sync_dir(path) }
+        if self.1 == Some(Skip::Directory) { Ok(()) } else { self.0.sync_dir(path) }
     }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         self.0.open(path, mode)
@@ -203,7 +209,7 @@ impl<P: FileProtocol> FileProtocol for Without<P> {
 
 /// How many operations it takes to detect that a kind of sync is missing; `None` if it is not detected.
 fn seen_after<P: FileProtocol>(protocol: P, skip: Skip, in_recovery: bool) -> Option<usize> {
-    let without = Without { protocol, skip, in_recovery };
+    let without = Without { protocol, skip: Some(skip), in_recovery };
     // A few states per crash reveal most failures quickly. Only a full search shows that there is none.
     let few = Options { length: 2, states_max: 256, ..Options::default() };
     let failure = explore(&without, &few, &mut |_| {}).failure.or_else(|| run(&without, few.profile, 2).failure)?;

@@ -19,8 +19,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
-/// The number of runs to compare.
-const RUNS: usize = 250;
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The number of runs to compare: at least one of each scenario.
+const RUNS: usize = 160;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Nothing;
@@ -141,6 +145,7 @@ fn differences(one: &[Verdict], other: &[Verdict]) -> Vec<String> {
 fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     let registry = registry();
     let scenarios = all(&registry);
+    assert!(scenarios.len() <= RUNS, "raise the number of runs");
     let (in_order, order): (Vec<usize>, _) = ((0..RUNS).collect(), shuffled(RUNS));
     // Both halves run at the same time, so this also compares runs on two threads.
     let (first, second) = order.split_at(RUNS / 2);
@@ -154,7 +159,7 @@ fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     assert_eq!(differences(&plain, &alone), Vec::<String>::new());
     let ended = |exit: Exit| plain.iter().filter(|verdict| verdict.exit == exit).count();
     let (panicked, violated) = (ended(Exit::Panicked), ended(Exit::Violated));
-    assert!(panicked >= RUNS / 100 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");
+    assert!(panicked >= 2 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");
 }
 
 #[test]

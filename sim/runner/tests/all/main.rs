@@ -24,3 +24,7 @@ mod recording;
 mod resume;
 mod shrink;
 mod sweeps;
+
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
