@@ -86,3 +86,13 @@ fn the_checksum_is_xxh3() {
     // The body checksum in `a_record`.
     assert_eq!(hex(&xxhash_rust::xxh3::xxh3_64(b"storm").to_le_bytes()), "efcba570950a5e8a");
 }
+
+/// The search skips zeros in steps, and a length may begin with zeros.
+#[test]
+fn a_record_is_found_after_any_number_of_zeros() {
+    for (zeros, len) in (1..60).flat_map(|zeros| [1, 256, 65_536].map(|len| (zeros, len))) {
+        let mut log = vec![0; zeros];
+        write_record(&vec![7; len], &mut log).expect("a body of legal length");
+        assert_eq!(read_record(&log, 0), RecordAt::Damaged { resumes_at: Some(zeros) }, "{len} bytes");
+    }
+}
