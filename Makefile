@@ -38,7 +38,7 @@ test: lint ## All that a change must pass: format, lints, tests, the build witho
 	cargo test --workspace --locked --tests --no-run
 	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
 
-# Together these two are `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
+# Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
 # Cargo would complain that it cannot reach the job server of `make -j`.
 ALONE := env -u MAKEFLAGS -u MFLAGS cargo
 LANE = $(ALONE) test --quiet --workspace --locked --tests --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
