@@ -259,7 +259,7 @@ impl Serving {
             self.newcomers.clear();
             return Ok(());
         }
-        let configuration = self.core.configuration().clone();
+        let configuration = self.core.configuration();
         self.newcomers.retain(|_, member| !configuration.has(*member));
         let replaced = self.newcomers.values().find_map(|new| {
             let old = configuration.all().find(|old| old.slot == new.slot)?;

@@ -89,6 +89,9 @@ impl Watch {
     }
 }
 
+/// What a watcher was told, as the start of a sentence that is only written out for a violation.
+type Told<'a> = std::fmt::Arguments<'a>;
+
 impl Watcher {
     /// Fails unless the watch is open.
     fn opened(&mut self, name: &str, seen: &Observed) -> Result<&mut Self, Violation> {
@@ -99,8 +102,15 @@ impl Watcher {
         Err(broken("event after the end of the watch", facts).seen_in(&[self.event]))
     }
 
-    fn event(&mut self, told: &str, revision: u64, key: String, store: &Store, event: u64) -> Result<(), Violation> {
-        let told = format!("{told} of {key} at revision {revision}");
+    fn event(
+        &mut self,
+        told: Told<'_>,
+        revision: u64,
+        key: String,
+        store: &Store,
+        event: u64,
+    ) -> Result<(), Violation> {
+        let told = format_args!("{told} of {key} at revision {revision}");
         let Some(made) = store.event_of(revision, &key) else {
             return Err(broken(
                 "event of a change that was not made",
@@ -125,8 +135,8 @@ impl Watcher {
         Ok(())
     }
 
-    fn progress(&mut self, told: &str, revision: u64, store: &Store, event: u64) -> Result<(), Violation> {
-        let told = format!("{told} that it has all up to revision {revision}");
+    fn progress(&mut self, told: Told<'_>, revision: u64, store: &Store, event: u64) -> Result<(), Violation> {
+        let told = format_args!("{told} that it has all up to revision {revision}");
         if revision > store.head() {
             let facts = format!("{told}, and the store is at revision {}", store.head());
             return Err(broken("progress beyond the store", facts).seen_in(&[self.event]));
@@ -144,16 +154,16 @@ impl Watcher {
         Ok(())
     }
 
-    fn compacted(&mut self, told: &str, revision: u64, store: &Store, event: u64) -> Result<(), Violation> {
+    fn compacted(&mut self, told: Told<'_>, revision: u64, store: &Store, event: u64) -> Result<(), Violation> {
         let (compacted, stated) = store.compacted();
-        let told = format!("{told}, at revision {}, that those below {revision} are gone", self.at);
+        let told = format_args!("{told}, at revision {}, that those below {revision} are gone", self.at);
         if revision > compacted {
             let facts = format!("{told}, and the store compacted up to {compacted}");
             return Err(broken("compaction that did not happen", facts).seen_in(&[self.event, stated]));
         }
         if self.at >= revision {
             let shape = "watch cut off although it lacks nothing that is gone";
-            return Err(broken(shape, told).seen_in(&[self.event, stated]));
+            return Err(broken(shape, told.to_string()).seen_in(&[self.event, stated]));
         }
         (self.phase, self.event) = (Phase::Compacted, event);
         Ok(())
@@ -199,11 +209,11 @@ impl Judge for Watch {
             return Err(Self::senseless(seen, "no watcher of this name has started"));
         };
         let (watcher, store, event) = (watcher.opened(&name, seen)?, &self.store, seen.event);
-        let told = format!("watcher {name} was told at {}", seen.at);
+        let told = format_args!("watcher {name} was told at {}", seen.at);
         match fact {
-            Fact::Event { revision, key, .. } => watcher.event(&told, revision, key, store, event),
-            Fact::Progress { revision, .. } => watcher.progress(&told, revision, store, event),
-            Fact::Compacted { revision, .. } => watcher.compacted(&told, revision, store, event),
+            Fact::Event { revision, key, .. } => watcher.event(told, revision, key, store, event),
+            Fact::Progress { revision, .. } => watcher.progress(told, revision, store, event),
+            Fact::Compacted { revision, .. } => watcher.compacted(told, revision, store, event),
             _ => {
                 watcher.phase = Phase::Stopped;
                 Ok(())

@@ -69,10 +69,15 @@ impl Ledger {
         assert!(self.order.len() == self.positions.len(), "each record has one position");
     }
 
+    /// How many of the first records of `scan` are where they are known to be. Usually all, and no look-up is needed.
+    pub(super) fn agrees(&self, scan: &[u64]) -> usize {
+        self.order.iter().zip(scan).take_while(|(known, id)| **known == Some(**id)).count()
+    }
+
     /// Checks that `scan` shows the ledger from its start and in order, and learns positions from it. The ledger must
     /// hold all scanned records.
-    pub(super) fn check_scan(&mut self, scan: impl Iterator<Item = u64>) -> Result<(), Misplaced> {
-        for (at, id) in scan.enumerate() {
+    pub(super) fn check_scan(&mut self, scan: &[u64]) -> Result<(), Misplaced> {
+        for (at, &id) in scan.iter().enumerate().skip(self.agrees(scan)) {
             let known =
                 self.positions.get_mut(&id).unwrap_or_else(|| unreachable!("the caller looked for record {id}"));
             match (*known, self.order.get(at)) {

@@ -177,7 +177,8 @@ impl ExactlyOnce {
     }
 
     fn scanned(&mut self, ids: &[u64], held_before: usize) -> Result<(), Violation> {
-        let unknown = ids.iter().find(|id| self.records.get(id).is_none_or(|record| record.held.is_none()));
+        let known = self.ledgers.values().map(|ledger| ledger.agrees(ids)).max().unwrap_or(0);
+        let unknown = ids[known..].iter().find(|id| self.records.get(id).is_none_or(|record| record.held.is_none()));
         if let Some(id) = unknown {
             let facts = format!("a scan returned record {id}, which no ledger holds");
             return Err(broken("scan shows a record that was not applied", facts));
@@ -187,7 +188,7 @@ impl ExactlyOnce {
             // With several ledgers it is unknown which one a scan read, so order and length are not checked.
             return repeated(ids).map_or(Ok(()), |id| Err(misplaced(&Misplaced::Twice { id })));
         };
-        ledger.check_scan(ids.iter().copied()).map_err(|wrong| misplaced(&wrong))?;
+        ledger.check_scan(ids).map_err(|wrong| misplaced(&wrong))?;
         if ids.len() < held_before {
             let count = ids.len();
             let facts = format!("a scan returned {count} records, and {held_before} were in the ledger when it began");
