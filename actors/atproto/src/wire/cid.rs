@@ -80,11 +80,6 @@ impl Cid {
         self.0[4..] == *Sha256::digest(bytes)
     }
 
-    /// Whether the block is DAG-CBOR, not raw bytes.
-    pub fn is_cbor(&self) -> bool {
-        self.0.starts_with(&Cid::CBOR)
-    }
-
     fn new(prefix: [u8; 4], hash: [u8; 32]) -> Cid {
         let mut bytes = [0; Cid::LEN];
         bytes[..4].copy_from_slice(&prefix);
