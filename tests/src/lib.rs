@@ -8,6 +8,8 @@ pub mod faults;
 mod book {
     #[doc = include_str!("../../book/src/actor.md")]
     mod actor {}
+    #[doc = include_str!("../../book/src/by-hand.md")]
+    mod by_hand {}
     #[doc = include_str!("../../book/src/children.md")]
     mod children {}
     #[doc = include_str!("../../book/src/component.md")]

@@ -5,17 +5,21 @@
 //! | code that works on a disk, against chosen errors and damage | [`FakeDisk`] |
 //! | one process, message by message, cut off after any effect | [`FakeHost`] |
 //! | a whole cluster in the simulator, under random faults | [`Rig`] |
+//! | a small cluster, in one order of its messages that the test chooses | [`Stepper`] |
 //! | a small cluster, in many orders of its messages, exhaustively | [`Explorer`] |
 //! | one service alone, or a judge | `component::alone`, `component::trial` |
 
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 pub mod disk;
+mod event;
 pub mod explorer;
 pub mod host;
 pub mod rig;
+pub mod stepper;
 
 pub use disk::FakeDisk;
 pub use explorer::Explorer;
 pub use host::FakeHost;
 pub use rig::{Rig, Run, population};
+pub use stepper::Stepper;

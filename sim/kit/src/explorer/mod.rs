@@ -7,7 +7,6 @@
 //! Time passes only when no event is due. So no timeout overtakes a message, and a message is lost only if its receiver
 //! is down. Random runs cover the rest.
 
-mod event;
 mod state;
 
 use contract::ProcessId;

@@ -1,8 +1,8 @@
 //! One state of a cluster that is explored.
 
 use super::Bounds;
-use super::event::{Desk, Event, Timer, hash};
 use crate::FakeDisk;
+use crate::event::{Desk, Event, Timer, hash};
 use contract::cell::Cell;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Mark, Observed, ProcessId, Time};
