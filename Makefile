@@ -17,6 +17,8 @@ FRAMEWORK = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' sim/Cargo.toml
 SOURCES = $(or $(CARGO_HOME),$(HOME)/.cargo)/registry/src
 # Where a measurement of the network and the protocol should not depend on how long the disk takes.
 MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
+# For what `make test` builds, unless there is another wrapper, such as a cache.
+QUICKLY := RUSTC_WRAPPER="$(or $(RUSTC_WRAPPER),$(CURDIR)/tests/rustc.sh)"
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
 help: ## Lists the targets.
@@ -35,7 +37,7 @@ picture: run ## Takes the picture of the report in the README. Needs Chromium.
 		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
 
 test: lint ## All that a change must pass: format, lints, tests, the build without defects.
-	cargo test --workspace --locked --tests --no-run
+	$(QUICKLY) cargo test --workspace --locked --tests --no-run
 	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
 
 # Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
@@ -47,7 +49,7 @@ computing-tests: ## The tests that keep the processor busy.
 waiting-tests: ## The other tests, those of the documentation, and the build without defects.
 	$(LANE)
 	nice $(ALONE) test --workspace --locked --doc
-	nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
+	$(QUICKLY) nice $(ALONE) clippy --locked --no-deps --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 fingerprints: ## Writes the fingerprints of runs anew, after a change that is meant to change them.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
@@ -263,7 +265,7 @@ fmt: ## Formats the sources.
 
 lint: ## Checks format and lints; a warning is an error.
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
+	$(QUICKLY) cargo clippy --workspace --all-targets --locked -- -D warnings
 
 doc: ## Builds the interface documentation of the project's own crates; a warning is an error.
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked

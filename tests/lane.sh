@@ -7,7 +7,7 @@ name=${1##*/}
 name=${name%-*}
 # The waiting lane has time left for the long tests of `tests/`, which it runs last.
 case $name in
-    all | crash_points | files | folder) its=computing-tests ;;
+    all | crash_points | folder) its=computing-tests ;;
     *) its=waiting-tests ;;
 esac
 [ "$its" = "$lane" ] || exit 0
