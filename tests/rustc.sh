@@ -11,9 +11,9 @@ done
 [ "$(getconf _NPROCESSORS_ONLN)" -gt 4 ] || command+=(-C codegen-units=1)
 # Test programs spend their time in libraries, and build in a quarter of the time without optimisation. These do not.
 case $CARGO_PKG_NAME/$CARGO_CRATE_NAME in
-    stormproof-kernel/kernel | stormproof-rls/all | stormproof-scenarios/files) ;;
-    stormproof-tests/tidy | stormproof-workspace/cluster) ;;
-    *) [[ " ${command[*]} " != *" --test "* ]] || command+=(-C opt-level=0) ;;
+    stormproof-consensus/all | stormproof-kernel/kernel | stormproof-rls/all | stormproof-runner/all) ;;
+    stormproof-scenarios/files | stormproof-tests/tidy | stormproof-workspace/cluster) ;;
+    *) [[ " ${command[*]} " != *" --test "* ]] || command+=(-C opt-level=0 -C strip=debuginfo) ;;
 esac
 # With huge pages, the compiler spends less time in page faults.
 export MALLOC_CONF=thp:always,metadata_thp:always

@@ -54,7 +54,8 @@ fn a_certified_file_fails_no_more_without_any_one_part() {
     let folder = Folder::new("minimal");
     for defect in ["T01", "T02", "T04"] {
         let file = folder.write(&format!("{defect}.toml"), &planted(defect, "caught_by = \"promise\""));
-        let result = shrunk(&file, &failing_seed(&file), &[]);
+        // On a busy machine, the default time may end the search before it is certified.
+        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m"]);
         assert_eq!(result["minimal"], true, "{result}");
         let text = result["text"].as_str().unwrap();
         let fails = signature(text);
