@@ -49,7 +49,7 @@ computing-tests: ## The tests that keep the processor busy.
 waiting-tests: ## The other tests, those of the documentation, and the build without defects.
 	$(LANE)
 	nice $(ALONE) test --workspace --locked --doc
-	$(QUICKLY) nice $(ALONE) clippy --locked --no-deps --no-default-features --features real -p stormproof-scenarios -- -D warnings
+	$(QUICKLY) nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 fingerprints: ## Writes the fingerprints of runs anew, after a change that is meant to change them.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
