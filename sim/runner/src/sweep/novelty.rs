@@ -12,8 +12,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The fewest runs for an estimate.
 pub const RUNS_MIN: u64 = 1_000;
-/// The default limit of `--until-quiet`.
-pub const USUAL_CHANCE: f64 = 1e-3;
 /// The most traits that are remembered, to bound memory.
 const TRAITS_MAX: usize = 1 << 16;
 
