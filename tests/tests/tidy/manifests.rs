@@ -91,6 +91,22 @@ fn strays(root: &Table, members: &[Manifest]) -> Vec<String> {
     stray.map(|member| member.folder.clone()).collect()
 }
 
+/// Files with tests that never run, because their library or program says `test = false` to save a compilation.
+fn tests_left_out(members: &[Manifest], sources: &[TextFile]) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for member in members {
+        let programs = member.table.get("bin").and_then(Value::as_array).into_iter().flatten();
+        for target in programs.chain(member.table.get("lib")) {
+            let path = format!("{}/{}", member.folder, target.get("path").and_then(Value::as_str).unwrap_or("src/"));
+            if target.get("test") == Some(&Value::Boolean(false)) {
+                let tested = sources.iter().filter(|file| file.under(&path) && file.text.contains("#[test]"));
+                complaints.extend(tested.map(|file| file.path.clone()));
+            }
+        }
+    }
+    complaints
+}
+
 /// The profile settings that affect measurements.
 fn measured_with(manifest: &Table, profile: &str) -> Vec<Option<Value>> {
     let profiles = manifest.get("profile");
@@ -140,6 +156,22 @@ fn a_crate_that_is_no_member_is_seen() {
     let root: Table = "[workspace]\nmembers = [\"a\"]\n".parse().expect("TOML");
     let members = [Manifest::made_up("a", ""), Manifest::made_up("b", "")];
     assert_eq!(strays(&root, &members), ["b"]);
+}
+
+#[test]
+fn every_unit_test_is_built() {
+    demand("remove `test = false` from the manifest of:", &tests_left_out(&members(), &tree::sources()));
+}
+
+#[test]
+fn a_unit_test_that_is_not_built_is_seen() {
+    let members = [
+        Manifest::made_up("a", "[lib]\ntest = false\n"),
+        Manifest::made_up("b", "[lib]\n[[bin]]\npath = \"src/main.rs\"\ntest = false\n"),
+    ];
+    let paths = ["a/src/x.rs", "a/tests/x.rs", "b/src/lib.rs", "b/src/main.rs"];
+    let sources = paths.map(|path| TextFile::made_up(path, "#[test]"));
+    assert_eq!(tests_left_out(&members, &sources), ["a/src/x.rs", "b/src/main.rs"]);
 }
 
 /// Otherwise the published ratios would compare compiler settings.
