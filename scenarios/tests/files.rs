@@ -27,9 +27,7 @@ fn run<P: FileProtocol>(protocol: &P, profile: Profile, length: usize) -> Report
     explore(protocol, &Options { profile, length, states_max: STATES_MAX, ..Options::default() }, &mut |_| {})
 }
 
-fn assert_right<P: FileProtocol>(protocol: P) {
-    // With the type of the other tests, the search is compiled only once for each protocol.
-    let protocol = &Without { protocol, skip: None, in_recovery: false };
+fn assert_right<P: FileProtocol>(protocol: &P) {
     for (word, profile) in Profile::ALL {
         // The command tries three operations. Two keep this test quick.
         let report = run(protocol, profile, 2);
@@ -41,59 +39,59 @@ fn assert_right<P: FileProtocol>(protocol: P) {
 
 #[test]
 fn the_logs_files_are_right_under_every_profile() {
-    assert_right(LogFiles::Log);
-    assert_right(LogFiles::Guarded);
+    assert_right(&LogFiles::Log);
+    assert_right(&LogFiles::Guarded);
 }
 
 #[test]
 fn the_archives_files_are_right_under_every_profile() {
-    assert_right(SegmentFiles::default());
-    assert_right(TombstoneFiles);
+    assert_right(&SegmentFiles::default());
+    assert_right(&TombstoneFiles);
 }
 
 #[test]
 fn the_append_processs_files_are_right_under_every_profile() {
-    assert_right(WalFiles);
+    assert_right(&WalFiles);
 }
 
 #[test]
 fn the_buffers_files_are_right_under_every_profile() {
-    assert_right(BufferFiles);
+    assert_right(&BufferFiles);
 }
 
 #[test]
 fn the_ledgers_file_is_right_under_every_profile() {
-    assert_right(LedgerFiles);
+    assert_right(&LedgerFiles);
 }
 
 #[test]
 fn the_object_stores_files_are_right_under_every_profile() {
-    assert_right(StoreFiles);
+    assert_right(&StoreFiles);
 }
 
 #[test]
 fn the_workspaces_ledger_is_right_under_every_profile() {
-    assert_right(shared::LedgerFiles);
+    assert_right(&shared::LedgerFiles);
 }
 
 #[test]
 fn the_workspaces_saved_files_are_right_under_every_profile() {
-    assert_right(shared::SaveFiles);
+    assert_right(&shared::SaveFiles);
 }
 
 #[test]
 fn the_workspaces_locks_are_right_under_every_profile() {
-    assert_right(shared::LockFiles);
+    assert_right(&shared::LockFiles);
 }
 
 #[test]
 fn the_workspaces_restores_are_right_under_every_profile() {
-    assert_right(shared::RestoreFiles);
+    assert_right(&shared::RestoreFiles);
 }
 
 #[test]
 fn the_workspaces_migration_is_right_under_every_profile() {
-    assert_right(shared::MigrateFiles);
+    assert_right(&shared::MigrateFiles);
 }
 
 /// A kind of sync to leave out.

@@ -14,16 +14,16 @@ use std::fmt::Debug;
 /// Everything must depend only on the disk and the operations: no clock, no randomness.
 pub trait FileProtocol: Send + Sync {
     /// A client operation.
-    type Op: Clone + Debug;
+    type Op: Clone + Debug + 'static;
     /// What the client is told at the end of an operation. If an operation makes a promise and
     /// then keeps writing, split it in two.
-    type Ack: Debug;
+    type Ack: Debug + 'static;
     /// The process's memory, such as open files and indexes. Lost in a crash.
-    type State: Clone;
+    type State: Clone + 'static;
     /// What a recovery reads back.
-    type Found: Clone + Ord + Debug;
+    type Found: Clone + Ord + Debug + 'static;
     /// Determines what a recovery may find, given everything that was acknowledged, interrupted and found so far.
-    type Model: Clone + Ord + Default;
+    type Model: Clone + Ord + Default + 'static;
 
     /// The name on the command line, such as `"edge-ledger"`.
     fn name(&self) -> &'static str;

@@ -1,23 +1,22 @@
 //! The search: runs sequences from short to long, crashes them at every point, and checks every recovery.
 
 use super::disk::TrialDisk;
-use super::restart::{Outcome, Restart, Restarts, apply, recover};
+use super::restart::{Outcome, Restart, Restarts};
+use super::subject::{Model, Protocol, Shown, State};
 use super::{Counts, Crash, Failure, Options, Report};
-use contract::FileProtocol;
-use contract::file_protocol::Event;
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
 /// The result of a check.
-type Checked = Result<(), Box<Failure>>;
+type Checked<T = ()> = Result<T, Box<Failure>>;
 
 /// The state after a sequence without a crash.
-struct Node<P: FileProtocol> {
+struct Node {
     disk: TrialDisk,
-    state: P::State,
-    model: P::Model,
+    state: State,
+    model: Model,
     steps: Vec<String>,
     /// Whether one of its calls was refused for lack of space.
     refused: bool,
@@ -31,30 +30,30 @@ struct Scene {
 }
 
 /// A recovery that passed its check. What can follow it is checked later, so that simple failures are found first.
-struct Later<P: FileProtocol> {
+struct Later {
     scene: Rc<Scene>,
     fates: Option<Fates>,
     /// The model before and after the recovery.
-    models: (P::Model, P::Model),
-    restart: Rc<Restart<P>>,
+    models: (Model, Model),
+    restart: Rc<Restart>,
 }
 
 /// One search.
-pub struct Explorer<'p, P: FileProtocol> {
-    protocol: &'p P,
+pub struct Explorer<'p> {
+    protocol: &'p dyn Protocol,
     options: &'p Options,
     tick: &'p mut dyn FnMut(&Counts),
     counts: Counts,
-    restarts: Restarts<'p, P>,
+    restarts: Restarts<'p>,
     /// Combinations of model and disk that were already checked.
-    judged: BTreeSet<(P::Model, u128)>,
+    judged: BTreeSet<(Model, u128)>,
     /// The recoveries after sequences of the current length.
-    later: Vec<Later<P>>,
+    later: Vec<Later>,
 }
 
-impl<'p, P: FileProtocol> Explorer<'p, P> {
+impl<'p> Explorer<'p> {
     /// A search that has not started.
-    pub fn new(protocol: &'p P, options: &'p Options, tick: &'p mut dyn FnMut(&Counts)) -> Self {
+    pub fn new(protocol: &'p dyn Protocol, options: &'p Options, tick: &'p mut dyn FnMut(&Counts)) -> Self {
         let restarts = Restarts::new(protocol, options);
         let (counts, judged, later) = (Counts::default(), BTreeSet::new(), Vec::new());
         Explorer { protocol, options, tick, counts, restarts, judged, later }
@@ -91,22 +90,22 @@ impl<'p, P: FileProtocol> Explorer<'p, P> {
     }
 
     /// Tries the empty sequence: the first start on an empty disk, crashed at every point.
-    fn first_start(&mut self) -> Result<Node<P>, Box<Failure>> {
+    fn first_start(&mut self) -> Checked<Node> {
         let mut disk = TrialDisk::empty(self.options.profile);
         self.counts.sequences += 1;
-        let recovered = recover(self.protocol, 0, &mut disk);
-        let mut model = P::Model::default();
+        let recovered = self.protocol.recover(0, &mut disk);
+        let model = self.protocol.empty_model();
         for point in std::mem::take(&mut disk.points) {
             self.crash(&model, point.disk, format!("in the first start, after `{}`", point.call), &[])?;
         }
         let (state, found) = recovered.map_err(|why| Failure::after(&[]).refused(why))?;
-        self.find(&mut model, &Ok(found), || Failure::after(&[]))?;
+        let model = self.find(&model, &Ok(found), || Failure::after(&[]))?;
         self.crash(&model, disk.disk.clone(), "after the first start".to_owned(), &[])?;
         Ok(Node { disk, state, model, steps: Vec::new(), refused: false })
     }
 
     /// Runs `op` after `node`, without and with each possible refusal, and crashes it at every point.
-    fn extend(&mut self, node: &Node<P>, op: &P::Op, length: usize) -> Result<Vec<Node<P>>, Box<Failure>> {
+    fn extend(&mut self, node: &Node, op: &Shown, length: usize) -> Checked<Vec<Node>> {
         let mut children = Vec::new();
         let takers = self.done(node, op, None, length, &mut children)?;
         if self.options.refusals && !node.refused {
@@ -120,44 +119,42 @@ impl<'p, P: FileProtocol> Explorer<'p, P> {
     /// Runs `op` once; returns how many of its calls needed space.
     fn done(
         &mut self,
-        node: &Node<P>,
-        op: &P::Op,
+        node: &Node,
+        op: &Shown,
         refusal: Option<u32>,
         length: usize,
-        children: &mut Vec<Node<P>>,
-    ) -> Result<u32, Box<Failure>> {
+        children: &mut Vec<Node>,
+    ) -> Checked<u32> {
         self.counts.sequences += 1;
-        let (mut disk, mut state) = (node.disk.clone(), node.state.clone());
+        let mut disk = node.disk.clone();
         disk.refuse(refusal);
-        let ack = apply(self.protocol, &mut state, op, &mut disk);
+        let applied = self.protocol.apply(&node.state, op, &mut disk);
         let takers = disk.takers;
         disk.refuse(None);
         let words = format!("{length}. {op:?}{}", refusal.map_or("", |_| " (a call found no space)"));
         let mut steps = node.steps.clone();
         steps.push(words);
-        let mut cut = node.model.clone();
-        self.event(&mut cut, Event::Cut(op), &steps)?;
+        let cut = self.after(&node.model, op, None, &steps)?;
         for point in std::mem::take(&mut disk.points) {
             self.crash(&cut, point.disk, format!("in operation {length}, after `{}`", point.call), &steps)?;
         }
-        let told = match &ack {
-            Ok(ack) => format!(" -> {ack:?}"),
+        let told = match &applied {
+            Ok((_, ack)) => format!(" -> {ack:?}"),
             Err(why) => format!(" ended the process: {why}"),
         };
         steps[length - 1] += &told;
-        let Ok(ack) = ack else {
+        let Ok((state, ack)) = applied else {
             self.crash(&cut, disk.disk.clone(), format!("after operation {length}"), &steps)?;
             return Ok(takers);
         };
-        let mut model = node.model.clone();
-        self.event(&mut model, Event::Acknowledged(op, &ack), &steps)?;
+        let model = self.after(&node.model, op, Some(&ack), &steps)?;
         self.crash(&model, disk.disk.clone(), format!("after operation {length} was acknowledged"), &steps)?;
         children.push(Node { disk, state, model, steps, refused: node.refused || refusal.is_some() });
         Ok(takers)
     }
 
     /// Tries every state that a crash here may leave, and checks the recovery from it.
-    fn crash(&mut self, model: &P::Model, disk: FileSystem, place: String, steps: &[String]) -> Checked {
+    fn crash(&mut self, model: &Model, disk: FileSystem, place: String, steps: &[String]) -> Checked {
         self.counts.points += 1;
         let all = self.restarts.crash(&disk, 0, &mut self.counts);
         self.counts.states += all.len() as u64;
@@ -165,8 +162,7 @@ impl<'p, P: FileProtocol> Explorer<'p, P> {
         for left in all {
             if self.judged.insert((model.clone(), left.digest)) {
                 let restart = self.restarts.restart(&left, &mut self.counts);
-                let mut after = model.clone();
-                self.find(&mut after, &restart.outcome, || scene.story(left.fates.as_ref()))?;
+                let after = self.find(model, &restart.outcome, || scene.story(left.fates.as_ref()))?;
                 let models = (model.clone(), after);
                 self.later.push(Later { scene: Rc::clone(&scene), fates: left.fates, models, restart });
             }
@@ -179,46 +175,48 @@ impl<'p, P: FileProtocol> Explorer<'p, P> {
         for Later { scene, fates, models: (before, after), restart } in &self.later {
             let story = || scene.story(fates.as_ref());
             for next in &restart.inside {
-                self.find(&mut before.clone(), &next.outcome, || story().second(&next.crash))?;
+                self.find(before, &next.outcome, || story().second(&next.crash))?;
             }
             for next in &restart.end {
-                self.find(&mut after.clone(), &next.outcome, || story().then(restart.words()).second(&next.crash))?;
+                self.find(after, &next.outcome, || story().then(restart.words()).second(&next.crash))?;
             }
         }
         Ok(())
     }
 
     /// Checks one more operation after each of these recoveries, and a crash after that.
-    fn judge_one_more(&self, later: &[Later<P>]) -> Checked {
+    fn judge_one_more(&self, later: &[Later]) -> Checked {
         for Later { scene, fates, models: (_, after), restart } in later {
             for more in &restart.more {
-                let mut model = after.clone();
-                let (event, told) = match &more.ack {
-                    Ok(ack) => (Event::Acknowledged(&more.op, ack), format!("{:?} -> {ack:?}", more.op)),
-                    Err(why) => (Event::Cut(&more.op), format!("{:?} ended the process: {why}", more.op)),
+                let told = || match &more.ack {
+                    Ok(ack) => format!("{:?} -> {ack:?}", more.op),
+                    Err(why) => format!("{:?} ended the process: {why}", more.op),
                 };
-                let story = || scene.story(fates.as_ref()).then(restart.words()).then(told.clone());
-                self.protocol.judge(&mut model, event).map_err(|why| story().broken(String::new(), why))?;
+                let story = || scene.story(fates.as_ref()).then(restart.words()).then(told());
+                let judged = self.protocol.judge_operation(after, &more.op, more.ack.as_ref().ok());
+                let model = judged.map_err(|why| story().broken(String::new(), why))?;
                 for next in &more.ends {
-                    self.find(&mut model.clone(), &next.outcome, || story().second(&next.crash))?;
+                    self.find(&model, &next.outcome, || story().second(&next.crash))?;
                 }
             }
         }
         Ok(())
     }
 
-    fn find(&self, model: &mut P::Model, outcome: &Outcome<P>, story: impl FnOnce() -> Failure) -> Checked {
+    /// The model after a recovery.
+    fn find(&self, model: &Model, outcome: &Outcome, story: impl FnOnce() -> Failure) -> Checked<Model> {
         match outcome {
             Err(why) => Err(story().refused(why.clone())),
             Ok(found) => {
-                let judged = self.protocol.judge(model, Event::Found(found));
-                judged.map_err(|why| story().broken(format!("{found:?}"), why))
+                let judged = self.protocol.judge_recovery(model, found);
+                judged.map_err(|why| story().broken(format!("{:?}", found.shown), why))
             }
         }
     }
 
-    fn event(&self, model: &mut P::Model, event: Event<'_, P>, steps: &[String]) -> Checked {
-        self.protocol.judge(model, event).map_err(|why| Failure::after(steps).broken(String::new(), why))
+    /// The model after an operation.
+    fn after(&self, model: &Model, op: &Shown, ack: Option<&Shown>, steps: &[String]) -> Checked<Model> {
+        self.protocol.judge_operation(model, op, ack).map_err(|why| Failure::after(steps).broken(String::new(), why))
     }
 }
 
@@ -228,10 +226,10 @@ impl Scene {
     }
 }
 
-impl<P: FileProtocol> Restart<P> {
+impl Restart {
     fn words(&self) -> String {
         match &self.outcome {
-            Ok(found) => format!("the recovery read back {found:?}"),
+            Ok(found) => format!("the recovery read back {:?}", found.shown),
             Err(why) => format!("the recovery ended: {why}"),
         }
     }

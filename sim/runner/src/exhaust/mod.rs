@@ -22,6 +22,9 @@
 mod disk;
 mod explore;
 mod restart;
+mod subject;
+
+pub use subject::Subject;
 
 use contract::FileProtocol;
 use kernel::Profile;
@@ -97,28 +100,6 @@ pub struct Failure {
     pub found: String,
     /// Why that is wrong.
     pub why: String,
-}
-
-/// A type-erased [`FileProtocol`], for the registry.
-pub trait Subject: Send + Sync {
-    /// The name on the command line.
-    fn name(&self) -> &'static str;
-    /// What it stores, in a few words.
-    fn about(&self) -> &'static str;
-    /// Searches until the first failure or to the end. Calls `tick` at intervals with the counts so far.
-    fn explore(&self, options: &Options, tick: &mut dyn FnMut(&Counts)) -> Report;
-}
-
-impl<P: FileProtocol> Subject for P {
-    fn name(&self) -> &'static str {
-        FileProtocol::name(self)
-    }
-    fn about(&self) -> &'static str {
-        FileProtocol::about(self)
-    }
-    fn explore(&self, options: &Options, tick: &mut dyn FnMut(&Counts)) -> Report {
-        explore(self, options, tick)
-    }
 }
 
 /// Searches `protocol` until the first failure or to the end. Calls `tick` at intervals with the counts so far.

@@ -2,9 +2,8 @@
 //! each distinct disk state is restarted once.
 
 use super::disk::TrialDisk;
+use super::subject::{Found, Protocol, Shown};
 use super::{Counts, Crash, Options};
-use crate::panics::{self, Caught};
-use contract::{Disk, FileProtocol};
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
 use kernel::disk::states::in_short;
@@ -12,33 +11,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// What a recovery read back, or why it failed.
-pub type Outcome<P> = Result<<P as FileProtocol>::Found, String>;
+pub type Outcome = Result<Found, String>;
 
 /// Everything that can follow one state of the disk.
-pub struct Restart<P: FileProtocol> {
+pub struct Restart {
     /// The outcome of a recovery without another crash.
-    pub outcome: Outcome<P>,
+    pub outcome: Outcome,
     /// Outcomes after a crash during the recovery.
-    pub inside: Vec<Next<P>>,
+    pub inside: Vec<Next>,
     /// Outcomes after a crash once the recovery has finished.
-    pub end: Vec<Next<P>>,
+    pub end: Vec<Next>,
     /// Outcomes after one more operation.
-    pub more: Vec<More<P>>,
+    pub more: Vec<More>,
 }
 
 /// A second crash and the outcome of the recovery from it. Only the first crash with each outcome is kept.
-pub struct Next<P: FileProtocol> {
+pub struct Next {
     pub crash: Crash,
-    pub outcome: Outcome<P>,
+    pub outcome: Outcome,
 }
 
 /// One more operation after a recovery.
-pub struct More<P: FileProtocol> {
-    pub op: P::Op,
+pub struct More {
+    pub op: Shown,
     /// What was acknowledged, or why the process ended.
-    pub ack: Result<P::Ack, String>,
+    pub ack: Result<Shown, String>,
     /// Outcomes after a crash at that point.
-    pub ends: Vec<Next<P>>,
+    pub ends: Vec<Next>,
 }
 
 /// A disk state after a crash.
@@ -53,28 +52,28 @@ pub struct Left {
 }
 
 /// Restarts the protocol on disk states, and caches the results.
-pub struct Restarts<'p, P: FileProtocol> {
-    protocol: &'p P,
+pub struct Restarts<'p> {
+    protocol: &'p dyn Protocol,
     options: &'p Options,
-    first: BTreeMap<u128, Rc<Restart<P>>>,
+    first: BTreeMap<u128, Rc<Restart>>,
     /// Outcomes of recoveries from second crashes.
-    second: BTreeMap<u128, Rc<Outcome<P>>>,
+    second: BTreeMap<u128, Outcome>,
     /// By the disk before a second crash, and the boot. Recoveries from different states soon lead to the same disk.
-    aftermaths: BTreeMap<(u128, u64), Rc<Aftermath<P>>>,
+    aftermaths: BTreeMap<(u128, u64), Rc<Aftermath>>,
 }
 
 /// Everything that a second crash of one disk may lead to.
-struct Aftermath<P: FileProtocol> {
+struct Aftermath {
     /// The digests of the states that it may leave.
     states: Vec<u128>,
     omitted: u64,
     /// Their crashes do not say yet where they happened.
-    nexts: Vec<Next<P>>,
+    nexts: Vec<Next>,
 }
 
-impl<'p, P: FileProtocol> Restarts<'p, P> {
+impl<'p> Restarts<'p> {
     /// An empty cache.
-    pub fn new(protocol: &'p P, options: &'p Options) -> Self {
+    pub fn new(protocol: &'p dyn Protocol, options: &'p Options) -> Self {
         Restarts { protocol, options, first: BTreeMap::new(), second: BTreeMap::new(), aftermaths: BTreeMap::new() }
     }
 
@@ -95,7 +94,7 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
     }
 
     /// Everything that can follow `left`.
-    pub fn restart(&mut self, left: &Left, counts: &mut Counts) -> Rc<Restart<P>> {
+    pub fn restart(&mut self, left: &Left, counts: &mut Counts) -> Rc<Restart> {
         if let Some(known) = self.first.get(&left.digest) {
             return Rc::clone(known);
         }
@@ -105,9 +104,9 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
         restart
     }
 
-    fn restart_anew(&mut self, left: &Left, counts: &mut Counts) -> Restart<P> {
+    fn restart_anew(&mut self, left: &Left, counts: &mut Counts) -> Restart {
         let mut disk = TrialDisk::after_crash(left.disk.clone());
-        let recovered = recover(self.protocol, left.boot, &mut disk);
+        let recovered = self.protocol.recover(left.boot, &mut disk);
         let points = std::mem::take(&mut disk.points);
         let (state, found) = match recovered {
             Ok(recovered) => recovered,
@@ -118,8 +117,8 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
         let end = self.crashes([(&disk.disk, "after the recovery".to_owned())], left.boot, counts);
         let mut more = Vec::new();
         for op in self.protocol.operations(self.options.length) {
-            let (mut disk, mut state) = (disk.clone(), state.clone());
-            let ack = apply(self.protocol, &mut state, &op, &mut disk);
+            let mut disk = disk.clone();
+            let ack = self.protocol.apply(&state, &op, &mut disk).map(|(_, ack)| ack);
             let when = if ack.is_ok() { "after that was acknowledged" } else { "after the process ended" };
             let ends = self.crashes([(&disk.disk, when.to_owned())], left.boot, counts);
             more.push(More { op, ack, ends });
@@ -133,13 +132,16 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
         disks: impl IntoIterator<Item = (&'d FileSystem, String)>,
         boot: u64,
         counts: &mut Counts,
-    ) -> Vec<Next<P>> {
-        let (mut nexts, mut outcomes, mut states) = (Vec::new(), BTreeSet::new(), BTreeSet::<u128>::new());
+    ) -> Vec<Next> {
+        let (mut nexts, mut states) = (Vec::<Next>::new(), BTreeSet::<u128>::new());
         for (disk, place) in disks {
             let after = self.aftermath(disk, boot);
             counts.omitted += after.omitted;
             states.extend(&after.states);
-            for Next { crash, outcome } in after.nexts.iter().filter(|next| outcomes.insert(next.outcome.clone())) {
+            for Next { crash, outcome } in &after.nexts {
+                if nexts.iter().any(|next| next.outcome == *outcome) {
+                    continue;
+                }
                 let crash = Crash { place: format!("{}{place}", crash.place), changes: crash.changes.clone() };
                 nexts.push(Next { crash, outcome: outcome.clone() });
             }
@@ -149,33 +151,33 @@ impl<'p, P: FileProtocol> Restarts<'p, P> {
     }
 
     /// What a second crash of this disk may lead to.
-    fn aftermath(&mut self, disk: &FileSystem, boot: u64) -> Rc<Aftermath<P>> {
+    fn aftermath(&mut self, disk: &FileSystem, boot: u64) -> Rc<Aftermath> {
         let key = (disk.digest(), boot);
         if let Some(known) = self.aftermaths.get(&key) {
             return Rc::clone(known);
         }
-        let (mut counts, mut states, mut nexts) = (Counts::default(), Vec::new(), Vec::<Next<P>>::new());
+        let (mut counts, mut states, mut nexts) = (Counts::default(), Vec::new(), Vec::<Next>::new());
         for left in self.crash(disk, boot, &mut counts) {
             states.push(left.digest);
             let outcome = self.outcome(&left);
-            if nexts.iter().all(|next| next.outcome != *outcome) {
-                nexts.push(Next { crash: Crash::new(disk, left.fates.as_ref(), ""), outcome: (*outcome).clone() });
+            if nexts.iter().all(|next| next.outcome != outcome) {
+                nexts.push(Next { crash: Crash::new(disk, left.fates.as_ref(), ""), outcome });
             }
         }
         Rc::clone(self.aftermaths.entry(key).or_insert(Rc::new(Aftermath { states, omitted: counts.omitted, nexts })))
     }
 
     /// The outcome of a recovery from a second crash.
-    fn outcome(&mut self, left: &Left) -> Rc<Outcome<P>> {
+    fn outcome(&mut self, left: &Left) -> Outcome {
         if let Some(known) = self.first.get(&left.digest) {
-            return Rc::new(known.outcome.clone());
+            return known.outcome.clone();
         }
         let protocol = self.protocol;
         let known = self.second.entry(left.digest).or_insert_with(|| {
             let mut disk = TrialDisk::after_crash(left.disk.clone());
-            Rc::new(recover(protocol, left.boot, &mut disk).map(|(_, found)| found))
+            protocol.recover(left.boot, &mut disk).map(|(_, found)| found)
         });
-        Rc::clone(known)
+        known.clone()
     }
 }
 
@@ -192,25 +194,4 @@ impl Crash {
         let changes = self.changes.iter().map(|change| format!("  {change}"));
         std::iter::once(self.place.clone()).chain(changes).collect()
     }
-}
-
-/// Runs a recovery; a panic becomes an error.
-pub fn recover<P: FileProtocol>(protocol: &P, boot: u64, disk: &mut TrialDisk) -> Result<(P::State, P::Found), String> {
-    caught(|| protocol.restart(boot, &mut Disk::new(disk)))
-}
-
-/// Runs an operation; a panic becomes an error.
-pub fn apply<P: FileProtocol>(
-    protocol: &P,
-    state: &mut P::State,
-    op: &P::Op,
-    disk: &mut TrialDisk,
-) -> Result<P::Ack, String> {
-    caught(|| protocol.apply(state, op, &mut Disk::new(disk)))
-}
-
-/// Turns a panic into an error. The protocol's state is not used after that; the disk is, as after any crash.
-fn caught<T>(body: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    let panicked = |caught: Caught| Err(format!("panicked at {}: {}", caught.place, caught.message));
-    panics::caught(body).unwrap_or_else(panicked)
 }
