@@ -1,7 +1,6 @@
 //! Runs simulations on several threads. Results arrive in item order, so nothing depends on the number of threads.
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, mpsc};
+use std::sync::{Mutex, PoisonError, mpsc};
 
 /// The most results that wait in memory for a slower one before them.
 const AHEAD_MAX: usize = 256;
@@ -23,32 +22,48 @@ pub fn in_order<I: Send, R: Send>(
         items.into_iter().map(work).all(collect);
         return;
     }
-    let items = Mutex::new(items.into_iter().enumerate());
+    let (items, results) = (Mutex::new(items.into_iter().enumerate()), Mutex::new(Vec::new()));
+    let results = || results.lock().unwrap_or_else(PoisonError::into_inner);
+    let work_on_next = || {
+        // Also ends when another thread's panic has poisoned the lock.
+        let (number, item) = items.lock().ok()?.next()?;
+        let result = work(item);
+        results().push((number, result));
+        Some(())
+    };
+    let mut collect_if_ready = |wanted: usize| {
+        let mut ready = results();
+        let place = ready.iter().position(|(number, _)| *number == wanted)?;
+        let (_, result) = ready.swap_remove(place);
+        drop(ready);
+        Some(collect(result))
+    };
+    coordinate(threads, &work_on_next, &mut collect_if_ready);
+}
+
+/// The part of [`in_order`] that is the same for all types. Threads and channels take long to compile.
+fn coordinate(
+    threads: usize,
+    work_on_next: &(dyn Fn() -> Option<()> + Sync),
+    collect_if_ready: &mut dyn FnMut(usize) -> Option<bool>,
+) {
     std::thread::scope(|scope| {
         let (room, taken) = mpsc::sync_channel(AHEAD_MAX + threads);
-        let (results, finished) = mpsc::channel();
+        let (done, finished) = mpsc::channel();
         for _ in 0..threads {
-            let (room, results) = (room.clone(), results.clone());
-            let (items, work) = (&items, &work);
-            scope.spawn(move || {
-                // Also ends when the results are no longer wanted, or when another thread's panic poisoned the lock.
-                while room.send(()).is_ok()
-                    && let Ok(Some((number, item))) = items.lock().map(|mut items| items.next())
-                    && results.send((number, work(item))).is_ok()
-                {}
-            });
+            let (room, done) = (room.clone(), done.clone());
+            // Sending fails when the results are no longer wanted.
+            scope.spawn(move || while room.send(()).is_ok() && work_on_next().is_some() && done.send(()).is_ok() {});
         }
-        drop((room, results));
-        let mut waiting = BTreeMap::new();
+        drop((room, done));
         let mut next = 0;
-        for (number, result) in finished {
-            waiting.insert(number, result);
-            while let Some(result) = waiting.remove(&next) {
-                next += 1;
-                let _ = taken.try_recv();
-                if !collect(result) {
+        for () in finished {
+            while let Some(goes_on) = collect_if_ready(next) {
+                if !goes_on {
                     return;
                 }
+                next += 1;
+                let _ = taken.try_recv();
             }
         }
     });
