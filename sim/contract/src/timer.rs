@@ -1,7 +1,6 @@
 //! Named timers: maps the actor's own timer type to host alarms.
 
 use crate::time::Time;
-use std::collections::BTreeMap;
 
 /// Identifies a timer to the host: its slot in the process's table, and which setting of that slot.
 ///
@@ -24,8 +23,9 @@ impl Alarm {
 /// The timers of one process incarnation.
 #[derive(Clone, Debug)]
 pub struct Timers<T> {
-    /// A timer keeps its entry until another one takes its slot: most timers are set again as soon as they have fired.
-    latest: BTreeMap<T, u32>,
+    /// The latest slot of each timer, sorted by timer. A timer keeps its entry until another one takes its slot: most
+    /// timers are set again as soon as they have fired. A map would be compiled anew for each actor.
+    latest: Vec<u32>,
     slots: Vec<Slot<T>>,
     free: Vec<u32>,
 }
@@ -41,7 +41,7 @@ struct Slot<T> {
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Timers { latest: BTreeMap::new(), slots: Vec::new(), free: Vec::new() }
+        Timers { latest: Vec::new(), slots: Vec::new(), free: Vec::new() }
     }
 }
 
@@ -85,20 +85,31 @@ impl<T: Copy + Ord> Timers<T> {
         self.is_live(alarm).then(|| self.retire(alarm.slot))
     }
 
+    /// The place of `timer` in `latest`, or where it belongs.
+    fn place(&self, timer: T) -> Result<usize, usize> {
+        self.latest.binary_search_by_key(&timer, |slot| self.slots[*slot as usize].timer)
+    }
+
     fn armed(&self, timer: T) -> Option<u32> {
-        self.latest.get(&timer).copied().filter(|slot| self.slots[*slot as usize].armed)
+        let slot = self.latest[self.place(timer).ok()?];
+        self.slots[slot as usize].armed.then_some(slot)
     }
 
     fn take_slot(&mut self, timer: T) -> u32 {
         let slot = self.free.pop().unwrap_or(self.slots.len() as u32);
         match self.slots.get(slot as usize).map(|slot| slot.timer) {
             None => self.slots.push(Slot { timer, armed: false, generation: 0, due: None }),
-            Some(before) if before != timer && self.latest.get(&before) == Some(&slot) => {
-                self.latest.remove(&before);
+            Some(before) if before == timer => {}
+            Some(before) => {
+                if let Some(place) = self.place(before).ok().filter(|place| self.latest[*place] == slot) {
+                    self.latest.remove(place);
+                }
             }
-            Some(_) => {}
         }
-        self.latest.insert(timer, slot);
+        match self.place(timer) {
+            Ok(place) => self.latest[place] = slot,
+            Err(place) => self.latest.insert(place, slot),
+        }
         slot
     }
 
