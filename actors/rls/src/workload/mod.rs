@@ -44,7 +44,9 @@ impl Given for Servers {
 
 /// A payload that is different for each record, and from which the reader learns which record it is.
 fn payload(record: u64, bytes: usize) -> Blob {
-    record.to_le_bytes().into_iter().cycle().take(bytes.max(8)).collect::<Vec<u8>>().into()
+    let mut payload = record.to_le_bytes().repeat(bytes.div_ceil(8).max(1));
+    payload.truncate(bytes.max(8));
+    payload.into()
 }
 
 /// Which record this is; 0 if a byte of it has changed.
