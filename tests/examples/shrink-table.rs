@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const MAIN: &str = "scenarios/fast/edge_custody.toml";
 /// How many seeds are tried to find failing ones.
 const SEEDS: u64 = 3_000;
-const OPTIONS: Options = Options { time: Some(Duration::from_secs(60)), jobs: 2 };
+const OPTIONS: Options = Options::new(Some(Duration::from_secs(60)), 2);
 
 /// One line of the table.
 struct Row {

@@ -129,7 +129,7 @@ impl<'r> Test<'r> {
         if exit == Exit::Passed || (exit == Exit::Vacuous && one.is_some()) {
             return Ok(());
         }
-        let options = shrink::Options { time: Some(shrink_time), jobs: options.threads() };
+        let options = shrink::Options::new(Some(shrink_time), options.threads());
         let failure = match findings::all(&scenarios, &tallies).first() {
             // A shrunk scenario is explained already, in the folder from which it probably comes.
             Some(first) if std::env::var_os(SCENARIO).is_some() => first.verdict.facts.clone(),

@@ -233,7 +233,7 @@ fn detect(
             1;
     }
     if let (Some(hit), Some(_), None) = (hits.first(), args.shrink, strategy) {
-        let (begun, options) = (Instant::now(), shrink::Options { time: args.shrink, jobs });
+        let (begun, options) = (Instant::now(), shrink::Options::new(args.shrink, jobs));
         let shrunk =
             shrink::shrink(scenario, registry, hit.verdict.seed, &options, &mut |_| {}).map_err(|it| it.why)?;
         (found.shrunk_events, found.shrunk_faults) = (Some(shrunk.after.events), Some(shrunk.after.occurrences));

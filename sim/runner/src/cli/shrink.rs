@@ -25,6 +25,10 @@ pub struct ShrinkArgs {
     /// Stops the search after this long; the file then says that it may not be the smallest.
     #[arg(long, default_value = "60s", value_parser = units::duration)]
     time: Duration,
+    /// How hard to look for a smaller file after the first minimal one; 0 takes the first. Unlike `--time`, this gives
+    /// the same file on every machine.
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=100_000))]
+    effort: u32,
     /// Worker threads; by default one per core. Results do not depend on it.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
@@ -39,7 +43,7 @@ pub struct ShrinkArgs {
 /// Shrinks the failure, writes the scenario file and prints a summary.
 pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
-    let options = Options { time: Some(args.time), jobs: parallel::threads(args.jobs) };
+    let options = Options { time: Some(args.time), jobs: parallel::threads(args.jobs), effort: args.effort };
     let started = Instant::now();
     let console = &mut *session.console;
     let mut told = None;

@@ -135,7 +135,7 @@ fn keep(
     if folder.is_none() && args.save_regressions.is_none() {
         return Ok(());
     }
-    let options = shrink::Options { time: Some(args.shrink_time), jobs: args.options.threads() };
+    let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
     if findings.len() > FINDINGS_MAX {
         let (all, kept) = (findings.len(), FINDINGS_MAX);
         session.console.note(format!("{all} signatures: only the first {kept} are shrunk and kept"));

@@ -30,7 +30,7 @@ const PLAIN: [FaultKind; 3] = [FaultKind::ProcessCrash, FaultKind::Partition, Fa
 /// tries other seeds. Returns `false` if none is shorter.
 pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
     let worlds = [worlds(start), worlds(&search.current)].concat();
-    let (end, events_end) = (search.seeds + RUNS, search.bench.events + EVENTS);
+    let (end, events_end) = (search.seeds + search.scaled(RUNS), search.bench.events + search.scaled(EVENTS));
     let (mut events_max, mut shortest) = (search.failing.events, None);
     while search.seeds < end && search.bench.events < events_end && !search.bench.is_late {
         let next = search.seeds + CHUNK;

@@ -46,6 +46,15 @@ pub struct Options {
     pub time: Option<Duration>,
     /// Worker threads. The result does not depend on them.
     pub jobs: usize,
+    /// How many runs and events to spend on smaller results after the first, in percent of the usual.
+    pub effort: u32,
+}
+
+impl Options {
+    /// A search with the usual effort.
+    pub const fn new(time: Option<Duration>, jobs: usize) -> Options {
+        Options { time, jobs, effort: 100 }
+    }
 }
 
 /// What a search has achieved along one dimension.

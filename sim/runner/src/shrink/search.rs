@@ -71,6 +71,7 @@ pub struct Search<'a> {
     /// Whether knobs were tuned to shorten the run. From then on, a knob is reset only if that hardly lengthens the
     /// run.
     pub(super) tuned: bool,
+    effort: u32,
     tell: &'a mut dyn FnMut(Progress),
 }
 
@@ -89,7 +90,7 @@ impl<'a> Search<'a> {
         let found = Bench::new(registry, patience, verdict, &patient).first([start])?;
         let bench = Bench::new(registry, patience, verdict, options);
         let (current, failing) = (found.scenario, found.failing);
-        Some(Search { bench, current, failing, storms: 0, seeds: 0, tuned: false, tell })
+        Some(Search { bench, current, failing, storms: 0, seeds: 0, tuned: false, effort: options.effort, tell })
     }
 
     /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
@@ -105,7 +106,7 @@ impl<'a> Search<'a> {
         for (route, times, events_max) in ROUTES {
             self.storms = 0;
             for _ in 0..times {
-                let is_spent = self.bench.is_late || self.bench.events > events_max;
+                let is_spent = self.bench.is_late || self.bench.events > self.scaled(events_max);
                 if best.as_ref().is_some_and(|best| is_spent || best.is_short_enough()) {
                     break;
                 }
@@ -131,6 +132,11 @@ impl<'a> Search<'a> {
         };
         self.current = best.scenario;
         best.minimal
+    }
+
+    /// A usual budget of runs or events, for the effort that was asked for.
+    pub(super) fn scaled(&self, usual: u64) -> u64 {
+        (usual / 100).saturating_mul(self.effort.into())
     }
 
     /// Takes the first steps of a route. Returns `false` if no further storm fails.

@@ -55,7 +55,7 @@ fn a_certified_file_fails_no_more_without_any_one_part() {
     for defect in ["T01", "T02", "T04"] {
         let file = folder.write(&format!("{defect}.toml"), &planted(defect, "caught_by = \"promise\""));
         // On a busy machine, the default time may end the search before it is certified.
-        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m"]);
+        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m", "--effort", "20"]);
         assert_eq!(result["minimal"], true, "{result}");
         let text = result["text"].as_str().unwrap();
         let fails = signature(text);
@@ -82,6 +82,16 @@ fn what_shrinks_is_much_smaller_and_counted_before_and_after() {
     );
     assert!(after["events"].as_u64() < before["events"].as_u64(), "{result}");
     assert!(result["runs"].as_u64() > Some(10) && result["seconds"].as_f64().is_some(), "{result}");
+}
+
+#[test]
+fn without_effort_the_first_minimal_file_is_taken() {
+    let folder = Folder::new("effort");
+    let file = folder.write("T02.toml", &planted("T02", "caught_by = \"promise\""));
+    let seed = failing_seed(&file);
+    let [first, later] = ["0", "2"].map(|effort| shrunk(&file, &seed, &["--effort", effort]));
+    assert_eq!((&first["minimal"], &later["minimal"]), (&true.into(), &true.into()));
+    assert!(first["runs"].as_u64() < later["runs"].as_u64(), "{first}\n{later}");
 }
 
 #[test]
