@@ -117,8 +117,10 @@ fn flatten(line: &str) -> String {
 }
 
 fn contains(line: &str, word: &str) -> bool {
-    let code: Vec<char> = line.chars().collect();
-    (0..code.len()).any(|at| word_at(&code, at, word))
+    line.contains(word) && {
+        let code: Vec<char> = line.chars().collect();
+        (0..code.len()).any(|at| word_at(&code, at, word))
+    }
 }
 
 /// Macros and attributes that mark unfinished work.
