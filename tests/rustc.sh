@@ -15,6 +15,13 @@ case $CARGO_PKG_NAME/$CARGO_CRATE_NAME in
     stormproof-scenarios/files | stormproof-tests/tidy | stormproof-workspace/cluster) ;;
     *) [[ " ${command[*]} " != *" --test "* ]] || command+=(-C opt-level=0 -C strip=debuginfo) ;;
 esac
+# Inlining and these few passes give nearly all the speed of the whole optimiser, in three quarters of its time.
+simplify='sroa,early-cse,simplifycfg,instcombine<no-verify-fixpoint>,jump-threading'
+loops='loop(loop-rotate,indvars,loop-idiom,loop-deletion),simplifycfg,memcpyopt,dse'
+[[ " ${command[*]} " != *" opt-level=s "* || " ${command[*]} " = *" opt-level=0 "* ]] ||
+    command+=(-C no-prepopulate-passes -C "passes=function(lower-expect),cgscc(inline,function-attrs,function($simplify,$loops)),globaldce")
+# Only the runner's integration tests need its line tables.
+[ "$CARGO_PKG_NAME/$CARGO_CRATE_NAME" != stormproof-runner/runner ] || command+=(-C debuginfo=0)
 # With huge pages, the compiler spends less time in page faults.
 export MALLOC_CONF=thp:always,metadata_thp:always
 exec "${command[@]}"
