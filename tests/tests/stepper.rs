@@ -5,7 +5,7 @@
 use bank::{Credit, Money, Transfer};
 use component::ask::{Answered, Asked};
 use contract::plan::Plan;
-use contract::{Duration, Time};
+use contract::{DiskError, Duration, Time};
 use stormproof::kit::{Stepper, population};
 
 fn bank(defects: &[&str], transfers: u64) -> Stepper {
@@ -79,6 +79,37 @@ fn only_a_power_loss_drops_what_was_not_synced() {
 #[should_panic(expected = "no such message of bank.credit/1 came")]
 fn waiting_in_vain_is_reported() {
     let _ = bank(&[], 1).hold_if::<Asked<Credit>>(|held| held.message.question.amount == 0);
+}
+
+#[test]
+fn a_process_that_halts_starts_again() {
+    let mut bank = bank(&[], 1);
+    let credit = bank.hold::<Asked<Credit>>().unwrap();
+    bank.disk(credit.to).fail("sync", "bank.log", 1, DiskError::Io);
+    bank.deliver(&credit).unwrap();
+    let exit = bank.marks().last().unwrap();
+    assert_eq!((exit.process, exit.mark.text("reason")), (credit.to, Some("halt")));
+    assert_eq!((bank.finish(), count(&bank, "bank.opened")), (Ok(()), 3));
+}
+
+/// A bank in which one account halts whenever the credit comes again.
+fn bank_with_a_dead_disk() -> Stepper {
+    let mut bank = bank(&[], 1);
+    let credit = bank.hold::<Asked<Credit>>().unwrap();
+    bank.disk(credit.to).fail("sync", "", u32::MAX, DiskError::Io);
+    bank
+}
+
+#[test]
+#[should_panic(expected = "the span is too long")]
+fn a_span_with_too_many_events_is_reported() {
+    let _ = bank_with_a_dead_disk().run_for(Duration::from_secs(1_000_000));
+}
+
+#[test]
+#[should_panic(expected = "teller-0/main is not done")]
+fn a_cluster_that_does_not_come_to_rest_is_reported() {
+    let _ = bank_with_a_dead_disk().finish();
 }
 
 #[test]

@@ -175,9 +175,11 @@ impl Stepper {
         if self.working().next().is_some() || !self.panel.is_settled() {
             return Ok(false);
         }
-        for node in 0..if self.panel.wants_files() { self.disks.len() } else { 0 } {
-            let Some(first) = self.plan.on_node(NodeId(node as u32)).next() else { continue };
-            self.observe(first, mark!("system.files", node = node, names = self.disks[node].paths()))?;
+        if self.panel.wants_files() {
+            for node in 0..self.disks.len() {
+                let Some(first) = self.plan.on_node(NodeId(node as u32)).next() else { continue };
+                self.observe(first, mark!("system.files", node = node, names = self.disks[node].paths()))?;
+            }
         }
         Ok(!self.panel.is_waiting())
     }
