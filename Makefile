@@ -73,6 +73,9 @@ runbook: ## Follows the book's chapter "A secured cluster", and checks alerts an
 nightly: ## Sweeps the routing service over NIGHT (0..1000000) seeds of each of its scenarios: hours; goes on where it was stopped.
 	$(STORMPROOF) sweep scenarios/fast/rcs_*.toml --seeds $(NIGHT) --out $(TARGET)/nightly $(if $(wildcard $(TARGET)/nightly/results.jsonl),--resume)
 
+tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
+	tests/tuned.sh $(TARGET)
+
 defects: ## Says how soon each planted defect is found, and writes the tables of the book; half an hour. Goes on where it was stopped.
 	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
 
@@ -276,4 +279,4 @@ book: ## Builds the book into target/book; needs `cargo install mdbook` and Pyth
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
 	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
-.PHONY: help chaos runbook run picture test computing-tests waiting-tests fingerprints sweep nightly million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+.PHONY: help chaos runbook run picture test computing-tests waiting-tests fingerprints sweep nightly tuned million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
