@@ -156,9 +156,7 @@ fn sweeps_on_one_and_on_eight_threads_are_equal_to_the_byte() {
     let results = ["1", "8"].map(|jobs| {
         let out = std::env::temp_dir().join(format!("stormproof-threads-{}-{jobs}", std::process::id()));
         let _ = std::fs::remove_dir_all(&out);
-        // Comparing the two sweeps is a recheck of every seed.
-        let args = ["sweep", &folder, "--seeds", "0..2", "--recheck", "0", "--jobs", jobs, "--out"];
-        stormproof(&registry, &[&args[..], &[&out.to_string_lossy()]].concat());
+        stormproof(&registry, &["sweep", &folder, "--seeds", "0..2", "--jobs", jobs, "--out", &out.to_string_lossy()]);
         let results = std::fs::read_to_string(out.join("results.jsonl")).expect("a sweep writes its results");
         std::fs::remove_dir_all(&out).expect("the folder is ours");
         results

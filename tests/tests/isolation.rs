@@ -1,4 +1,4 @@
-//! Checks that runs do not affect each other: the same runs have the same verdicts in order, and shuffled on two
+//! Checks that runs do not affect each other: the same runs have the same verdicts in order, shuffled, and on two
 //! threads, even if runs in between panic or violate an invariant.
 //!
 //! State that a run leaves behind in its process (a static, a thread-local, a poisoned lock) would make a verdict
@@ -155,6 +155,8 @@ fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
         (by_number(verdicts(&scenarios, &registry, &in_order)), by_number(mixed))
     });
     assert_eq!(differences(&plain, &mixed), Vec::<String>::new());
+    let alone = by_number(verdicts(&scenarios, &registry, &order));
+    assert_eq!(differences(&plain, &alone), Vec::<String>::new());
     let ended = |exit: Exit| plain.iter().filter(|verdict| verdict.exit == exit).count();
     let (panicked, violated) = (ended(Exit::Panicked), ended(Exit::Violated));
     assert!(panicked >= 2 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");

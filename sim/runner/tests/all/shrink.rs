@@ -55,7 +55,7 @@ fn a_certified_file_fails_no_more_without_any_one_part() {
     for defect in ["T01", "T02", "T04"] {
         let file = folder.write(&format!("{defect}.toml"), &planted(defect, "caught_by = \"promise\""));
         // On a busy machine, the default time may end the search before it is certified.
-        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m", "--effort", "20"]);
+        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m"]);
         assert_eq!(result["minimal"], true, "{result}");
         let text = result["text"].as_str().unwrap();
         let fails = signature(text);
