@@ -25,8 +25,8 @@ pub struct ShrinkArgs {
     /// Stops the search after this long; the file then says that it may not be the smallest.
     #[arg(long, default_value = "60s", value_parser = units::duration)]
     time: Duration,
-    /// How hard to look for a smaller file after the first minimal one; 0 takes the first. Unlike `--time`, this gives
-    /// the same file on every machine.
+    /// How hard to look for a smaller file after the first minimal one; 0 takes the first. The file is the same on
+    /// every machine, unless `--time` ends the search.
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=100_000))]
     effort: u32,
     /// Worker threads; by default one per core. Results do not depend on it.
