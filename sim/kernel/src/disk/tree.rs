@@ -4,7 +4,7 @@ use super::change::{Change, Pending};
 use super::{Body, Doer, FileSystem, Ino, Inode, ROOT};
 use contract::disk::Stat;
 use contract::{DiskError, Open};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Number of unlinks between two searches for unreachable inodes.
 const COLLECT_EVERY: u32 = 32;
@@ -255,20 +255,20 @@ impl FileSystem {
     /// Drops inodes that no name, open handle or pending change refers to.
     pub(super) fn collect(&mut self) {
         self.unlinks = 0;
-        let mut reachable = BTreeSet::from([ROOT]);
+        let mut reachable = vec![false; self.inodes.len()];
+        let mut reach = |ino: Ino| reachable.get_mut(ino as usize).into_iter().for_each(|it| *it = true);
         for inode in self.inodes.iter().flatten() {
             if let Body::Directory(entries) = &inode.body {
-                reachable.extend(entries.values());
+                entries.values().copied().for_each(&mut reach);
             }
             for pending in &inode.pending {
                 if let Change::Entries(entries) = &pending.change {
-                    reachable.extend(entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten());
+                    entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten().for_each(&mut reach);
                 }
             }
         }
-        for (ino, inode) in self.inodes.iter_mut().enumerate() {
-            let ino = ino as Ino;
-            if inode.as_ref().is_some_and(|inode| inode.handles == 0) && !reachable.contains(&ino) {
+        for ((ino, inode), reachable) in (0..).zip(&mut self.inodes).zip(reachable) {
+            if !reachable && ino != ROOT && inode.as_ref().is_some_and(|inode| inode.handles == 0) {
                 *inode = None;
                 self.free.push(ino);
             }
