@@ -49,13 +49,13 @@ impl Share {
 /// What was learned about a scenario; empty if nothing was.
 pub fn usual(scenario: &str) -> Result<Reach, String> {
     let (file, name) = place(scenario);
-    Ok(read(&file)?.remove(&name).unwrap_or_default())
+    Ok(read(&file, |other| other == name)?.remove(&name).unwrap_or_default())
 }
 
 /// Replaces what is known about the tally's scenario, and returns the file.
 pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     let (file, name) = place(&tally.path);
-    let mut all = read(&file)?;
+    let mut all = read(&file, |_| true)?;
     let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
     let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
     all.insert(name, Reach { marks: shares.collect(), millis });
@@ -72,7 +72,8 @@ fn place(scenario: &str) -> (PathBuf, String) {
     (path.with_file_name("reach.txt"), path.file_name().unwrap_or_default().to_string_lossy().into_owned())
 }
 
-fn read(file: &Path) -> Result<BTreeMap<String, Reach>, String> {
+/// Checks all lines, but keeps only the marks of the wanted scenarios. A sweep reads the file once for each of its scenarios.
+fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, String> {
     let text = match std::fs::read_to_string(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
@@ -85,7 +86,9 @@ fn read(file: &Path) -> Result<BTreeMap<String, Reach>, String> {
             continue;
         }
         let (name, mark, share) = parse(line).ok_or_else(wrong)?;
-        all.entry(name.to_owned()).or_default().marks.insert(mark.to_owned(), share);
+        if wants(name) {
+            all.entry(name.to_owned()).or_default().marks.insert(mark.to_owned(), share);
+        }
     }
     Ok(all)
 }
