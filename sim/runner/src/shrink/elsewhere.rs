@@ -36,7 +36,7 @@ pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
         let next = search.seeds + CHUNK;
         let runs = (search.seeds..next).map(|seed| other(&worlds[seed as usize % worlds.len()], seed));
         search.seeds = next;
-        if let Some(found) = search.bench.first_within(events_max, runs) {
+        if let Some(found) = search.bench.first_of_new(events_max, runs) {
             search.seeds = next - CHUNK + found.index as u64 + 1;
             events_max = found.failing.events.saturating_sub(1);
             shortest = Some(found);

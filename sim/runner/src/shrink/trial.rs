@@ -19,6 +19,7 @@ use contract::time::Duration;
 use kernel::Decision;
 use std::collections::BTreeSet;
 use std::time::Instant;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A candidate's event limit is this multiple of the original run's events ...
 const EVENTS_FACTOR: u64 = 2;
@@ -77,7 +78,7 @@ enum Tried {
     Known,
     /// It does not fail, or fails in another way.
     Passed {
-        hash: u64,
+        hash: Option<u64>,
         events: u64,
     },
     Fails(Box<Found>),
@@ -116,12 +117,32 @@ impl<'a> Bench<'a> {
         events_max: u64,
         candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
     ) -> Option<Found> {
+        // The limit is part of the hash, because a run that was cut short may fail with more events.
+        let text = |candidate: &Scenario| format!("{events_max}\n{}", write(candidate, &Comments::default()));
+        self.search(events_max, &mut candidates.into_iter(), &|candidate| Some(xxh3_64(text(candidate).as_bytes())))
+    }
+
+    /// Like [`Bench::first_within`], for candidates that never come again. Remembering one costs a third of a short run.
+    pub fn first_of_new(
+        &mut self,
+        events_max: u64,
+        mut candidates: impl Iterator<Item = Scenario> + Send,
+    ) -> Option<Found> {
+        self.search(events_max, &mut candidates, &|_| None)
+    }
+
+    fn search(
+        &mut self,
+        events_max: u64,
+        candidates: &mut (dyn Iterator<Item = Scenario> + Send),
+        hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
+    ) -> Option<Found> {
         let this = &*self;
         let mut tried = Vec::new();
         parallel::in_order(
             this.jobs,
-            candidates.into_iter().enumerate(),
-            |(index, candidate)| this.attempt(index, candidate, events_max),
+            candidates.enumerate(),
+            |(index, candidate)| this.attempt(index, hash(&candidate), candidate, events_max),
             |result| {
                 let goes_on = matches!(result, Tried::Known | Tried::Passed { .. });
                 tried.push(result);
@@ -137,7 +158,7 @@ impl<'a> Bench<'a> {
             match result {
                 Tried::Known => {}
                 Tried::Passed { hash, events } => {
-                    if self.passed.insert(hash) {
+                    if hash.is_none_or(|hash| self.passed.insert(hash)) {
                         (self.runs, self.events) = (self.runs + 1, self.events + events);
                     }
                 }
@@ -156,14 +177,11 @@ impl<'a> Bench<'a> {
         candidate.limits.liveness >= self.patience || self.run(&waiting(candidate, self.patience), u64::MAX).is_ok()
     }
 
-    fn attempt(&self, index: usize, candidate: Scenario, events_max: u64) -> Tried {
+    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Tried {
         if self.is_late || self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             return Tried::Late;
         }
-        // The limit is part of the hash, because a run that was cut short may fail with more events.
-        let text = format!("{events_max}\n{}", write(&candidate, &Comments::default()));
-        let hash = xxhash_rust::xxh3::xxh3_64(text.as_bytes());
-        if self.passed.contains(&hash) {
+        if hash.is_some_and(|hash| self.passed.contains(&hash)) {
             return Tried::Known;
         }
         match self.run(&candidate, events_max) {
