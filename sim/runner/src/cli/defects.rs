@@ -105,11 +105,16 @@ struct Hit {
 pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
     let cases = cases(session, args)?;
     let mut kept = args.keep.as_ref().and_then(|file| std::fs::read_to_string(file).ok()).unwrap_or_default();
-    let mut exit = Exit::Passed;
+    let known: Vec<Detection> = kept.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let known = |search: &Search| known.iter().rev().find(|it| it.search == *search).cloned();
+    let (registry, mut outcome) = (session.registry, Ok(Exit::Passed));
     if args.table {
         session.console.say(HEAD);
     }
-    for ((defect, scenario), &strategy) in cases.iter().flat_map(|it| args.strategy.iter().map(move |by| (it, by))) {
+    // With few ranges, the other threads search for other defects. Shrinking is timed, and needs all threads.
+    let at_once = if args.shrink.is_some() { 1 } else { parallel::threads(args.jobs) / args.ranges as usize };
+    let searches = cases.iter().flat_map(|it| args.strategy.iter().map(move |by| (it, by)));
+    let search = |((defect, scenario), &strategy): (&(DefectInfo, Scenario), &Strategy)| {
         let search = Search {
             defect: defect.id.to_owned(),
             partner: scenario.expect.partner.map(str::to_owned),
@@ -119,27 +124,26 @@ pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
             ranges: args.ranges,
             budget: args.budget,
         };
-        let known = kept.lines().filter_map(|line| serde_json::from_str(line).ok());
-        let found = match known.rev().find(|it: &Detection| it.search == search) {
-            Some(found) => found,
-            None => {
-                let found = detect(search, scenario, strategy, session.registry, args);
-                let found = found.map_err(|why| session.refused(why))?;
-                kept += &format!("{}\n", json!(found));
-                args.keep.iter().try_for_each(|file| session.write(file, kept.as_bytes()))?;
-                found
-            }
-        };
-        if !found.is_as_stated() {
-            exit = Exit::Violated;
+        (*defect, known(&search).map_or_else(|| detect(search, scenario, strategy, registry, args), Ok))
+    };
+    let mut report = |defect: DefectInfo, found: Result<Detection, String>, exit: Exit| {
+        let found = found.map_err(|why| session.refused(why))?;
+        if known(&found.search).is_none() {
+            kept += &format!("{}\n", json!(found));
+            args.keep.iter().try_for_each(|file| session.write(file, kept.as_bytes()))?;
         }
         match (args.json, args.table) {
             (true, _) => session.console.say(json!(found)),
-            (_, true) => session.console.say(found.row(defect)),
-            _ => show(session, defect, &found),
+            (_, true) => session.console.say(found.row(&defect)),
+            _ => show(session, &defect, &found),
         }
-    }
-    Ok(exit)
+        Ok(if found.is_as_stated() { exit } else { Exit::Violated })
+    };
+    parallel::in_order(at_once, searches, search, |(defect, found)| {
+        outcome = outcome.and_then(|exit| report(defect, found, exit));
+        outcome.is_ok()
+    });
+    outcome
 }
 
 /// The wanted defects or pairs, each with the scenario that plants it.

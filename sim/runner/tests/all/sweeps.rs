@@ -257,6 +257,22 @@ fn defects_reports_seeds_to_detection_over_disjoint_ranges() {
 }
 
 #[test]
+fn defects_that_are_searched_for_at_once_are_reported_in_order() {
+    let folder = Folder::new("defects-at-once");
+    let mut known = registry();
+    known.defects.retain(|defect| ["T01", "T03"].contains(&defect.id));
+    for defect in &mut known.defects {
+        defect.scenario = folder.write(&format!("{}.toml", defect.id), &planted(defect.id, "")).leak();
+    }
+    let [one, four] = ["1", "4"].map(|jobs| {
+        let printed = command(&known, &["defects", "--ranges", "1", "--strategy", "uniform,pct", "--jobs", jobs]);
+        printed.out.lines().filter(|line| !line.contains("processor time")).collect::<Vec<_>>().join("\n")
+    });
+    assert_eq!(one.matches("missed in 0 of 1 ranges").count(), 4, "{one}");
+    assert_eq!(one, four);
+}
+
+#[test]
 fn the_table_of_defects_has_a_number_in_each_row_and_goes_on_where_it_stopped() {
     let folder = Folder::new("defects-table");
     let mut known = registry();
