@@ -187,9 +187,12 @@ fn what_once_failed_passes() {
 #[test]
 fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
     let text = check(&["explain", "scenarios/negative/p01_teardown_unlink.toml", "--seed", "1", "--text"], 1);
-    let Some((_, look)) = text.split_once("look first at") else {
-        return println!("skipped: this machine lets nobody follow a process");
-    };
+    // Missing line numbers are a fault of our build, not of the machine.
+    if let Some(why) = text.lines().find(|line| line.contains("could not be traced") && !line.contains("line numbers"))
+    {
+        return println!("skipped: {why}");
+    }
+    let (_, look) = text.split_once("look first at").unwrap_or_else(|| panic!("no place is named:\n{text}"));
     let first: Vec<&str> = look.lines().skip(1).take(3).map(str::trim).collect();
     assert!(first[0].contains("actors/edge/src/buffer/commit.rs"), "{first:?}");
     assert!(first[1].starts_with("let ended = if certain"), "{first:?}");

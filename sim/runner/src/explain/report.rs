@@ -32,6 +32,8 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// Where in the code to look first; empty if the run could not be traced line by line.
     pub spots: Vec<Spot>,
+    /// Why it could not be traced, if that was tried.
+    pub untraced: Option<String>,
     /// How the chance to fail grew, if that was measured.
     pub curve: Option<Curve>,
     /// The code that stated the facts behind the verdict.
@@ -76,8 +78,10 @@ impl Report {
 
     /// Adds the places in the code to look at first, found by tracing `twin` line by line.
     pub fn with_spots(self, twin: Option<&Twin>) -> Report {
-        let spots = twin.map(|twin| spots::spots(&self.failing, &self.slice, twin));
-        Report { spots: spots.unwrap_or_default(), ..self }
+        match twin.map_or(Ok(Vec::new()), |twin| spots::spots(&self.failing, &self.slice, twin)) {
+            Ok(spots) => Report { spots, ..self },
+            Err(why) => Report { untraced: Some(why.to_string()), ..self },
+        }
     }
 
     /// Adds the event that decides a failure.
@@ -105,6 +109,7 @@ impl Report {
             failing,
             slice,
             spots: Vec::new(),
+            untraced: None,
             curve: None,
             sites,
             passing: None,

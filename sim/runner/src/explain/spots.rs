@@ -93,12 +93,12 @@ struct Ran<'t> {
     span: Range<u32>,
 }
 
-/// The places to look at first. Empty if the run passed or cannot be traced on this platform.
-pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> Vec<Spot> {
+/// The places to look at first. Empty if the run passed. Fails if the program cannot be traced.
+pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> std::io::Result<Vec<Spot>> {
     if !run.verdict.failed() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    let Ok(program) = twin.program() else { return Vec::new() };
+    let program = twin.program()?;
     let mut sources = Sources::default();
     let (suspects, telltale) = match Cohort::of(&mut twin.lab(&program)) {
         Some(cohort) => {
@@ -128,7 +128,7 @@ pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> Vec<Spot> {
         let lines = trails.get(&run.events[event].number).into_iter().flatten().flatten();
         Spot { place, ran: lines.filter(|it| it.file == line.file).map(|it| it.line).collect(), event, reason }
     };
-    apart(leads.into_iter().chain(near)).into_iter().map(spot).collect()
+    Ok(apart(leads.into_iter().chain(near)).into_iter().map(spot).collect())
 }
 
 /// A line, the event in which it ran, and why to look at it.

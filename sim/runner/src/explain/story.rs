@@ -22,8 +22,9 @@ pub fn text(report: &Report) -> String {
         let _ = writeln!(out, "  {} promises: {about}", run.verdict.oracle.as_deref().unwrap_or("the oracle"));
     }
     let _ = writeln!(out);
-    if !report.spots.is_empty() || report.curve.is_some() {
-        let _ = writeln!(out, "{}\n", look(report).join("\n"));
+    let look = look(report);
+    if !look.is_empty() {
+        let _ = writeln!(out, "{}\n", look.join("\n"));
     }
     code(&mut out, report);
     if !report.faults.is_empty() {
@@ -53,7 +54,8 @@ pub fn look(report: &Report) -> Vec<String> {
     };
     let title = (!report.spots.is_empty()).then(|| "look first at".to_owned());
     let deciding = report.curve.iter().flat_map(|curve| curve.words(&report.failing));
-    deciding.chain(title).chain(report.spots.iter().map(spot)).collect()
+    let untraced = report.untraced.iter().map(|why| format!("the code could not be traced line by line: {why}"));
+    deciding.chain(untraced).chain(title).chain(report.spots.iter().map(spot)).collect()
 }
 
 /// The code that stated the facts, and what it changed.

@@ -79,7 +79,8 @@ impl Program {
             ranges.push(address..address + length);
         }
         let first = ranges.iter().map(|range| range.start).min();
-        let first = first.ok_or_else(|| broken("the program has no line numbers"))?;
+        let first = first
+            .ok_or_else(|| broken("the program has no line numbers; build it with `debug = \"line-tables-only\"`"))?;
         let end = ranges.iter().fold(first, |end, range| end.max(range.end));
         let mut code = vec![0; usize::try_from(end - first).map_err(broken)?];
         Followed::start(command, first)?.read(first, &mut code)?;
