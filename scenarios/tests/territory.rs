@@ -11,6 +11,7 @@ use runner::test::Test;
 use running::Running;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use territories::{Edge, table};
 use territory::event::{Event, Outage};
@@ -22,6 +23,14 @@ const TERRITORIES: u32 = 8;
 /// Published connectomes, which are not part of this repository.
 const LARVA: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/connectome/drosophila_larva_winding2023_edges.csv");
+
+/// Reading it takes a debug build more than a second.
+static LARVA_EDGES: LazyLock<Vec<Edge>> =
+    LazyLock::new(|| table::read(std::fs::File::open(LARVA).unwrap()).unwrap().edges);
+
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Edges with their weights.
 type Edges = BTreeMap<(u32, u32), u32>;
@@ -151,10 +160,9 @@ fn host(setup: &Running, territory: usize, after: u64) -> (String, u64) {
 fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     let setup = start("territory-larva");
     let (import, expected) = if Path::new(LARVA).exists() {
-        let table = table::read(std::fs::File::open(LARVA).unwrap()).unwrap();
         (
             vec!["territory", "import", LARVA],
-            Some(table.edges.iter().map(|edge| (edge.ends(), edge.weight)).collect::<Edges>()),
+            Some(LARVA_EDGES.iter().map(|edge| (edge.ends(), edge.weight)).collect::<Edges>()),
         )
     } else {
         println!("the connectome of a larva is not here: a random graph takes its place");
@@ -192,7 +200,7 @@ struct Larva;
 
 impl Source for Larva {
     fn edges(_: usize) -> Vec<Edge> {
-        table::read(std::fs::File::open(LARVA).unwrap()).unwrap().edges
+        LARVA_EDGES.clone()
     }
 }
 
