@@ -260,7 +260,7 @@ fn defects_reports_seeds_to_detection_over_disjoint_ranges() {
 fn defects_that_are_searched_for_at_once_are_reported_in_order() {
     let folder = Folder::new("defects-at-once");
     let mut known = registry();
-    known.defects.retain(|defect| ["T01", "T03"].contains(&defect.id));
+    known.defects.retain(|defect| ["T01", "T04"].contains(&defect.id));
     for defect in &mut known.defects {
         defect.scenario = folder.write(&format!("{}.toml", defect.id), &planted(defect.id, "")).leak();
     }
