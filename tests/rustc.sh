@@ -13,7 +13,9 @@ case $CARGO_PKG_NAME/$CARGO_CRATE_NAME in
     stormproof-atproto/all | stormproof-consensus/all | stormproof-edge/all | stormproof-kernel/kernel) ;;
     stormproof-rls/all | stormproof-runner/all | stormproof-scenarios/files | stormproof-workspace/cluster) ;;
     stormproof-tests/determinism | stormproof-tests/isolation | stormproof-tests/tidy) ;;
-    *) ! has --test || command+=(-C opt-level=0 -C strip=debuginfo) ;;
+    # This one traces its own lines.
+    stormproof-scenarios/starter) command+=(-C opt-level=0) ;;
+    *) ! has --test || command+=(-C opt-level=0 -C debuginfo=0 -C strip=debuginfo) ;;
 esac
 cores=$(getconf _NPROCESSORS_ONLN)
 # With few cores, splitting crates gains nothing and costs a fifth more processor time.

@@ -68,6 +68,7 @@ fn a_failing_test_names_the_line_and_how_to_repeat_it() {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
             .args(["fails_if_the_next_test_starts_it", "--exact"])
+            .env_remove("RUST_TEST_NOCAPTURE")
             .env(FAIL, "1")
             .envs(scenario.map(|file| ("STORMPROOF_SCENARIO", file)));
         let output = command.output().unwrap();
@@ -76,11 +77,13 @@ fn a_failing_test_names_the_line_and_how_to_repeat_it() {
     };
     let said = run(None);
     assert!(said.contains("small/S1: the sum is large (20 of 20 runs)"), "{said}");
-    if said.contains("look first at") {
-        assert!(said.contains("cli/new/lib.rs:"), "{said}");
-        assert!(!said.contains(" in see\n"), "the judge is no suspect:\n{said}");
+    // Missing line numbers are a fault of our build, not of the machine.
+    if let Some(why) = said.lines().find(|line| line.contains("could not be traced") && !line.contains("line numbers"))
+    {
+        println!("skipped: {why}");
     } else {
-        println!("this machine lets nobody follow a process");
+        assert!(said.contains("look first at") && said.contains("cli/new/lib.rs:"), "{said}");
+        assert!(!said.contains(" in see\n"), "the judge is no suspect:\n{said}");
     }
     let again = said.lines().find_map(|line| line.strip_prefix("once more: STORMPROOF_SCENARIO=")).unwrap();
     let (file, command) = again.split_once(' ').unwrap();
