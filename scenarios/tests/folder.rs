@@ -187,9 +187,7 @@ fn what_once_failed_passes() {
 #[test]
 fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
     let text = check(&["explain", "scenarios/negative/p01_teardown_unlink.toml", "--seed", "1", "--text"], 1);
-    // Missing line numbers are a fault of our build, not of the machine.
-    if let Some(why) = text.lines().find(|line| line.contains("could not be traced") && !line.contains("line numbers"))
-    {
+    if let Some(why) = text.lines().find(|line| line.contains("traced line by line: this machine")) {
         return println!("skipped: {why}");
     }
     let (_, look) = text.split_once("look first at").unwrap_or_else(|| panic!("no place is named:\n{text}"));

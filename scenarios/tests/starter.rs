@@ -77,9 +77,7 @@ fn a_failing_test_names_the_line_and_how_to_repeat_it() {
     };
     let said = run(None);
     assert!(said.contains("small/S1: the sum is large (20 of 20 runs)"), "{said}");
-    // Missing line numbers are a fault of our build, not of the machine.
-    if let Some(why) = said.lines().find(|line| line.contains("could not be traced") && !line.contains("line numbers"))
-    {
+    if let Some(why) = said.lines().find(|line| line.contains("traced line by line: this machine")) {
         println!("skipped: {why}");
     } else {
         assert!(said.contains("look first at") && said.contains("cli/new/lib.rs:"), "{said}");

@@ -31,7 +31,7 @@ pub struct Traced<'p>(&'p Program);
 impl Program {
     /// Not supported here.
     pub fn of(_command: &mut Command, _wants: fn(&str) -> bool) -> io::Result<Program> {
-        Err(io::Error::new(io::ErrorKind::Unsupported, "this needs Linux on x86-64"))
+        Err(io::Error::new(io::ErrorKind::Unsupported, "this machine is not Linux on x86-64"))
     }
 
     /// Never called.

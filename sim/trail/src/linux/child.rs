@@ -26,6 +26,8 @@ const FATAL: [Signal; 6] =
     [Signal::SIGABRT, Signal::SIGALRM, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGSEGV];
 /// Begins a name. A test program also writes lines of its own.
 const NAME: char = '\u{1}';
+/// The name that a child writes if it may not be traced.
+const REFUSED: &str = "\u{2}";
 /// A child that takes longer for one order is killed, even if it uses no processor time.
 const ORDER_SECONDS_MAX: u32 = 60;
 
@@ -39,7 +41,7 @@ pub fn serve(carry_out: &mut dyn FnMut(&str) -> String) -> io::Result<()> {
     let expired = SigEvent::new(SigevNotify::SigevSignal { signal: Signal::SIGALRM, si_value: 0 });
     TIMER.set(Some(Timer::new(ClockId::CLOCK_THREAD_CPUTIME_ID, expired)?));
     // First the tracing: the parent cannot wait for a thread that it does not trace yet.
-    ptrace::traceme()?;
+    ptrace::traceme().inspect_err(|_| _ = say(REFUSED))?;
     say(&gettid().to_string())?;
     raise(Signal::SIGSTOP)?;
     for order in io::stdin().lines() {
@@ -83,7 +85,8 @@ fn heard(names: &mut impl BufRead) -> io::Result<String> {
     let mut line = String::new();
     while names.read_line(&mut line)? > 0 {
         if let Some((_, name)) = line.trim_end().split_once(NAME) {
-            return Ok(name.to_owned());
+            let remedy = "this machine forbids `ptrace`: start outside of a debugger, or give the container SYS_PTRACE";
+            return if name == REFUSED { Err(broken(remedy)) } else { Ok(name.to_owned()) };
         }
         line.clear();
     }
