@@ -63,7 +63,8 @@ fn escape(text: &str) -> String {
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.
 pub fn data(report: &Report) -> Value {
-    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, .. } = report;
+    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced: _ } =
+        report;
     let verdict = &failing.verdict;
     json!({
         "format": 1,
