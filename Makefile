@@ -21,8 +21,11 @@ MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 QUICKLY := RUSTC_WRAPPER="$(or $(RUSTC_WRAPPER),$(CURDIR)/tests/rustc.sh)"
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
+##@ Getting started
+
 help: ## Lists the targets.
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1  /p' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z-]+:.*## / { printf "  %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 run: ## Finds a planted defect in the book's bank, shrinks it, explains it and replays it. Builds only what that needs.
 	cargo build --locked --profile first -p stormproof-bank
@@ -32,29 +35,60 @@ run: ## Finds a planted defect in the book's bank, shrinks it, explains it and r
 	$(BANK) explain $(TARGET)/demo/minimal.toml --out $(TARGET)/demo/report.html; test $$? -eq 1
 	$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-picture: run ## Takes the picture of the report in the README. Needs Chromium.
-	chromium --headless --no-sandbox --disable-gpu --hide-scrollbars --window-size=1400,900 --virtual-time-budget=1500 \
-		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
-
-test: lint ## All that a change must pass: format, lints, tests, the build without defects.
+test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects.
 	$(QUICKLY) cargo test --workspace --locked --tests --no-run
 	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
+
+##@ Development
+
+fmt: ## Formats the sources.
+	cargo fmt --all
+
+lint: ## Checks format and lints; a warning is an error.
+	cargo fmt --all --check
+	$(QUICKLY) cargo clippy --workspace --all-targets --locked -- -D warnings
 
 # Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
 # Cargo would complain that it cannot reach the job server of `make -j`.
 ALONE := env -u MAKEFLAGS -u MFLAGS cargo
 LANE = $(ALONE) test --quiet --workspace --locked --tests --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
-computing-tests: ## The tests that keep the processor busy.
+computing-tests: ## Runs the CPU-bound tests.
 	nice $(LANE)
-waiting-tests: ## The other tests, those of the documentation, and the build without defects.
+waiting-tests: ## Runs the other tests and the doc tests, and checks the build without planted defects.
 	$(LANE)
 	nice $(ALONE) test --workspace --locked --doc
 	$(QUICKLY) nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
-fingerprints: ## Writes the fingerprints of runs anew, after a change that is meant to change them.
+fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
 
-sweep: ## Compares the release build's fingerprints, runs the scenarios that once failed, sweeps the sound ones over SEEDS (0..10000) and writes target/sweep/results.jsonl.
+new: ## Creates a project with `stormproof new` and tests it from a clean build.
+	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
+	$(STORMPROOF) new $(TARGET)/new/counter
+	cp Cargo.lock $(TARGET)/new/counter
+	cd $(TARGET)/new/counter && env -u CARGO_TARGET_DIR cargo test
+
+package: ## Packages the framework's crates for a registry, and builds the packages.
+	cargo package --locked $(FRAMEWORK)
+
+tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
+	tests/tuned.sh $(TARGET)
+
+##@ Documentation
+
+doc: ## Builds the API documentation; a warning is an error.
+	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
+
+book: ## Builds the book into target/book; needs `cargo install mdbook` and Python 3.
+	mdbook build book
+
+picture: run ## Takes the README's screenshot of a report; needs Chromium.
+	chromium --headless --no-sandbox --disable-gpu --hide-scrollbars --window-size=1400,900 --virtual-time-budget=1500 \
+		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
+
+##@ Long simulations and other checks
+
+sweep: ## Checks fingerprints, regressions and crash points, then sweeps scenarios/fast over SEEDS (0..10000) into target/sweep.
 	cargo test --release --locked -p stormproof-tests --test determinism
 	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
 	$(STORMPROOF) sweep scenarios/regress
@@ -62,25 +96,41 @@ sweep: ## Compares the release build's fingerprints, runs the scenarios that onc
 	$(STORMPROOF) crash-points scenarios/fast/outbound_one.toml
 	$(STORMPROOF) sweep scenarios/fast --seeds $(SEEDS) --out $(TARGET)/sweep
 
+nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); takes hours, resumable.
+	$(STORMPROOF) sweep scenarios/fast/rcs_*.toml --seeds $(NIGHT) --out $(TARGET)/nightly $(if $(wildcard $(TARGET)/nightly/results.jsonl),--resume)
+
+guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
+	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
+
+faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
+	cargo run --quiet --release --locked -p stormproof-tests --bin faults
+
+portable: ## Runs the pinned fingerprints on a 32-bit and on a big-endian machine, under an emulator where it is installed.
+	tests/portable.sh
+
+madsim: ## Tests the network code in madsim: conformance, SEEDS (0..10000) with partitions, kills and delays, and planted defects.
+	cd tests/madsim && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --quiet --release --locked
+	target/madsim/release/stormproof-madsim conformance 0..100
+	target/madsim/release/stormproof-madsim sweep $(SEEDS)
+	target/madsim/release/stormproof-madsim defects 0..1000
+
+loom: ## Model-checks the archive's shared tables with loom, and finds their planted defects.
+	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR=$(TARGET)/loom cargo test --release --locked -p stormproof-archive --features planted --test loom -- --nocapture --test-threads 1
+
+miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs nightly Rust with the component miri.
+	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
+
+fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
+	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
+
+##@ Fault tests on real processes
+
 chaos: ## Runs all systems for an hour on real processes under faults, and the same hour simulated; writes pages to target/chaos.
 	cargo build --release --locked
 	tests/chaos.sh $(TARGET)/release/stormproof $(TARGET)/chaos
 
-runbook: ## Follows the book's chapter "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
-	cargo build --release --locked
-	python3 -B tests/runbook/follow.py $(TARGET)/release/stormproof
-
-nightly: ## Sweeps the routing service over NIGHT (0..1000000) seeds of each of its scenarios: hours; goes on where it was stopped.
-	$(STORMPROOF) sweep scenarios/fast/rcs_*.toml --seeds $(NIGHT) --out $(TARGET)/nightly $(if $(wildcard $(TARGET)/nightly/results.jsonl),--resume)
-
-tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
-	tests/tuned.sh $(TARGET)
-
-defects: ## Says how soon each planted defect is found, and writes the tables of the book; half an hour. Goes on where it was stopped.
-	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
-
-portable: ## Runs the pinned fingerprints on a 32-bit and on a big-endian machine, under an emulator where it is installed.
-	tests/portable.sh
+outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no client may wait for twice the election timeout.
+	STORMPROOF_RUN_IN=$(MEMORY) STORMPROOF_OUTAGES=$(OUTAGES) STORMPROOF_OUTAGE_MAX=1200 cargo test --quiet --locked -p stormproof-scenarios --test service clients -- --nocapture
 
 workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
 	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
@@ -88,15 +138,29 @@ workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothi
 log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test log kills -- --nocapture
 
-bench-log: ## Measures appends to a replicated log, to three files through a bare tokio program, and to an S2, in one run.
-	cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append --no-run
-	tests/with-s2.sh cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append
+runbook: ## Follows the book's chapter "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
+	cargo build --release --locked
+	python3 -B tests/runbook/follow.py $(TARGET)/release/stormproof
 
-territories: ## Measures recoveries and migrations of territories that run as real processes, and draws the book's plots.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(CURDIR)/book/src/plots
+##@ Integration tests with other software
 
-hubs: ## Measures a vertex with 20,000 edges on real processes: how long a write takes, and when the last proxy knows it.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(CURDIR)/book/src/plots
+engines: engines-installed ## Runs the routing service's tests on our replicas and on etcd with leader kills, and a log on S2; installs both.
+	cargo clippy --locked -p stormproof-host -p stormproof-scenarios --features stormproof-scenarios/etcd --all-targets -- -D warnings
+	cargo test --locked -p stormproof-host --features etcd --test etcd
+	cargo test --locked -p stormproof-scenarios --features etcd --lib --test engines -- --nocapture
+	cargo clippy --locked -p stormproof-logbook -p stormproof-scenarios --features stormproof-scenarios/s2 --all-targets -- -D warnings
+	cargo build --locked -p stormproof-scenarios --features s2
+	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
+
+# Debian's etcd-server would start an etcd of its own: a policy-rc.d that says no is in the way while it is installed.
+engines-installed: ## Installs Debian's etcd and protoc where they are missing.
+	command -v etcd && command -v protoc && test -f /usr/include/google/protobuf/descriptor.proto || tests/install-engines.sh
+
+etcd-peers: engines-installed ## Compares our replies with etcd's, and runs etcdctl and Rust and Python clients while the leader is killed; needs Python 3.11.
+	cargo clippy --locked -p stormproof-rcs --features grpc,peers --all-targets -- -D warnings
+	cargo test --locked -p stormproof-rcs --features grpc --test port
+	cargo build --release --locked --features grpc
+	python3 -B tests/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
 
 atproto-peers: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 20.
 	cargo build --release --locked
@@ -106,9 +170,124 @@ outbound-peers: ## Streams through the gateway with the clients of OpenAI and An
 	cargo build --release --locked
 	python3 -B tests/outbound/peers.py $(TARGET)
 
+queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
+	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
+	cargo clippy --locked -p stormproof-scenarios --features queue --all-targets -- -D warnings
+	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
+
+objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; needs SeaweedFS (`weed`).
+	tests/objects.sh
+
+territories-elsewhere: engines-installed ## Runs territories on etcd, S2 and S3 in place of our own services; needs SeaweedFS (`weed`).
+	cargo build --locked -p stormproof-scenarios --features etcd,objects,s2
+	tests/with-s2.sh tests/territories.sh
+
+hubs-on-kafka: ## Reads supernodes through Kafka on real processes, and checks every reply; needs librdkafka-dev or STORMPROOF_KAFKA.
+	cargo build --release --locked -p stormproof-scenarios --features kafka
+	tests/with-kafka.sh sh -c '$(TARGET)/release/stormproof run scenarios/fast/territory_hubs.toml --real --seed 5 --engine stream=kafka://$$STORMPROOF_KAFKA/graph'
+
+##@ Measurements: finding, shrinking and explaining bugs
+
+defects: ## Measures how soon each planted defect is found, and writes the book's tables; half an hour, resumable.
+	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
+
+minute: ## Measures how soon `sweep --changed` finds each planted defect with the ordinary scenarios; needs Python 3.
+	cargo build --quiet --release --locked
+	python3 -B tests/minute.py $(TARGET)/release/stormproof $(TARGET)/minute
+
+explore-table: ## Measures how soon each exploration strategy finds each planted defect, over 20 disjoint seed ranges.
+	cargo run --quiet --release --locked -p stormproof-tests --example explore-table
+
+duel: peers ## Measures how soon this simulator and three others find twelve defects in one quorum log; about four minutes.
+	target/peers/release/duel
+
+mutants: ## Disables MUTANTS (30) code paths, one at a time, and reports which a one-minute sweep detects; resumable, needs Python 3.
+	python3 -B tests/mutants.py $(TARGET)/mutants --count $(MUTANTS)
+
+scores: ## Like `mutants`, for EACH (10) paths per component, marked or not, with ten-second sweeps.
+	python3 -B tests/mutants.py $(TARGET)/mutants --any --each --count $(or $(EACH),10) --seconds 10
+
+false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must pass.
+	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
+
+reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
+	cargo run --quiet --release --locked -p stormproof-tests --example reproductions
+
+shrink-table: ## Shrinks failing runs of each planted defect and prints their sizes before and after.
+	cargo run --quiet --release --locked -p stormproof-tests --example shrink-table
+
+survival: ## Builds the last COMMITS (10) commits and counts how many of their failures still reproduce.
+	cargo run --quiet --release --locked -p stormproof-tests --example survival -- --commits $(COMMITS)
+
+places: ## Reports whether `explain` names the line of each planted defect; needs Python 3. BEFORE names another built checkout.
+	cargo build --quiet --release --locked
+	python3 -B tests/places.py $(TARGET)/release/stormproof $(TARGET)/places $(if $(BEFORE),--before $(BEFORE))
+
+deciding: ## Compares the deciding event that `explain` names in twenty failures with a model-written baseline.
+	cargo build --quiet --release --locked && tests/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
+
+culprits: ## Plants five bugs in a copy of the last COMMITS (10) commits, and checks that `bisect` finds each; needs Python 3.
+	cargo build --quiet --locked --profile first -p stormproof-bank
+	python3 -B tests/culprits.py $(TARGET)/first/bank $(TARGET)/culprits --commits $(COMMITS)
+
+##@ Benchmarks: the framework
+
+bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three other simulators; ten minutes; needs Python 3 and Valgrind. BEFORE names another built checkout.
+	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
+	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel $(if $(BEFORE),--contestant before=$(BEFORE)/target/release/bench-kernel)
+
+bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE names another built checkout to compare with.
+	cargo build --quiet --release --locked
+	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE))
+
+peers: ## Builds the benchmarks for the other simulators.
+	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
+
+faults-cost: ## Measures what each fault costs the kernel per event, alone and with all others; at most twice the quiet kernel.
+	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
+	$(TARGET)/release/bench-kernel faults
+
+million: ## Sweeps up to a million quick seeds and prints the peak memory use.
+	cargo run --quiet --release --locked -p stormproof-tests --example million
+
+bench-net: ## Measures messages a second and round trips beside raw tokio TCP, in one run.
+	cargo bench --quiet --locked -p stormproof-net --bench wire
+
+bench-children: ## Measures a message between parent and child beside plain actix, and 100,000 children in the simulator.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench children
+
+##@ Benchmarks: the shipped systems
+
+bench-rcs: engines-installed ## Compares the routing service with etcd: throughput, latency and failover time; about four minutes.
+	cargo build --release --locked --features grpc
+	cargo run --quiet --release --locked -p stormproof-rcs --features peers --example beside-etcd -- $(TARGET)/release/stormproof
+
+bench-log: ## Measures appends to a replicated log, to three files through a bare tokio program, and to an S2, in one run.
+	cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append --no-run
+	tests/with-s2.sh cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append
+
+bench-workspace: ## Measures acknowledged events a second beside the disk's own fsync rate and beside SQLite, in one run.
+	cargo bench --quiet --locked -p stormproof-local --bench append
+
 bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
 	cargo build --release --locked
 	python3 -B tests/outbound/bench.py $(TARGET)
+
+bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
+	cargo build --release --locked -p stormproof-archive --example reduction
+	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
+
+bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
+	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
+
+territories: ## Measures recoveries and migrations of territories that run as real processes, and draws the book's plots.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(CURDIR)/book/src/plots
+
+hubs: ## Measures write latency and propagation to all proxies for a supernode with 20,000 edges, on real processes.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(CURDIR)/book/src/plots
+
+observer: ## Measures the accuracy of an observer's view of the graph under message loss.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench observer -- --plots $(CURDIR)/book/src/plots
 
 sockets: ## Follows 10,000 servers over WebSockets: memory, processor time, and how soon events are verified.
 	cargo build --release --locked -p stormproof-firehose --example sockets
@@ -119,164 +298,8 @@ relayed: ## Runs a relay with 10,000 servers behind it: memory, processor time, 
 	cargo build --release --locked -p stormproof-firehose --example relayed
 	ulimit -n 20000 && $(TARGET)/release/examples/relayed $(RELAYED)
 
-observer: ## Measures how well an observer knows the graph if only a part of what it is told arrives.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench observer -- --plots $(CURDIR)/book/src/plots
-
-hubs-on-kafka: ## Reads busy vertices through a Kafka, on real processes, and judges every answer; needs librdkafka-dev or STORMPROOF_KAFKA.
-	cargo build --release --locked -p stormproof-scenarios --features kafka
-	tests/with-kafka.sh sh -c '$(TARGET)/release/stormproof run scenarios/fast/territory_hubs.toml --real --seed 5 --engine stream=kafka://$$STORMPROOF_KAFKA/graph'
-
-bench-workspace: ## Measures acknowledged events a second beside the disk's own fsync rate and beside SQLite, in one run.
-	cargo bench --quiet --locked -p stormproof-local --bench append
-
-faults-cost: ## Measures what each fault costs the kernel per event, alone and with all others; at most twice the quiet kernel.
-	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
-	$(TARGET)/release/bench-kernel faults
-
-bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three other simulators; ten minutes; needs Python 3 and Valgrind. BEFORE names another built checkout.
-	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
-	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel $(if $(BEFORE),--contestant before=$(BEFORE)/target/release/bench-kernel)
-
-bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE names another built checkout to compare with.
-	cargo build --quiet --release --locked
-	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE))
-
-duel: peers ## Plants twelve defects in one quorum log, and says how soon this simulator and three others find each; about four minutes.
-	target/peers/release/duel
-
-guests: ## Sweeps SEEDS (0..10000) of five protocols from the registry, and replays what was found in one of them.
-	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
-
-peers: ## Builds the other simulators' contestants and the bench.
-	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
-
-new: ## Makes a project as a new user would, and tests it from nothing.
-	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
-	$(STORMPROOF) new $(TARGET)/new/counter
-	cp Cargo.lock $(TARGET)/new/counter
-	cd $(TARGET)/new/counter && env -u CARGO_TARGET_DIR cargo test
-
-package: ## Packs the framework's crates as a registry takes them, and builds what was packed.
-	cargo package --locked $(FRAMEWORK)
-
-madsim: ## Runs what hosts promise, then SEEDS (0..10000) with cuts, kills and delays, on the network code in madsim, and finds its planted defects.
-	cd tests/madsim && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --quiet --release --locked
-	target/madsim/release/stormproof-madsim conformance 0..100
-	target/madsim/release/stormproof-madsim sweep $(SEEDS)
-	target/madsim/release/stormproof-madsim defects 0..1000
-
-loom: ## Runs the threads that share the archive's tables in every order that the memory model allows, and finds their planted defects.
-	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR=$(TARGET)/loom cargo test --release --locked -p stormproof-archive --features planted --test loom -- --nocapture --test-threads 1
-
-bench-children: ## Measures a message between parent and child beside plain actix, and 100,000 children in the simulator.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench children
-
-miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs nightly Rust with the component miri.
-	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
-
-bench-net: ## Measures messages a second and round trips beside raw tokio TCP, in one run.
-	cargo bench --quiet --locked -p stormproof-net --bench wire
-
-outages: ## Kills, pauses and restarts nodes of the routing service OUTAGES (10) times; no client may wait for twice the election wait.
-	STORMPROOF_RUN_IN=$(MEMORY) STORMPROOF_OUTAGES=$(OUTAGES) STORMPROOF_OUTAGE_MAX=1200 cargo test --quiet --locked -p stormproof-scenarios --test service clients -- --nocapture
-
-queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
-	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
-	cargo clippy --locked -p stormproof-scenarios --features queue --all-targets -- -D warnings
-	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
-
-engines: engines-installed ## Gives the routing service's examination to our replicas, on TCP too, and to a real etcd whose leader is killed, and runs a log on a real S2; installs them.
-	cargo clippy --locked -p stormproof-host -p stormproof-scenarios --features stormproof-scenarios/etcd --all-targets -- -D warnings
-	cargo test --locked -p stormproof-host --features etcd --test etcd
-	cargo test --locked -p stormproof-scenarios --features etcd --lib --test engines -- --nocapture
-	cargo clippy --locked -p stormproof-logbook -p stormproof-scenarios --features stormproof-scenarios/s2 --all-targets -- -D warnings
-	cargo build --locked -p stormproof-scenarios --features s2
-	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
-
-territories-elsewhere: engines-installed ## Runs a graph in territories on an etcd, an S2 and an S3 (a SeaweedFS, `weed`) in place of our own services.
-	cargo build --locked -p stormproof-scenarios --features etcd,objects,s2
-	tests/with-s2.sh tests/territories.sh
-
-objects: ## Asks our object store, a local folder and an S3 the same questions, and runs a scenario on each; needs SeaweedFS (`weed`).
-	tests/objects.sh
-
-bench-rcs: engines-installed ## Measures our routing service beside a real etcd on this machine: throughput, latency, silence after a kill; about four minutes.
-	cargo build --release --locked --features grpc
-	cargo run --quiet --release --locked -p stormproof-rcs --features peers --example beside-etcd -- $(TARGET)/release/stormproof
-
-etcd-peers: engines-installed ## Compares our answers with etcd's, and runs etcdctl and clients in Rust and Python while the leader is killed; needs Python 3.11.
-	cargo clippy --locked -p stormproof-rcs --features grpc,peers --all-targets -- -D warnings
-	cargo test --locked -p stormproof-rcs --features grpc --test port
-	cargo build --release --locked --features grpc
-	python3 -B tests/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
-
-# Debian's etcd-server would start an etcd of its own: a policy-rc.d that says no is in the way while it is installed.
-engines-installed: ## Installs Debian's etcd and protoc where they are missing.
-	command -v etcd && command -v protoc && test -f /usr/include/google/protobuf/descriptor.proto || tests/install-engines.sh
-
-faults: ## Shows what each fault does to a probe: asked, fired, effect observed.
-	cargo run --quiet --release --locked -p stormproof-tests --bin faults
-
-million: ## Sweeps up to a million quick seeds and prints the peak of memory.
-	cargo run --quiet --release --locked -p stormproof-tests --example million
-
-shrink-table: ## Shrinks failing runs of each planted defect and prints their sizes before and after.
-	cargo run --quiet --release --locked -p stormproof-tests --example shrink-table
-
-survival: ## Builds the last COMMITS (10) commits and says how many of the failures that they find still fail the same way.
-	cargo run --quiet --release --locked -p stormproof-tests --example survival -- --commits $(COMMITS)
-
-places: ## Says for each planted defect whether the explanation of its first failure names the line; needs Python 3. BEFORE names another built checkout.
-	cargo build --quiet --release --locked
-	python3 -B tests/places.py $(TARGET)/release/stormproof $(TARGET)/places $(if $(BEFORE),--before $(BEFORE))
-
-mutants: ## Switches MUTANTS (30) paths of the components off, one at a time, and says whether a minute's sweep notices; needs Python 3. Goes on where it was stopped.
-	python3 -B tests/mutants.py $(TARGET)/mutants --count $(MUTANTS)
-
-scores: ## The same for ten paths of each component, with or without a mark, and sweeps of ten seconds. EACH=50 goes on to more.
-	python3 -B tests/mutants.py $(TARGET)/mutants --any --each --count $(or $(EACH),10) --seconds 10
-
-minute: ## Says for each planted defect how soon `sweep --changed` finds it in the sound scenarios; needs Python 3.
-	cargo build --quiet --release --locked
-	python3 -B tests/minute.py $(TARGET)/release/stormproof $(TARGET)/minute
-
-culprits: ## Plants five mistakes in a copy of the last COMMITS (10) commits, and has `bisect` name each; needs Python 3.
-	cargo build --quiet --locked --profile first -p stormproof-bank
-	python3 -B tests/culprits.py $(TARGET)/first/bank $(TARGET)/culprits --commits $(COMMITS)
-
-false-alarms: ## Learns what a quick scenario reaches, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must be green.
-	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
-
-deciding: ## Compares the deciding event that `explain` names in twenty failures with the one that was written down by hand.
-	cargo build --quiet --release --locked && tests/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
-
-audit-table: ## Says how well the audit of an AT Protocol relay finds what the relay hides, over a thousand runs.
+audit-table: ## Measures how well the audit detects events that an AT Protocol relay omits, over a thousand runs.
 	cargo run --quiet --release --locked -p stormproof-tests --example audit-table
 
-bench-archive: ## Compares how small archives are: by account, in the order of the stream, in columns; 100,000 accounts. And what readers cost.
-	cargo build --release --locked -p stormproof-archive --example reduction
-	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
-
-bench-identities: ## Measures searches for an account's key among IDENTITIES (10 million) beside other tables and the memory alone.
-	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
-
-explore-table: ## Says how soon each exploration strategy finds each planted defect, over 20 disjoint ranges of seeds.
-	cargo run --quiet --release --locked -p stormproof-tests --example explore-table
-
-fmt: ## Formats the sources.
-	cargo fmt --all
-
-lint: ## Checks format and lints; a warning is an error.
-	cargo fmt --all --check
-	$(QUICKLY) cargo clippy --workspace --all-targets --locked -- -D warnings
-
-doc: ## Builds the interface documentation of the project's own crates; a warning is an error.
-	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
-
-book: ## Builds the book into target/book; needs `cargo install mdbook` and Python 3.
-	mdbook build book
-
-fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
-	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
-
-.PHONY: help chaos runbook run picture test computing-tests waiting-tests fingerprints sweep nightly tuned million defects faults portable faults-cost workspace-kills log-kills atproto-peers outbound-peers bench-outbound relayed sockets territories hubs observer hubs-on-kafka territories-elsewhere bench-log bench-workspace bench bench-seeds bench-children miri bench-net new madsim loom outages duel guests peers queue-test engines engines-installed objects bench-rcs etcd-peers places mutants scores minute culprits false-alarms deciding shrink-table audit-table bench-archive bench-identities explore-table survival package fmt lint doc book fuzz
+# No target is a file.
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(firstword $(MAKEFILE_LIST)))
