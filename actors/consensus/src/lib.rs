@@ -1,4 +1,4 @@
-//! Raft, its append process, and the Routing Coordination Service built on them (spec 001).
+//! Raft, its append process, and the Routing Coordination Service built on them.
 
 pub mod exam;
 pub mod files;

@@ -1,4 +1,4 @@
-//! Planted defects, one switch each, to prove that the simulator finds them. P01 to P03 are the failures of spec 000.
+//! Planted defects, one switch each, to prove that the simulator finds them.
 
 component::defects! {
     P01 = "commit unlinks staging while failed records live in memory only",

@@ -54,7 +54,7 @@ component::facts! {
         /// With this version, a subgraph has taken a step of a growth. The epoch is that of the policy by which it was decided. All
         /// its vertices together have so many synapses from growths.
         Step { subgraph: u32, version: u64, growth: u64, step: String, epoch: u64, held: bool, synapses: u64 } = "territory.step",
-        /// An edge does not grow: the event of the specification.
+        /// The saga for an edge has failed.
         Unfulfilled {
             event_id: String, source_territory: String, mandate_id: String, reason_code: String, details: String,
         } = "mandate.fulfillment.failed",

@@ -8,7 +8,7 @@
 //!
 //! Each step is a [change](crate::event::Change) of one of the two subgraphs, so it is made once, and moves with the subgraph. The
 //! steps themselves are what remains of a host that is lost: the next one goes on. The edge exists from `Grow` on. After
-//! `Fail`, the destination takes the synapse back that it may have held, or never will.
+//! `Fail`, the destination releases its reservation, and rejects one that arrives late.
 
 use crate::graph::{Edge, mix};
 use crate::planted::{Defect, Planted};
@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// An edge that grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(alias = "Saga")]
 pub struct Growth {
     /// The edge. Its weight is added to what there is.
     pub edge: Edge,
@@ -57,9 +58,9 @@ pub enum Step {
     Begin(Growth),
     /// The edge has grown: it is an edit of the same change.
     Grow,
-    /// It will not.
+    /// The saga is aborted: the edge is not added.
     Fail(Reason),
-    /// The destination knows that.
+    /// The destination has learned the outcome.
     End,
     /// The destination holds a synapse at this vertex, unless it has `most` of them.
     Reserve {

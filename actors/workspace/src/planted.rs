@@ -1,5 +1,4 @@
-//! Planted defects, one switch each, to prove that the simulator finds them. The first
-//! ones reproduce failures from spec 002.
+//! Planted defects, one switch each, to prove that the simulator finds them.
 
 component::defects! {
     P05 = "a lock is overridden after the wait without asking whether its holder lives",

@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 /// A question that processes ask each other. Declare it with [`question!`](crate::question!).
+#[doc(alias = "Request")]
 pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'static {
     /// The type of the answer.
     type Answer: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
@@ -33,6 +34,7 @@ pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'stati
 
 /// Names the protocol of a question and its answer: `question!(Transfer => Settled = "bank.transfer/1");`
 #[macro_export]
+#[doc(alias = "request")]
 macro_rules! question {
     ($question:ty => $answer:ty = $name:literal) => {
         impl $crate::Question for $question {
@@ -78,6 +80,7 @@ impl<Q: Question> Message for Answered<Q> {
 
 /// A question from another process.
 #[derive(Clone, Debug)]
+#[doc(alias = "Request")]
 pub struct Ask<Q: Question> {
     /// Where the answer goes. It can be kept and answered later.
     pub call: Call<Q>,
@@ -105,6 +108,7 @@ impl<Q: Question> Copy for Call<Q> {}
 
 impl<Q: Question> Call<Q> {
     /// Sends the answer. If the question arrives again, it may be answered again.
+    #[doc(alias("reply", "respond"))]
     pub fn answer<S: Service>(self, answer: Q::Answer, ctx: &mut Ctx<'_, S>) {
         ctx.send(self.reply_to, Answered { id: self.id, answer });
     }
@@ -128,6 +132,7 @@ pub fn once(patience: Duration) -> Retry {
 
 /// The outcome of a question that this service asked.
 #[derive(Clone, Debug)]
+#[doc(alias("Reply", "Response"))]
 pub struct Answer<Q: Question> {
     /// As returned by [`Ctx::ask`].
     pub id: u64,
@@ -218,7 +223,7 @@ impl<T: Hear + Debug + Send + 'static> Heard for T {
     fn overdue(overdue: Overdue) -> Self {
         match <T as Hear>::overdue(overdue) {
             Ok(heard) => heard,
-            Err(overdue) => unreachable!("a question is asked only by who hears its answer: {overdue:?}"),
+            Err(overdue) => unreachable!("no variant handles the reply to this request: {overdue:?}"),
         }
     }
 }
@@ -226,6 +231,7 @@ impl<T: Hear + Debug + Send + 'static> Heard for T {
 /// Defines the enum of everything that a service can receive:
 /// `hears! { pub enum Heard { Transfer(Ask<Transfer>), Credited(Answer<Credit>), Nudge(Nudge) } }`
 #[macro_export]
+#[doc(alias = "inbox")]
 macro_rules! hears {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$variant_meta:meta])* $variant:ident($type:ty)),+ $(,)? }) => {
         $(#[$meta])*
@@ -304,7 +310,7 @@ macro_rules! hears {
                     Ok(heard) => return $name::$variant(heard),
                     Err(overdue) => overdue,
                 };)+
-                unreachable!("a question is asked only by who hears its answer: {overdue:?}")
+                unreachable!("no variant handles the reply to this request: {overdue:?}")
             }
         }
     };

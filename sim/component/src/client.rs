@@ -16,6 +16,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 /// A workload that asks one kind of question.
+#[doc(alias = "Workload")]
 pub trait Client: Clone + Debug + Send + Sized + 'static {
     /// Its configuration; see [`config!`](crate::config!).
     type Config: Settings + Clone + Debug;

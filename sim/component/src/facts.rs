@@ -124,6 +124,7 @@ impl<T: Field> Field for Option<T> {
 /// }
 /// ```
 #[macro_export]
+#[doc(alias = "marks")]
 macro_rules! facts {
     ($(#[$meta:meta])* $vis:vis enum $name:ident {
         $($(#[$variant_meta:meta])* $variant:ident { $($field:ident: $type:ty),* $(,)? } = $kind:literal),+ $(,)?

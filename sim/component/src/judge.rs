@@ -6,6 +6,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 /// An oracle that checks the typed facts of one run.
+#[doc(alias("Oracle", "Checker"))]
 pub trait Judge: Clone + Default + Send + 'static {
     /// The facts that it reads.
     type Fact: Facts;
@@ -17,6 +18,7 @@ pub trait Judge: Clone + Default + Send + 'static {
     const INVARIANTS: &'static [&'static str];
 
     /// Checks the next fact, in time order. The event that carried it is added to the evidence automatically.
+    #[doc(alias = "observe")]
     fn see(&mut self, fact: Self::Fact, seen: &Observed) -> Result<(), Violation>;
 
     /// Whether the fact could have broken an invariant. A run without any such fact proves nothing, and is reported.
@@ -31,11 +33,13 @@ pub trait Judge: Clone + Default + Send + 'static {
     }
 
     /// Checks what must hold once the healed system has converged.
+    #[doc(alias = "finish")]
     fn at_rest(&mut self) -> Result<(), Violation> {
         Ok(())
     }
 
     /// What the healed system still has to do, as a sentence.
+    #[doc(alias = "pending")]
     fn waits_for(&self) -> Option<String> {
         None
     }

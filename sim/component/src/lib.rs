@@ -25,6 +25,7 @@ pub mod config;
 pub mod date;
 pub mod defects;
 pub mod facts;
+#[doc(alias = "supervision")]
 pub mod family;
 pub mod history;
 pub mod judge;

@@ -12,6 +12,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 /// A process: plain data with handlers. Each handler runs to completion before the next one.
+#[doc(alias = "Actor")]
 pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     /// Its configuration, from the scenario or the node's configuration file; see [`config!`](crate::config!).
     type Config: Send + Sync + 'static;
@@ -30,9 +31,11 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt>;
 
     /// Handles a question, an answer or a message.
+    #[doc(alias("handle", "on_message"))]
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt>;
 
     /// Handles a timer that was set and neither replaced nor cancelled.
+    #[doc(alias = "on_timer")]
     fn wake(&mut self, timer: Self::Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let _ = ctx;
         unreachable!("a service that sets timers handles them: {timer:?}")
@@ -61,6 +64,7 @@ impl<S: Service> DerefMut for Ctx<'_, S> {
 impl<S: Service> Ctx<'_, S> {
     /// Asks a question and retries as `retry` says. The service receives the answer, or the timeout, as an [`Answer`].
     /// Returns the question's id.
+    #[doc(alias = "request")]
     pub fn ask<Q: Question>(&mut self, to: To<Q>, question: Q, retry: Retry) -> u64
     where
         S::Heard: From<Answer<Q>>,
@@ -125,6 +129,7 @@ impl<S: Service> Ctx<'_, S> {
     }
 
     /// Emits a fact for oracles, the debugger and the report.
+    #[doc(alias("emit", "mark"))]
     pub fn state<F: Facts>(&mut self, fact: F) {
         self.context.mark(fact.into_mark());
     }

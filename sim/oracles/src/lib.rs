@@ -2,7 +2,7 @@
 //! they check any system that reports their facts. What only one component promises is checked in its own `judges`.
 //!
 //! Each oracle is incremental, can be cloned together with the world, and works just as well on
-//! the logs of a real cluster. Its tests contain handwritten bad histories that it must reject.
+//! the logs of a real cluster. Its tests contain model-written bad histories that it must reject.
 //!
 //! | to | read |
 //! |---|---|

@@ -82,7 +82,7 @@ enum Entry {
     Account(Box<Account>),
     /// The directory has to accept a change.
     Planned(String, account::Plan),
-    /// It has.
+    /// The directory has accepted the planned change.
     Settled(String),
     /// The account that is taken in is here now.
     Activated(String),

@@ -1,4 +1,4 @@
-//! The Routing Coordination Service: etcd's data model on a replicated log (spec 001).
+//! The Routing Coordination Service: etcd's data model on a replicated log.
 
 pub mod cache;
 pub mod client;

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The lock is the key `elections/{name}`: whoever creates it has the lock until their lease ends. The revision that
-//! created it is the fencing token, which every write of a holder carries, as the specification requires. A holder
+//! created it is the fencing token, which every write of a holder carries. A holder
 //! counts its lease from when it *sent* the request that was answered, by its monotonic clock, less a margin for clock
 //! drift. Writes that are in flight when it stops may arrive later; the token decides then.
 

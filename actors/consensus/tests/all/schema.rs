@@ -56,7 +56,7 @@ impl Rcs {
 }
 
 #[test]
-fn a_route_looks_as_the_specification_has_it() {
+fn a_route_keeps_its_json_layout() {
     let mut rcs = Rcs::new();
     let key = keys::route("S").unwrap();
     rcs.made::<Route>(route::register("S", "territory-042", NOW).unwrap(), &key);

@@ -1,4 +1,4 @@
-//! The outbound boundary: nothing leaves without evidence of what, where to, why and at what cost (spec 000).
+//! The outbound boundary: nothing leaves without evidence of what, where to, why and at what cost.
 //!
 //! ```text
 //!             policy     budget       sync                                         sync

@@ -1,4 +1,4 @@
-//! The buffer by itself: each failure of spec 000 as a directed schedule, and crashes at every effect.
+//! The buffer by itself: a directed schedule for each of P01 to P04, and crashes at every effect.
 
 use crate::support;
 
@@ -256,7 +256,7 @@ fn a_record_that_is_requeued_by_two_passes_is_yielded_once_by_the_third() {
     rig.assert_unbroken();
 }
 
-/// Spec 000, failure 1: the disk fills up while failed records are re-queued.
+/// P01: the disk fills up while failed records are re-queued.
 fn teardown_race(defects: &[&str]) -> Rig {
     let mut rig = Rig::new(plan(config(defects)));
     (1..=2).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
@@ -280,7 +280,7 @@ fn a_commit_whose_requeue_goes_to_memory_keeps_staging() {
     rig.assert_unbroken();
 }
 
-/// Spec 000, failure 2: a drain while the active log is missing and a record is only in memory.
+/// P02: a drain while the active log is missing and a record is only in memory.
 fn ghost_window(defects: &[&str]) -> Rig {
     let mut rig = Rig::new(plan(config(defects)));
     rig.world.disk.fail("create", "", 2, DiskError::NoSpace);
@@ -289,7 +289,7 @@ fn ghost_window(defects: &[&str]) -> Rig {
     rig
 }
 
-/// Spec 000, failure 3: a late commit meets the staging of another pass.
+/// P03: a late commit meets the staging of another pass.
 fn interleaved_lifecycle(defects: &[&str]) -> Rig {
     let mut rig = Rig::new(plan(config(defects)));
     rig.ingest(1);
@@ -323,7 +323,7 @@ fn staging_clobbered(defects: &[&str]) -> Rig {
 }
 
 #[test]
-fn each_failure_of_the_specification_is_harmless_in_the_correct_build() {
+fn each_directed_schedule_is_harmless_in_the_correct_build() {
     for schedule in [teardown_race, ghost_window, interleaved_lifecycle, staging_clobbered] {
         schedule(&[]).assert_unbroken();
     }

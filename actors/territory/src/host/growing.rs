@@ -172,7 +172,7 @@ impl Seat {
         steps.into_iter().for_each(|step| ctx.state(step));
     }
 
-    /// The event of the specification.
+    /// Emits `mandate.fulfillment.failed`.
     fn tell_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
         let ((reason_code, details), event) = (reason.code(), ctx.random());
         ctx.state(Fact::Unfulfilled {

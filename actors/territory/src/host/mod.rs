@@ -38,7 +38,7 @@ use std::sync::Arc;
 use storing::Capture;
 pub use storing::name;
 
-/// Requests for subgraphs that are about to join; further ones come again.
+/// Requests for subgraphs that are about to join; clients retry those that do not fit.
 const QUEUE: usize = 1_000;
 
 component::config! {
@@ -128,7 +128,7 @@ struct Seat {
     saved: u64,
     /// When the steps of its recovery ended; the first one is its start.
     steps: Vec<Time>,
-    /// The entry and the outage with which it was up.
+    /// The LSN and the outage epoch when the host began to serve.
     began: (u64, u64),
     /// Who waits for a change, by its id.
     calls: BTreeMap<u64, Call<Request>>,

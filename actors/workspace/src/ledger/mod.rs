@@ -20,7 +20,7 @@
 //!      +----------------------+                  +--> unknown: the next lock holder cuts it off
 //! ```
 //!
-//! Departures from spec 002: lines have a batch position and a checksum, since a line that parses proves nothing about
+//! Lines have a batch position and a checksum, since a line that parses proves nothing about
 //! those before it. And there is a watermark, since a new lock holder cannot see in the page cache what is durable.
 
 mod append;

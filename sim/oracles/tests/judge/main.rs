@@ -1,4 +1,4 @@
-//! Tests of each general oracle on handwritten histories, generated ones, and logs.
+//! Tests of each general oracle on model-written histories, generated ones, and logs.
 
 // Mutations may add or remove facts, so all of them take the vector.
 #![allow(clippy::ptr_arg)]

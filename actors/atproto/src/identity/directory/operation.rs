@@ -13,7 +13,7 @@ use crate::identity::key::{KeyError, PublicKey, SigningKey};
 use crate::identity::syntax::Did;
 use crate::wire::Cid;
 
-/// The specification's limit, for an operation in DAG-CBOR. The public directory's own limit is lower today.
+/// The did:plc limit for an operation in DAG-CBOR. The public directory's own limit is lower today.
 pub const OPERATION_BYTES_MAX: usize = 7_500;
 
 /// The names under which the protocol's entries are listed.

@@ -101,7 +101,7 @@ struct RawEntry<'a> {
 /// A key: the number of bytes shared with the last one, and the rest.
 type Key<'a> = (usize, &'a str);
 
-/// A store with nodes that are written by hand.
+/// A store with nodes that the test builds directly.
 #[derive(Default)]
 struct Nodes(BTreeMap<Cid, Vec<u8>>);
 

@@ -55,6 +55,7 @@ pub struct Limits {
     pub response_bytes: usize,
     /// How long a client may take for a handshake or to send a request. After twice as long a silent client is pinged, and
     /// has that long again to answer.
+    #[doc(alias = "timeout")]
     pub patience: Duration,
 }
 

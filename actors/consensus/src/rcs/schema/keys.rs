@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_those_of_the_specification() {
+    fn keys_keep_their_layout() {
         assert_eq!(&**route("7").as_ref().unwrap(), b"routes/subgraphs/7");
         assert_eq!(&**snapshot("territory-042", "a-b").as_ref().unwrap(), b"snapshots/territory-042/a-b");
         assert_eq!(snapshot_path(b"snapshots/territory-042/a-b"), Some("territory-042/a-b"));

@@ -7,7 +7,7 @@
 //!            +---+-- FAILED <---+ Fail
 //! ```
 //!
-//! In the specification's diagram, every state leads to FAILED, and from there back to PENDING. But once the route is
+//! Only the states before the route flip lead to FAILED, and from there back to PENDING. Once the route is
 //! flipped, the destination takes writes that the source never sees, and starting again from the source would lose
 //! them. So after the flip a migration only goes forward: a territory that is lost then is replaced, and the log is
 //! replayed (invariant T3, defect P40).

@@ -1,4 +1,4 @@
-//! The specification's keys and values, and the transactions that change them. None of them overwrites a change that
+//! The routing service's keys and values, and the transactions that change them. None of them overwrites a change that
 //! was made since the value was read.
 //!
 //! | key | value | meaning |

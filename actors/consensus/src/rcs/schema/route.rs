@@ -4,7 +4,7 @@ use super::{Found, Invalid, Record, create, keys, remove, replace};
 use crate::rcs::message::Transaction;
 use serde::{Deserialize, Serialize};
 
-/// Where a subgraph lives (specification 001, "RCS Key-Value Schema").
+/// Where a subgraph lives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
     /// The primary.

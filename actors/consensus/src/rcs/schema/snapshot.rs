@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A commit is one transaction over the new record, the previous one and `latest/{territory}`, so a territory has
-//! exactly one committed snapshot from the first commit on (specification 001; invariant S2).
+//! exactly one committed snapshot from the first commit on (invariant S2).
 
 use super::{Found, Invalid, Record, create, guarded, if_absent, keys, put, remove, replace, unchanged};
 use crate::rcs::message::{Step, Transaction};

@@ -1,4 +1,4 @@
-//! Histories of snapshots: short ones by hand, long ones generated.
+//! Histories of snapshots: short ones written out, long ones generated.
 
 use crate::fact::Fact;
 use crate::judges::snapshots::Snapshots;
