@@ -3,11 +3,11 @@
 # Remove FILE after a change of the sources: it does not know which build its results are from.
 # Usage: tests/defects.sh PROGRAM FILE
 set -euo pipefail
-table() { "$program" defects --table --keep "$kept" "$@"; }
+table() { "$program" defects --table --keep "$kept" "$@" | cut -d'|' -f1-7,12; }
 program=$1 kept=$2
 {
-    printf '# The table of defects\n\n`make defects` writes this page. [The proof](proof.md) explains it.\n\n## Every defect\n\n'
-    table --shrink 3s
+    printf '# The table of defects\n\n`make defects` writes this page. [Evidence](proof.md) explains it.\n\n## Every defect\n\n'
+    table
     printf '\n## The two that need threads\n\n```text\n'
     make --no-print-directory loom 2>/dev/null | grep -oE '[0-9]+ orders are right; P.*'
     printf '```\n\n## The rarest, with each strategy\n\n'

@@ -1,5 +1,5 @@
 # Sweeps new seeds and keeps one issue per cause; on a pull request, replays the open issues and sweeps what the change
-# touches. Call it from a workflow of your own, as the book's chapter "From a red night to a proven fix" shows.
+# touches. Call it from a workflow of your own, as the book's chapter "From a nightly failure to a fix" shows.
 name: night
 
 on:
