@@ -1,6 +1,6 @@
 //! A supernode as real processes on this machine: how long a write to it takes, and how much later the last proxy knows it.
 //!
-//! `make hubs` prints the table of the book's chapter and draws its plot.
+//! `make hubs` prints a table and draws its plot.
 
 #![allow(
     clippy::disallowed_types,

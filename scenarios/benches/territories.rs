@@ -1,7 +1,7 @@
 //! Territories as real processes on this machine: how long a recovery takes by the length of the log, and how long a write
 //! waits while its subgraph moves.
 //!
-//! `make territories` prints the tables of the book's chapter and draws its plots.
+//! `make territories` prints tables and draws their plots.
 
 #![allow(
     clippy::disallowed_types,
