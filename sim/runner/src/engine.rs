@@ -44,6 +44,8 @@ pub struct Engine {
     copies: Vec<Engine>,
     /// The liveness check that this engine was copied for, if any.
     pub(crate) check: Option<Check>,
+    /// The check whose copy [`Engine::step`] changes over to when it is made.
+    follows: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
     /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
@@ -125,6 +127,7 @@ impl Engine {
             checks: VecDeque::new(),
             copies: Vec::new(),
             check: None,
+            follows: None,
             healed: None,
             explains: true,
             awaited: (Vec::new(), Time::ZERO),
@@ -190,14 +193,30 @@ impl Engine {
         let next = self.world.next_event_at().map_or(limit, |next| next.min(limit));
         // Events in the same nanosecond come before a fork or a check.
         if next > Time::ZERO && self.stop_before(Time(next.0 - 1)) {
-            return;
+            return self.change_over();
         }
+        // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
+        let stop = self.next_stop().filter(|stop| *stop <= limit);
         let world = &mut self.world;
         (self.around_steps)(Some(world.events() + 1));
-        let ran = panics::caught(|| world.step_until(limit));
+        let ran = panics::caught(|| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
         if let Some(Some(progress)) = self.judged(ran) {
-            self.end_slice(until, progress);
+            if !self.stop_before(limit) {
+                self.end_slice(until, progress);
+            }
+            self.change_over();
+        }
+    }
+
+    /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
+    pub(crate) fn heading_for(self, check: Option<Check>) -> Engine {
+        Engine { follows: check, ..self }
+    }
+
+    fn change_over(&mut self) {
+        if let Some(copy) = self.copies.pop_if(|copy| copy.check == self.follows) {
+            *self = copy;
         }
     }
 
@@ -262,6 +281,11 @@ impl Engine {
     /// When the system was healed, if it was. If a copy decided the result, when that copy was healed.
     pub fn healed_at(&self) -> Option<Time> {
         self.healed.as_ref().map(|world| world.now())
+    }
+
+    /// The world right after it was healed, if it was.
+    pub(crate) fn healed(&self) -> Option<&World> {
+        self.healed.as_deref()
     }
 
     /// The simulated world.
@@ -340,6 +364,12 @@ impl Engine {
             }
         }
         self.judge.converged()
+    }
+
+    /// When the next fork or liveness check of the storm is due.
+    fn next_stop(&self) -> Option<Time> {
+        let stops = [self.forks.front().map(|fork| fork.at), self.checks.front().map(|check| check.at)];
+        stops.into_iter().flatten().min().filter(|_| matches!(self.phase, Phase::Storm(_)))
     }
 
     /// Runs to the next fork or liveness check of the storm up to `limit` and performs it; `false` if there is none. If
@@ -426,7 +456,7 @@ impl Engine {
     }
 
     /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
-    fn core(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn core(&self) -> BTreeSet<NodeId> {
         self.check.as_ref().map_or_else(|| liveness::all(&self.scenario), |check| check.core.clone())
     }
 

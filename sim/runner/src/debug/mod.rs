@@ -48,10 +48,15 @@ pub struct Answer {
 }
 
 impl Debugger {
-    /// Opens a run at its start. Fails only if the scenario's plan cannot be built.
+    /// Opens a run at its start. If it fails in a healed copy, the steps lead into that copy.
+    /// Fails only if the scenario's plan cannot be built.
     pub fn new(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
         let drawn = draw::draw(scenario, seed, LISTED, true)?;
-        let timeline = Timeline::new(run::checked(scenario, registry, &drawn));
+        let mut ahead = run::checked(scenario, registry, &draw::draw(scenario, seed, 1, false)?);
+        if !ahead.checks.is_empty() {
+            ahead.run_out();
+        }
+        let timeline = Timeline::new(run::checked(scenario, registry, &drawn).heading_for(ahead.check));
         Ok(Debugger { scenario: scenario.clone(), seed, timeline })
     }
 

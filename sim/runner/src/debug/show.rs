@@ -72,6 +72,7 @@ pub fn headline(debugger: &Debugger) -> String {
     let engine = &debugger.timeline.here.engine;
     let phase = match engine.phase() {
         Phase::Storm(until) => format!("storm until {until}"),
+        Phase::Calm(until) if engine.check.is_some() => format!("healed copy, must converge until {until}"),
         Phase::Calm(until) => format!("healed, must converge until {until}"),
         Phase::Over(end) => format!("OVER: {}", end_in_words(end)),
     };
