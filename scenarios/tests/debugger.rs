@@ -1,4 +1,4 @@
-//! Tests the debugger on a real terminal: runs the program in tmux, sends keys, and checks the screen.
+//! Tests what users do at a terminal: the debugger runs in tmux, which sends keys and shows the screen; `shrink` gets Ctrl-C.
 
 // The tests start the `stormproof` command in tmux. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
@@ -124,4 +124,25 @@ fn without_a_terminal_it_says_what_to_do() {
     let err = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2));
     assert!(err.contains("needs a terminal") && err.contains("--script FILE"), "{err}");
+}
+
+#[test]
+#[cfg(all(unix, feature = "planted"))]
+fn an_interrupted_shrink_writes_the_smallest_file_so_far() {
+    use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("interrupted-{}.toml", std::process::id()));
+    let program = || {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
+        command.current_dir(root()).stdout(Stdio::null()).stderr(Stdio::piped());
+        command
+    };
+    let search = "shrink scenarios/negative/p01_teardown_unlink.toml --seed 1 --effort 100000 --jobs 1 --out";
+    let mut child = program().args(search.split(' ')).arg(&file).spawn().unwrap();
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert!(progress.any(|line| line.unwrap().contains(" -> ")));
+    assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success());
+    assert_eq!(child.wait().unwrap().code(), Some(0));
+    assert_eq!(program().arg("replay").arg(&file).output().unwrap().status.code(), Some(1));
+    std::fs::remove_file(file).unwrap();
 }

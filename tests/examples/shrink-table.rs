@@ -1,5 +1,5 @@
 //! `make shrink-table`: shrinks the first failing runs of each planted defect, in its negative scenario and in the main
-//! one with the defect switched on, and prints their sizes before and after. If there is a handmade reproduction in
+//! one with the defect switched on, and prints their sizes before and after. If there is a model-written reproduction in
 //! `tests/optima`, the last column shows the result's cost relative to it. The cost is the number of events plus four
 //! for each part.
 
@@ -22,14 +22,14 @@ const OPTIONS: Options = Options::new(Some(Duration::from_secs(60)), 2);
 struct Row {
     shrunk: Shrunk,
     seconds: f64,
-    /// The cost of the handmade reproduction, if there is one.
-    by_hand: Option<u64>,
+    /// The cost of the model-written reproduction, if there is one.
+    baseline: Option<u64>,
 }
 
 impl Row {
-    /// The cost of the result relative to the handmade reproduction.
-    fn over_hand(&self) -> Option<f64> {
-        self.by_hand.map(|by_hand| self.shrunk.after.cost() as f64 / by_hand as f64)
+    /// The cost of the result relative to the model-written reproduction.
+    fn over_baseline(&self) -> Option<f64> {
+        self.baseline.map(|baseline| self.shrunk.after.cost() as f64 / baseline as f64)
     }
 
     /// The share of the failing run that was removed, over fault occurrences, messages, requests and events.
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
         "runs",
         "s",
         "less",
-        "/hand"
+        "/base"
     );
     let mut rows = Vec::new();
     for defect in &registry.defects {
@@ -65,12 +65,12 @@ fn main() -> ExitCode {
             eprintln!("{}: a scenario cannot be read; run this from the project's folder", defect.id);
             return ExitCode::FAILURE;
         };
-        let by_hand = by_hand(defect, &registry);
+        let baseline = baseline(defect, &registry);
         // A defect of other roles has no effect in the main scenario, and its oracle does not run there.
         let shares = |role: &str| negative.groups.iter().any(|group| group.role.name == role);
         let main = planted(defect, &registry).filter(|main| main.groups.iter().all(|group| shares(group.role.name)));
         for scenario in [Some(negative.clone()), main].into_iter().flatten() {
-            rows.extend(shrink_some(defect, &scenario, &registry, wanted, by_hand));
+            rows.extend(shrink_some(defect, &scenario, &registry, wanted, baseline));
         }
     }
     summary(&rows);
@@ -85,8 +85,8 @@ fn planted(defect: &DefectInfo, registry: &Registry) -> Option<Scenario> {
     Scenario::parse(MAIN, &text.replace("[expect]", &switched), registry).ok()
 }
 
-/// The cost of the defect's handmade reproduction, if there is one.
-fn by_hand(defect: &DefectInfo, registry: &Registry) -> Option<u64> {
+/// The cost of the defect's model-written reproduction, if there is one.
+fn baseline(defect: &DefectInfo, registry: &Registry) -> Option<u64> {
     let path = format!("tests/optima/{}.toml", defect.id.to_lowercase());
     let scenario = Scenario::load(&path, registry).ok()?;
     let (size, verdict) = shrink::measure(&scenario, registry, scenario.seed.unwrap_or(0)).ok()?;
@@ -100,7 +100,7 @@ fn shrink_some(
     scenario: &Scenario,
     registry: &Registry,
     wanted: usize,
-    by_hand: Option<u64>,
+    baseline: Option<u64>,
 ) -> Vec<Row> {
     let fails = |seed: &u64| run::run(scenario, registry, *seed, Keep::LITTLE).is_ok_and(|it| it.verdict.failed());
     let mut rows = Vec::new();
@@ -108,7 +108,7 @@ fn shrink_some(
         let started = Instant::now();
         match shrink::shrink(scenario, registry, seed, &OPTIONS, &mut |_| {}) {
             Ok(shrunk) => {
-                let row = Row { shrunk, seconds: started.elapsed().as_secs_f64(), by_hand };
+                let row = Row { shrunk, seconds: started.elapsed().as_secs_f64(), baseline };
                 line(defect, scenario, &row);
                 rows.push(row);
             }
@@ -139,7 +139,7 @@ fn line(defect: &DefectInfo, scenario: &Scenario, row: &Row) {
         pair(before.events, after.events),
         shrunk.runs,
         100.0 * row.reduction(),
-        row.over_hand().map_or(String::new(), |times| format!("{times:.2}")),
+        row.over_baseline().map_or(String::new(), |times| format!("{times:.2}")),
         if shrunk.minimal { "" } else { "  not certified" }
     );
 }
@@ -151,13 +151,13 @@ fn summary(rows: &[Row]) {
     };
     let reduction = median(rows.iter().map(Row::reduction).collect());
     let seconds = median(rows.iter().map(|row| row.seconds).collect());
-    let over_hand: Vec<f64> = rows.iter().filter_map(Row::over_hand).collect();
-    let compared = over_hand.len();
-    let over_hand = median(over_hand);
+    let over_baseline: Vec<f64> = rows.iter().filter_map(Row::over_baseline).collect();
+    let compared = over_baseline.len();
+    let over_baseline = median(over_baseline);
     let certified = rows.iter().filter(|row| row.shrunk.minimal).count();
     println!(
         "{} runs: median reduction {:.1}% of strikes, messages, requests and events; median time {seconds:.1} s; {certified} certified; \
-         median size {over_hand:.2} times the reproduction by hand ({compared} runs)",
+         median size {over_baseline:.2} times the model-written baseline ({compared} runs)",
         rows.len(),
         100.0 * reduction
     );

@@ -16,6 +16,9 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use std::sync::Arc;
 
+/// A seed halves or doubles the usual times of a fault up to this often.
+const FAULT_OCTAVES: u64 = 2;
+
 /// A scenario with one seed's decisions: everything needed to build a world.
 #[derive(Clone)]
 pub struct Drawn {
@@ -93,7 +96,7 @@ impl Draws {
 
 /// A uniform number below `bound`.
 pub(crate) fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
-    assert!(bound > 0, "no number lies below zero");
+    assert!(bound > 0, "`bound` must be greater than 0");
     ((u128::from(rng.next_u64()) * u128::from(bound)) >> 64) as u64
 }
 
@@ -164,7 +167,7 @@ fn draw_faults(scenario: &Scenario, draws: Draws, present: &mut [bool]) -> Vec<F
         };
         written(ask, &mut spec);
         budget::cut(scenario, draws, &mut spec);
-        *exists &= !spec.targets.is_empty();
+        *exists &= !spec.targets.is_empty() && spec.limit > 0;
         if !*exists {
             spec.limit = 0;
         }
@@ -175,8 +178,8 @@ fn draw_faults(scenario: &Scenario, draws: Draws, present: &mut [bool]) -> Vec<F
 
 /// Varies a fault's usual frequency, duration and severity.
 fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
-    spec.every = stretched(rng, spec.every, 2);
-    spec.lasts = stretched(rng, spec.lasts, 2);
+    spec.every = stretched(rng, spec.every, FAULT_OCTAVES);
+    spec.lasts = stretched(rng, spec.lasts, FAULT_OCTAVES);
     if spec.chance_ppm > 0 {
         let cap = if spec.kind == FaultKind::ClockDrift { 200_000 } else { 1_000_000 };
         spec.chance_ppm = rounded(scaled(rng, u64::from(spec.chance_ppm), 2)).clamp(1, cap) as u32;
@@ -187,10 +190,20 @@ fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
     spec
 }
 
+/// The least and the most that a seed can make of a fault's usual span.
+pub(crate) fn stretch_of(usual: Span) -> Span {
+    let shortest = ending_at(usual, nanos(usual.most) >> FAULT_OCTAVES);
+    Span { least: shortest.least, most: ending_at(usual, nanos(usual.most).max(1) << FAULT_OCTAVES).most }
+}
+
 /// Scales both ends of a span by the same factor, from `2^-power` to `2^power`.
 fn stretched(rng: &mut ChaCha8Rng, span: Span, power: u64) -> Span {
-    let before = nanos(span.most).max(1);
-    let after = rounded(scaled(rng, before, power)).max(1);
+    ending_at(span, scaled(rng, nanos(span.most).max(1), power))
+}
+
+/// Scales a span so that it ends at about `most` nanoseconds.
+fn ending_at(span: Span, most: u64) -> Span {
+    let (before, after) = (nanos(span.most).max(1), rounded(most).max(1));
     let least = u128::from(nanos(span.least)) * u128::from(after) / u128::from(before);
     Span { least: Duration::from_nanos(rounded(least as u64)), most: Duration::from_nanos(after) }
 }
@@ -251,6 +264,15 @@ fn turn(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
         1 => high,
         _ => scaled(rng, knob.default.max(1), 3),
     };
+    legal(knob, value)
+}
+
+/// The least and the most that a seed can make of a knob that the file leaves open.
+pub(crate) fn reach(knob: &Knob) -> Bounds {
+    Bounds { least: legal(knob, knob.default / 8), most: legal(knob, knob.default.max(1).saturating_mul(8)) }
+}
+
+fn legal(knob: &Knob, value: u64) -> u64 {
     let value = if matches!(knob.unit, Unit::Time | Unit::Rate) { rounded(value) } else { value };
     value.clamp(knob.least, knob.most)
 }
@@ -292,6 +314,22 @@ mod tests {
         let mut rng = Draws { seed: 3 }.stream("turn");
         let drawn: Vec<u64> = (0..500).map(|_| turn(&knob, &mut rng)).collect();
         assert!(drawn.iter().all(|value| (4..=50).contains(value)) && drawn.contains(&4) && drawn.contains(&50));
+    }
+
+    #[test]
+    fn drawn_knobs_and_times_stay_within_what_is_stated_for_them() {
+        let mut rng = Draws { seed: 4 }.stream("reach");
+        let knobs = [Knob::count("n", "", 0, 0, 50), Knob::millis("t", "", 333, 1, 9_000), Knob::flag("f", "", true)];
+        for _ in 0..500 {
+            for knob in &knobs {
+                assert!((reach(knob).least..=reach(knob).most).contains(&turn(knob, &mut rng)), "{}", knob.name);
+            }
+            for usual in FaultKind::ALL.map(|kind| kind.usual(Vec::new())) {
+                let drawn = varied(usual.clone(), &mut rng);
+                assert!(drawn.every.least >= stretch_of(usual.every).least, "{drawn:?}");
+                assert!(drawn.lasts.most <= stretch_of(usual.lasts).most, "{drawn:?}");
+            }
+        }
     }
 
     #[test]

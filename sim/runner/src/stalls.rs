@@ -1,10 +1,10 @@
-//! Explains why a run did not converge: finds the processes that keep sending without getting an answer.
+//! Explains why a run did not converge: finds the processes that keep sending without getting a reply.
 //!
 //! Repeats the last phase of the run with a full trace, and analyses that.
 
 use contract::time::Duration;
 use contract::{NodeId, ProcessId, Time};
-use kernel::{Traffic, World};
+use kernel::{Progress, Traffic, World};
 use std::collections::BTreeSet;
 
 /// How much of the run's end is analysed.
@@ -18,8 +18,8 @@ const LINES_MAX: usize = 8;
 
 /// Sentences about who waits for whom. `healed` is the world at the start of the last phase, `end` the one at its end.
 pub fn explain(healed: World, end: &World, core: &BTreeSet<NodeId>) -> Vec<String> {
-    let lines = in_vain(healed, end, core).unwrap_or_default();
-    [lines, capped(end.waiting(), "that do not simply run")].concat()
+    let lines = last_unanswered(healed, end, core).unwrap_or_default();
+    [lines, capped(end.waiting(), "that are not running normally")].concat()
 }
 
 /// The first lines, and how many more there are.
@@ -30,33 +30,54 @@ fn capped(mut lines: Vec<String>, of: &str) -> Vec<String> {
     lines
 }
 
-/// Sentences about messages sent in vain. `None` if the run cannot be repeated, because a fault was injected by hand.
-fn in_vain(mut world: World, end: &World, core: &BTreeSet<NodeId>) -> Option<Vec<String>> {
+/// Messages from one process to another that got no reply, or that mostly did not arrive.
+struct Unanswered {
+    traffic: Traffic,
+    /// Whether anything came back.
+    answered: bool,
+}
+
+/// Sentences about unanswered messages. `None` if the run cannot be repeated, because a fault was injected by hand.
+fn last_unanswered(mut world: World, end: &World, core: &BTreeSet<NodeId>) -> Option<Vec<String>> {
     let since = Time(end.now().0.saturating_sub(LOOK_BACK.as_nanos() as u64)).max(world.now());
     let _ = world.run_until(since);
-    world.keep_whole_trace();
-    let first = world.events();
-    while world.now() < end.now() && world.events() - first < EVENTS_MAX {
-        let _ = world.run_until((world.now() + SLICE).min(end.now()));
-    }
+    let found = unanswered(&mut world, end.now(), core);
     if world.now() == end.now() && world.fingerprint() != end.fingerprint() {
         return None;
     }
-    let plan = end.plan();
-    let node_of = |process: ProcessId| plan.processes[process.0 as usize].node;
-    let traffic = world.traffic(since);
-    let answered: BTreeSet<(ProcessId, ProcessId)> =
-        traffic.iter().filter(|it| it.delivered > 0).map(|it| (it.to, it.from)).collect();
-    let mut vain: Vec<(&Traffic, bool)> = traffic.iter().map(|it| (it, answered.contains(&(it.from, it.to)))).collect();
-    let is_vain = |it: &Traffic, answered: bool| !answered || it.lost + it.held > it.delivered;
-    vain.retain(|(it, answered)| core.contains(&node_of(it.from)) && is_vain(it, *answered));
-    vain.sort_by_key(|(it, _)| std::cmp::Reverse((it.lost + it.held, it.delivered)));
     let span = world.now().since(since);
-    if vain.is_empty() {
-        return Some(vec![format!("nobody sent anything in vain in the last {} s", span.as_secs_f64())]);
+    if found.is_empty() {
+        return Some(vec![format!("no request is unanswered in the last {} s", span.as_secs_f64())]);
     }
-    let lines = vain.iter().map(|(it, answered)| sentence(&world, it, *answered, span)).collect();
+    let lines = found.iter().map(|it| sentence(&world, &it.traffic, it.answered, span)).collect();
     Some(capped(lines, "pairs of processes"))
+}
+
+/// Lets a stalled world run on for a while, and returns what its core sends without getting a reply.
+pub(crate) fn unanswered_from_now(mut world: World, core: &BTreeSet<NodeId>) -> Vec<Traffic> {
+    let until = world.now() + LOOK_BACK;
+    unanswered(&mut world, until, core).into_iter().map(|it| it.traffic).collect()
+}
+
+/// Runs the world with a full trace. The pairs with the most undelivered messages come first.
+fn unanswered(world: &mut World, until: Time, core: &BTreeSet<NodeId>) -> Vec<Unanswered> {
+    world.keep_whole_trace();
+    let (since, first) = (world.now(), world.events());
+    while world.now() < until && world.events() - first < EVENTS_MAX {
+        if world.run_until((world.now() + SLICE).min(until)) == Progress::Exhausted {
+            break;
+        }
+    }
+    let all = world.traffic(since);
+    let replies: BTreeSet<(ProcessId, ProcessId)> =
+        all.iter().filter(|it| it.delivered > 0).map(|it| (it.to, it.from)).collect();
+    let of_core = all.into_iter().filter(|it| core.contains(&world.plan().processes[it.from.0 as usize].node));
+    let mut found: Vec<Unanswered> = of_core
+        .map(|traffic| Unanswered { traffic, answered: replies.contains(&(traffic.from, traffic.to)) })
+        .collect();
+    found.retain(|it| !it.answered || it.traffic.lost + it.traffic.held > it.traffic.delivered);
+    found.sort_by_key(|it| std::cmp::Reverse((it.traffic.lost + it.traffic.held, it.traffic.delivered)));
+    found
 }
 
 fn sentence(world: &World, it: &Traffic, answered: bool, span: Duration) -> String {

@@ -237,8 +237,9 @@ impl Verdict {
     /// Marks a run that passed as vacuous if a requested fault never took effect or an oracle judged nothing.
     fn vacuous(&mut self, judge: &Judge) {
         let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
-        let unmet = unmet
-            .map(|(kind, count)| format!("fault {} was asked for {} times and met nobody", kind.name(), count.asked));
+        let unmet = unmet.map(|(kind, count)| {
+            format!("fault {} was requested {} times and never took effect", kind.name(), count.asked)
+        });
         let idle = judge.idle_oracles();
         self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
         self.idle = idle.into_iter().map(Name::from).collect();

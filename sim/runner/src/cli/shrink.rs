@@ -7,7 +7,9 @@ use crate::console::{Console, Tone};
 use crate::exit::Exit;
 use crate::parallel;
 use crate::scenario::Scenario;
-use crate::shrink::{self, Options, Progress, Shrunk};
+use crate::shrink::{self, Annotated, Options, Progress, Shrunk};
+use crate::sweep::interrupt::Interrupt;
+use crate::token::quoted_for_shell;
 use crate::units;
 use clap::Args;
 use contract::Time;
@@ -22,7 +24,7 @@ pub struct ShrinkArgs {
     /// Writes the shrunk scenario to this file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Stops the search after this long; the file then says that it may not be the smallest.
+    /// Stops the search after this long, as Ctrl-C does; the file then says that it may not be the smallest.
     #[arg(long, default_value = "60s", value_parser = units::duration)]
     time: Duration,
     /// How hard to look for a smaller file after the first minimal one; 0 takes the first. The file is the same on
@@ -44,6 +46,7 @@ pub struct ShrinkArgs {
 pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let options = Options { time: Some(args.time), jobs: parallel::threads(args.jobs), effort: args.effort };
+    let interrupt = Interrupt::listen().map_err(|error| session.broken(format!("cannot handle Ctrl-C: {error}")))?;
     let started = Instant::now();
     let console = &mut *session.console;
     let mut told = None;
@@ -53,12 +56,18 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let shrunk = shrink::shrink(&scenario, session.registry, seed, &options, &mut tell).map_err(|refusal| {
+    let result = shrink::until(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let Annotated { shrunk, stall } = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         refusal.exit
     })?;
+    if let Some(stall) = stall {
+        session.console.note(stall);
+    }
     if let Some(path) = &args.out {
-        session.write(path, shrunk.text.as_bytes())?;
+        // The disk may have filled up during the search.
+        let rescue = format!("the shrunk scenario:\n{}", shrunk.text);
+        session.write(path, shrunk.text.as_bytes()).inspect_err(|_| session.console.note(rescue))?;
     }
     if let Some(file) = &args.record {
         record::shrunk(session, file, &shrunk, args.out.as_deref())?;
@@ -94,11 +103,14 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, s
         console.say(line);
     }
     if shrunk.minimal {
-        console.say_as(Tone::Good, "certified 1-minimal: no single removal still fails");
+        console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
-        console.say_as(Tone::Doubtful, "not certified: the time was up, this is the smallest so far (see --time)");
+        console.say_as(
+            Tone::Doubtful,
+            "not certified: the search was stopped, and this is the smallest so far (see --time)",
+        );
     }
-    session.say_command("replay: ", &format!("replay {file}"));
+    session.say_command("replay: ", &format!("replay {}", quoted_for_shell(&file)));
 }
 
 /// The signature, and the sizes before and after, one per line.

@@ -124,8 +124,8 @@ pub const TOP: &[Key] = keys! {
     workload: Form::Workloads, "The clients that drive the system, with their knobs.";
     fault: Form::Tables(FAULT), "What goes wrong.";
     budget: Form::Table(BUDGET), "How much durable data the faults may destroy.";
-    expect: Form::Table(EXPECT), "Who judges, and what a negative scenario must find.";
-    seed: Form::Integer(0, MANY), "The seed of `run` and `replay` when none is given.";
+    expect: Form::Table(EXPECT), "The oracles, and what a negative scenario must find.";
+    seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
     seeds: Form::Seeds, "The seeds of `sweep` when none are given.";
     forks: Form::Text, "Where other seeds take over: MOMENT.SEED, the moment in nanoseconds, several joined by +.";
 };
@@ -205,10 +205,10 @@ pub const FAULT: &[Key] = keys! {
     relief: Form::Span, "Another word for `lasts`.";
     chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
     amount: Form::Span, "How late or how far off.";
-    limit: Form::Integer(1, u32::MAX as u64), "At most this many occurrences.";
+    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the fault off.";
     key: Form::Integer(0, u32::MAX as u64), "Keys its draws in place of its position in the file.";
-    occurrences: Form::Occurrences, "Only these strike, the first being 1; the others pass in silence.";
-    messages: Form::Identities, "Only the messages of these identities are met.";
+    occurrences: Form::Occurrences, "Only these strike, the first being 1; the others are skipped.";
+    messages: Form::Identities, "Only the messages of these identities are affected.";
 };
 
 /// `[budget]`
@@ -220,7 +220,7 @@ pub const BUDGET: &[Key] = keys! {
 
 /// `[expect]`
 pub const EXPECT: &[Key] = keys! {
-    oracles: Form::Names(Vocabulary::Oracle), "The judges of this scenario; every known one if left out.";
+    oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; every known one if left out.";
     reached: Form::Marks, "Kinds of marks that some run must reach; otherwise the sweep proves nothing.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
@@ -241,7 +241,7 @@ impl Form {
         let (words, example) = match self {
             Form::Text => ("text", "\"disk fills, then the power goes\""),
             Form::File => ("the path of a scenario file", "\"../fast/edge_custody.toml\""),
-            Form::Integer(least, MANY) => return (format!("a whole number from {least}"), "500".into()),
+            Form::Integer(least, MANY..) => return (format!("a whole number from {least}"), "500".into()),
             Form::Integer(least, most) => return (format!("a whole number from {least} to {most}"), "500".into()),
             Form::Numbers(least, _) => {
                 return (format!("a whole number from {least} or a span of them"), "\"100..5000\"".into());

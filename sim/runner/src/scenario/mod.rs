@@ -47,7 +47,7 @@ pub struct Scenario {
     pub faults: Vec<FaultAsk>,
     /// How much durable data may be destroyed.
     pub budget: Budget,
-    /// The judges, and what they must find.
+    /// The oracles, and what they must find.
     pub expect: Expect,
     /// The default seed of `run`.
     pub seed: Option<u64>,
@@ -156,6 +156,11 @@ pub struct FaultAsk {
 }
 
 impl FaultAsk {
+    /// Whether `limit = 0` switches it off.
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.limit == Some(0)
+    }
+
     /// The same fault with the values that a seed drew for it.
     pub fn drawn(&self, spec: &FaultSpec) -> FaultAsk {
         let takes = parse_fault::strengths(spec.kind);
@@ -183,10 +188,10 @@ pub struct Budget {
     pub unsurvivable: bool,
 }
 
-/// The judges, and what a negative scenario must find.
+/// The oracles, and what a negative scenario must find.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expect {
-    /// The judges; empty for all.
+    /// The oracles; empty for all.
     pub oracles: Vec<&'static str>,
     /// Kinds of marks that some run of a sweep must reach.
     pub reached: Vec<String>,

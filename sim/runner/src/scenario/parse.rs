@@ -120,7 +120,7 @@ fn read_knobs(top: &Section<'_>, groups: &mut [Group]) {
         let Some(role) = system_role(&tables, name, place.clone()) else { continue };
         let Some(group) = groups.iter_mut().find(|group| group.role.name == name) else {
             let help = format!("add it: nodes = {{ {name} = 1 }}");
-            top.push(format!("the scenario has no node of role `{name}`"), place, "knobs for nobody", Some(help));
+            top.push(format!("the scenario has no node of role `{name}`"), place, "no node has this role", Some(help));
             continue;
         };
         let Some(knobs) = top.open("knobs", value, &[]) else { continue };
@@ -156,7 +156,7 @@ fn check_limits(top: &Section<'_>, limits: &Limits) {
     for (name, time) in [("safety", limits.safety), ("liveness", limits.liveness)] {
         if time == Duration::ZERO {
             let place = top.key_place("limits").unwrap_or_else(|| top.place.clone());
-            top.push(format!("`{name}` must be longer than nothing"), place, "here", None);
+            top.push(format!("`{name}` must be greater than zero"), place, "here", None);
         }
     }
 }

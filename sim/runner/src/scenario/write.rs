@@ -144,7 +144,8 @@ fn counts(roles: impl Iterator<Item = (&'static str, usize)>) -> Option<String> 
 fn comment(text: &mut String, lines: &[String]) {
     for line in lines {
         text.push_str(if line.is_empty() { "#" } else { "# " });
-        text.push_str(line);
+        // A panic's message may hold anything, and a line break would end the comment.
+        text.extend(line.chars().map(|c| if c.is_control() { ' ' } else { c }));
         text.push('\n');
     }
 }

@@ -1,6 +1,7 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
 use super::Shrunk;
+use super::failure::PATIENCE;
 use crate::run::Finished;
 use crate::scenario::Scenario;
 use crate::scenario::write::Comments;
@@ -11,14 +12,27 @@ use kernel::Decision;
 const WIDTH: usize = 116;
 
 /// The comments of the file; `last` is the run of the shrunk scenario.
-pub fn comments(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Comments {
+pub fn comments(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>) -> Comments {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
-    Comments { head: head(origin, shrunk, last), faults }
+    Comments { head: head(origin, shrunk, last, stall), faults }
 }
 
-fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Vec<String> {
+/// What the longer limit has shown about a stall.
+pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
+    let longer = seconds(nanos(origin.limits.liveness).saturating_mul(PATIENCE.into()));
+    if is_stuck {
+        format!("Stuck, not slow: it also fails with {longer} to converge.")
+    } else {
+        format!(
+            "Slow, not stuck: the original run converges within {longer}. If that is acceptable, raise `limits.liveness`."
+        )
+    }
+}
+
+fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
+    lines.extend(stall.into_iter().flat_map(wrapped));
     let rows = shrunk.before.rows().into_iter().zip(shrunk.after.rows());
     let left = rows.filter(|((_, before), _)| *before > 0).map(|((name, before), (_, after))| {
         if before == after { format!("{name} {before}") } else { format!("{name} {before} -> {after}") }
@@ -28,16 +42,19 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Vec<String> {
     let runs = shrunk.runs;
     lines.extend(wrapped(&if shrunk.minimal {
         format!(
-            "Certified 1-minimal by {runs} runs: with one fault, occurrence, message, request, node, knob or departure \
-             of timing less, or a storm shorter by 100ms, it no longer fails this way, or a knob less makes its run longer."
+            "Certified 1-minimal by {runs} runs: no single fault, occurrence, message, request, client or knob can go \
+             without losing the failure, lengthening the run or leaving what the original scenario allows."
         )
     } else {
-        format!("Not certified 1-minimal: the time was up after {runs} runs. This is the smallest so far.")
+        format!("Not certified 1-minimal: the search was stopped after {runs} runs. This is the smallest so far.")
     }));
     lines
 }
 
 fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
+    if scenario.faults[slot as usize].is_disabled() {
+        return wrapped("Never occurs. It keeps the moments at which copies of the run are healed as they were.");
+    }
     let world = &last.world;
     let mine: Vec<&Decision> = world.decisions().iter().filter(|decision| decision.slot == slot).collect();
     let fired = world.slot_counts()[slot as usize].fired;

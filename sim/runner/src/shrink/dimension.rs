@@ -1,6 +1,6 @@
 //! The dimensions along which a scenario can be reduced, and how to remove items from each.
 
-use crate::scenario::{FaultAsk, Hardware, Scenario};
+use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
@@ -61,9 +61,8 @@ pub const FORKS: Dimension =
 pub const FAULTS: Dimension =
     list("faults", |scenario| scenario.faults.len(), |scenario, gone| drop(scenario.faults.drain(gone.clone())));
 
-/// Nodes; the last ones of a role are removed first.
-pub const NODES: Dimension =
-    list("nodes", |scenario| scenario.groups.iter().map(|group| group.count).sum(), remove_nodes);
+/// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
+pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 
 /// Workload operations beyond the first.
 pub const REQUESTS: Dimension = Dimension {
@@ -99,7 +98,7 @@ pub const STORM: Dimension = Dimension {
     count: |scenario| (nanos(scenario.limits.safety).saturating_sub(1) / STORM_STEP) as usize,
     remove: |scenario, gone| {
         let steps = nanos(scenario.limits.safety).div_ceil(STORM_STEP) - gone.len() as u64;
-        scenario.limits.safety = Duration::from_nanos(steps.max(1) * STORM_STEP);
+        scenario.limits.safety = Duration::from_nanos(steps.max(1).saturating_mul(STORM_STEP));
     },
 };
 
@@ -135,11 +134,15 @@ fn remove_named<T: Ord>(
     });
 }
 
+fn spare(group: &Group) -> usize {
+    if group.role.kind == RoleKind::Workload { group.count.saturating_sub(1) } else { 0 }
+}
+
 fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
     let before = scenario.clone();
     let mut first = 0;
     for group in &mut scenario.groups {
-        let end = first + group.count;
+        let end = first + spare(group);
         group.count -= gone.end.min(end).saturating_sub(gone.start.max(first));
         first = end;
     }
@@ -147,7 +150,7 @@ fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
 }
 
 /// Renumbers the nodes after groups have shrunk, and removes faults that refer only to nodes that are gone.
-pub fn settle(before: &Scenario, after: &mut Scenario) {
+fn settle(before: &Scenario, after: &mut Scenario) {
     let old = before.node_names();
     let new = after.node_names();
     let moved = |node: &NodeId| {
@@ -158,16 +161,13 @@ pub fn settle(before: &Scenario, after: &mut Scenario) {
         let had_peers = !fault.peers.is_empty();
         fault.targets = fault.targets.iter().filter_map(moved).collect();
         fault.peers = fault.peers.iter().filter_map(moved).collect();
+        // The parser drops a target whose only peer is itself.
+        fault.targets.retain(|target| fault.peers != [*target]);
         !fault.targets.is_empty() && fault.peers.is_empty() != had_peers
     });
-    let groups = after.groups.iter().zip(&after.budget.damage).filter(|(group, _)| group.count > 0);
-    after.budget.damage = groups.map(|(group, damage)| group.count.min(*damage)).collect();
-    after.groups.retain(|group| group.count > 0);
-}
-
-/// Whether the scenario still has a system node, without which it cannot be written as a file.
-pub fn has_system(scenario: &Scenario) -> bool {
-    scenario.groups.iter().any(|group| group.role.kind == RoleKind::System)
+    for (group, damage) in after.groups.iter().zip(&mut after.budget.damage) {
+        *damage = group.count.min(*damage);
+    }
 }
 
 /// Each entry resets one setting that makes a run uneven even without faults. Spans shrink to their minimum; other

@@ -3,8 +3,10 @@
 use crate::draw::Drawn;
 use crate::scenario::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm};
 use crate::units::Bounds;
+use contract::time::Duration;
+use kernel::Span;
 
-/// The scenario with everything in `drawn` written out; the same seed gives the same run.
+/// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
 pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     let mut explicit = scenario.clone();
     explicit.seed = Some(drawn.seed);
@@ -20,12 +22,35 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups = drawn_knobs.map(|(group, knobs)| Group { set: turned(group, knobs), ..group.clone() }).collect();
-    let slots = scenario.faults.iter().zip(&drawn.settings.faults).enumerate();
-    let present = slots.filter(|(slot, (_, spec))| drawn.present[*slot] && spec.limit > 0 && !spec.targets.is_empty());
-    explicit.faults = present
-        .map(|(slot, (ask, spec))| FaultAsk { key: Some(spec.key.unwrap_or(slot as u32)), ..ask.drawn(spec) })
-        .collect();
+    // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
+    for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
+        *fault = match drawn.present[slot] {
+            true => FaultAsk { key: Some(drawn.settings.fault_key(slot)), ..fault.drawn(spec) },
+            false => disabled(fault, scenario.quiet()),
+        };
+    }
+    // No copy is healed before the earliest `every` of a file, and writing the drawn ones out must not move that moment.
+    if liveness && !explicit.faults.iter().any(FaultAsk::is_disabled) {
+        explicit.faults.extend(scenario.faults.first().map(|fault| disabled(fault, scenario.quiet())));
+    }
     explicit
+}
+
+/// A fault that never occurs, but keeps [`Scenario::quiet`] at `quiet`.
+fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
+    FaultAsk {
+        limit: Some(0),
+        every: (!quiet.is_zero()).then(|| Span::exactly(quiet)),
+        scripted: false,
+        after: None,
+        lasts: None,
+        chance_ppm: None,
+        amount: None,
+        key: None,
+        occurrences: None,
+        messages: None,
+        ..fault.clone()
+    }
 }
 
 /// The knobs that are not at their default.

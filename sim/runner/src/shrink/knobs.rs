@@ -1,24 +1,27 @@
-//! Sets knobs to their limits if that makes the failing run shorter. An engineer who writes a reproduction by hand does
-//! not wait three seconds for a deadline that could be half a second.
+//! Sets knobs to the ends of their allowed ranges if that makes the failing run shorter: a reproduction need not wait
+//! three seconds for a timeout that could be half a second.
 //!
 //! A knob that is set is one more thing to read, so it has to save at least [`PRICE`] events.
 
+use super::envelope::Floor;
 use super::search::Search;
-use crate::scenario::Scenario;
+use crate::scenario::{FaultAsk, Scenario};
 use crate::units::Bounds;
 use contract::knobs::{Knob, Unit};
-use contract::time::{Duration, nanos};
+use contract::time::Duration;
 use kernel::Span;
 
 /// How many events one fault, operation, node, knob or departure of timing is worth.
 pub const PRICE: u64 = 4;
-/// How many times its default a knob is set to, at most. Its own limit may stand for a world that takes minutes to build.
-const MOST_TIMES: u64 = 16;
 /// Divisors for the times of the faults: if a knob shortens the whole run, the faults have to move with it.
-const SCALES: [u64; 7] = [1, 2, 4, 8, 16, 64, 256];
+const SCALES: [u32; 7] = [1, 2, 4, 8, 16, 64, 256];
 
 /// Tunes one knob after another until none makes the run shorter.
 pub fn tune(search: &mut Search<'_>) -> bool {
+    if search.bench.failure.is_stall() {
+        // A system does the least before it is healed if its timers are as slow as they get, and then it may never finish.
+        return false;
+    }
     search.tuned = true;
     let mut changed = false;
     let mut at = 0;
@@ -47,13 +50,14 @@ fn turn(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
     let Some(events_max) = search.failing.events.checked_sub(price) else { return false };
     let now = set.unwrap_or(knob.default);
     let base = search.current.clone();
-    let most = knob.default.max(1).saturating_mul(MOST_TIMES).min(knob.most);
-    let fewer = (is_few(knob) && now > knob.least + 1).then(|| now - 1);
-    let values = [knob.least, most].into_iter().chain(fewer).filter(move |value| *value != now);
+    let envelope = search.envelope();
+    let Bounds { least, most } = envelope.range(group, knob);
+    let fewer = (is_few(knob) && now > least + 1).then(|| now - 1);
+    let values = [least, most].into_iter().chain(fewer).filter(move |value| *value != now);
     let candidates = values.flat_map(|value| SCALES.map(|scale| (value, scale))).map(move |(value, scale)| {
         let mut scenario = base.clone();
         scenario.groups[group].set.insert(knob.name, Bounds::exactly(value));
-        sooner(&mut scenario, scale);
+        scenario.faults = base.faults.iter().map(|it| sooner(it, envelope.floor(&base, it), scale)).collect();
         scenario
     });
     let found = search.bench.first_within(events_max, candidates);
@@ -65,11 +69,14 @@ pub(super) fn is_few(knob: &Knob) -> bool {
     knob.unit == Unit::Count && knob.most <= 8
 }
 
-/// Makes all scripted faults strike earlier and last less long.
-fn sooner(scenario: &mut Scenario, scale: u64) {
-    let scaled = |span: Span| Span::exactly(Duration::from_nanos((nanos(span.least) / scale).max(1)));
-    for fault in scenario.faults.iter_mut().filter(|fault| fault.scripted) {
-        fault.every = fault.every.map(scaled);
-        fault.lasts = fault.lasts.map(scaled);
+/// Makes a scripted fault strike earlier and last less long.
+fn sooner(fault: &FaultAsk, floor: Floor, scale: u32) -> FaultAsk {
+    let scaled =
+        |span: Span, least: Duration| Span::exactly((span.least / scale).max(least).max(Duration::from_nanos(1)));
+    let mut fault = fault.clone();
+    if fault.scripted {
+        fault.every = fault.every.map(|at| scaled(at, floor.first));
+        fault.lasts = fault.lasts.map(|lasts| scaled(lasts, floor.lasts));
     }
+    fault
 }

@@ -3,29 +3,35 @@
 //! ```text
 //! file, seed ─▶ explicit ─▶ coarse ─▶ redraw ─▶ freeze ─▶ rounds ─▶ script ─▶ knobs ───▶ rounds ─▶ certified file
 //!               what was    faults,   fewer     only what  delta     one `at`   knobs to   until no
-//!               drawn is    nodes,    requests  struck     debugging an         shorten    single removal
+//!               drawn is    clients,  requests  struck     debugging an         shorten    single removal
 //!               written     work      at once   strikes              occurrence the run    still fails
 //! ```
 //!
 //! The search is repeated from several starting points. Some of them are the shortest of thousands of small runs at other
 //! seeds.
 //!
-//! Every candidate is an ordinary scenario. It counts only if it fails with the signature of the first run (oracle,
-//! invariant and the shape of the facts), so the search cannot drift to another defect. Results are taken in the order
-//! of the candidates, so they do not depend on the number of threads.
+//! The result must fail with the bug and pass with the fix, although the search never sees the fix. So a candidate counts
+//! only if the original file allows it (`envelope`), its work can be finished (`control`), and it fails with the signature
+//! of the first run and, if that is a stall, with the same waits (`stall`). Results are taken in the order of the
+//! candidates, so they do not depend on the number of threads.
 
 mod comment;
+mod control;
 mod dimension;
 mod elsewhere;
+mod envelope;
 mod explicit;
+mod failure;
 mod knobs;
 mod redraw;
 mod script;
 mod search;
 mod size;
+mod stall;
 mod trial;
 
 pub use dimension::{DIMENSIONS, Dimension, Shape};
+pub use explicit::explicit;
 pub use size::Size;
 
 use crate::draw;
@@ -37,7 +43,10 @@ use crate::scenario::write::write;
 use crate::verdict::Verdict;
 use contract::plan::PlanError;
 use contract::time::Duration;
+use failure::Failure;
 use search::Search;
+use std::sync::atomic::AtomicBool;
+use trial::Bench;
 
 /// Options of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +119,24 @@ pub fn shrink(
     options: &Options,
     tell: &mut dyn FnMut(Progress),
 ) -> Result<Shrunk, Refusal> {
+    until(&AtomicBool::new(false), scenario, registry, seed, options, tell).map(|result| result.shrunk)
+}
+
+/// A result, with what its file says about a stall.
+pub(crate) struct Annotated {
+    pub shrunk: Shrunk,
+    pub stall: Option<String>,
+}
+
+/// Like [`shrink`], but ends with the smallest scenario so far when `stop` is set.
+pub(crate) fn until(
+    stop: &AtomicBool,
+    scenario: &Scenario,
+    registry: &Registry,
+    seed: u64,
+    options: &Options,
+    tell: &mut dyn FnMut(Progress),
+) -> Result<Annotated, Refusal> {
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
@@ -118,23 +145,24 @@ pub fn shrink(
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
     let before = Size::of(scenario, &drawn, &first);
-    let mut start = explicit::explicit(scenario, &drawn);
+    let mut start = explicit(scenario, &drawn);
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());
-    let search = Search::new(start, registry, &first.verdict, options, tell);
-    let mut search = search.ok_or_else(|| Refusal {
+    let (failure, failing) = Failure::new(scenario, &start, registry, &first.verdict).ok_or_else(|| Refusal {
         exit: Exit::NotDeterministic,
         why: format!(
-            "seed {seed} of {path} fails with `{signature}`, but not when its draws are written out: check it with \
+            "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
              `stormproof run {path} --seed {seed} --check-determinism`",
             path = scenario.path
         ),
     })?;
+    let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
+    let mut search = Search::new(Bench::new(failure, options, stop), start, failing, options.effort, tell);
     let minimal = search.run();
-    let (result, runs, text, oracle) = (search.current, search.bench.runs, String::new(), first.verdict.oracle);
+    let (result, runs, text, oracle) = (search.current, search.bench.runs, String::new(), first.verdict.oracle.clone());
     let found = Shrunk { scenario: result, text, signature, oracle, seed, before, after: before, runs, minimal };
-    finish(scenario, registry, found)
+    Ok(Annotated { shrunk: finish(scenario, registry, found, stall.as_deref())?, stall })
 }
 
 /// The size of a run and its verdict. Fails only if the plan cannot be built.
@@ -145,17 +173,17 @@ pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(S
 }
 
 /// Writes the file, reads it back and runs it, to make sure that it reproduces the failure.
-fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk) -> Result<Shrunk, Refusal> {
+fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Option<&str>) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not say what was run: {why}");
         Refusal { exit: Exit::NotDeterministic, why }
     };
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
-    let drawn = draw::draw(&shrunk.scenario, seed, Keep::ALL.trace, false).map_err(unbuilt)?;
+    let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
     let last = run::run_drawn(&shrunk.scenario, registry, &drawn);
     shrunk.after = Size::of(&shrunk.scenario, &drawn, &last);
-    shrunk.text = write(&shrunk.scenario, &comment::comments(origin, &shrunk, &last));
+    shrunk.text = write(&shrunk.scenario, &comment::comments(origin, &shrunk, &last, stall));
     let read = Scenario::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
     let again = run::run(&shrunk.scenario, registry, seed, Keep::LITTLE).map_err(unbuilt)?.verdict;

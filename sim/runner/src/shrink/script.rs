@@ -1,6 +1,7 @@
 //! Turns each remaining occurrence into a scripted fault: when, where and for how long.
 
 use super::search::Search;
+use super::trial::Strike;
 use crate::scenario::{FaultAsk, Scenario};
 use contract::time::{Duration, nanos};
 use kernel::{Decision, Scope, Span};
@@ -14,10 +15,12 @@ const UNITS: [u64; 4] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000];
 pub fn script(search: &mut Search<'_>) -> bool {
     let mut changed = false;
     let mut at = 0;
-    while let Some(&(decision, lasts)) = search.failing.struck.get(at) {
+    while let Some(&Strike { decision, lasts }) = search.failing.struck.get(at) {
         at += 1;
         let slot = decision.slot as usize;
-        if decision.message || search.current.faults[slot].scripted {
+        let fault = &search.current.faults[slot];
+        // A fault that waits for a mark still finds its moment after the code has changed.
+        if decision.message || fault.scripted || fault.after.is_some() {
             continue;
         }
         let base = search.current.clone();
@@ -39,7 +42,6 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> 
     let old = &mut scenario.faults[slot];
     let moved = FaultAsk {
         targets: if old.scope == Scope::Node { vec![decision.node] } else { old.targets.clone() },
-        after: None,
         every: Some(Span::exactly(Duration::from_nanos(decision.at))),
         lasts: Some(Span::exactly(lasts)),
         limit: Some(1),
@@ -66,7 +68,7 @@ pub fn simplify(search: &mut Search<'_>) -> bool {
     let mut changed = in_order(search);
     let mut index = 0;
     while index < search.current.faults.len() {
-        for part in [moment as Part, length] {
+        for part in [Part::Moment, Part::Length] {
             // Halving terminates. Rounding follows, and only once, because it may lengthen a time.
             while simpler(search, index, part, sooner) {
                 changed = true;
@@ -79,15 +81,20 @@ pub fn simplify(search: &mut Search<'_>) -> bool {
 }
 
 /// Adopts the first simpler time of one fault that keeps the failure.
-fn simpler(search: &mut Search<'_>, index: usize, part: Part, times: fn(u64) -> Vec<u64>) -> bool {
+fn simpler(search: &mut Search<'_>, index: usize, part: Part, times: fn(u64, u64) -> Vec<u64>) -> bool {
     // A fault that had no effect at its new time has been removed.
-    let fault = search.current.faults.get(index).filter(|fault| fault.scripted);
-    let Some(span) = fault.and_then(|fault| *part(&mut fault.clone())) else { return false };
-    let times = times(nanos(span.least));
+    let Some(fault) = search.current.faults.get(index).filter(|fault| fault.scripted) else { return false };
+    let Some(span) = *part.of(&mut fault.clone()) else { return false };
+    let floor = search.envelope().floor(&search.current, fault);
+    let least = match part {
+        Part::Moment => floor.first,
+        Part::Length => floor.lasts,
+    };
+    let times = times(nanos(span.least), nanos(least));
     let base = search.current.clone();
     let candidates = times.into_iter().map(move |time| {
         let mut scenario = base.clone();
-        *part(&mut scenario.faults[index]) = Some(Span::exactly(Duration::from_nanos(time)));
+        *part.of(&mut scenario.faults[index]) = Some(Span::exactly(Duration::from_nanos(time)));
         scenario
     });
     let found = search.bench.first_within(search.failing.events, candidates);
@@ -104,25 +111,32 @@ fn in_order(search: &mut Search<'_>) -> bool {
     search.bench.first([sorted]).map(|found| search.adopt(found)).is_some()
 }
 
-/// Selects one of a fault's times.
-type Part = fn(&mut FaultAsk) -> &mut Option<Span>;
-
-fn moment(fault: &mut FaultAsk) -> &mut Option<Span> {
-    &mut fault.every
+/// One of a fault's times.
+#[derive(Clone, Copy)]
+enum Part {
+    Moment,
+    Length,
 }
 
-fn length(fault: &mut FaultAsk) -> &mut Option<Span> {
-    &mut fault.lasts
+impl Part {
+    fn of(self, fault: &mut FaultAsk) -> &mut Option<Span> {
+        match self {
+            Part::Moment => &mut fault.every,
+            Part::Length => &mut fault.lasts,
+        }
+    }
 }
 
-/// Much earlier or shorter times, smallest first.
-fn sooner(time: u64) -> Vec<u64> {
+/// Much earlier or shorter times from `least` on, smallest first.
+fn sooner(time: u64, least: u64) -> Vec<u64> {
     let finest = UNITS[UNITS.len() - 1];
-    [8, 4, 2].map(|part| time / part / finest * finest).into_iter().filter(|time| *time > 0).collect()
+    let times = [8, 4, 2].map(|part| (time / part / finest * finest).max(least));
+    times.into_iter().filter(|sooner| (1..time).contains(sooner)).collect()
 }
 
-/// Rounder times, roundest first.
-fn rounder(time: u64) -> Vec<u64> {
+/// Rounder times from `least` on, roundest first.
+fn rounder(time: u64, least: u64) -> Vec<u64> {
     let units = UNITS.into_iter().take_while(|unit| !time.is_multiple_of(*unit));
-    units.flat_map(|unit| [time / unit * unit, time.next_multiple_of(unit)]).filter(|time| *time > 0).collect()
+    let times = units.flat_map(|unit| [time / unit * unit, time.div_ceil(unit).saturating_mul(unit)]);
+    times.filter(|time| *time >= least.max(1)).collect()
 }

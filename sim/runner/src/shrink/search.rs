@@ -1,12 +1,11 @@
 //! The search: which reductions are tried, in which order, and the best result so far.
 
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
-use super::trial::{Bench, Failing, Found};
-use super::{Options, Progress, elsewhere, knobs, redraw, script};
-use crate::registry::Registry;
+use super::envelope::Envelope;
+use super::trial::{Bench, Failing, Found, Strike};
+use super::{Progress, elsewhere, knobs, redraw, script};
 use crate::scenario::parse_fault::meets_messages;
 use crate::scenario::{FaultAsk, Scenario};
-use crate::verdict::Verdict;
 use contract::time::Duration;
 use kernel::Decision;
 use std::collections::BTreeSet;
@@ -17,35 +16,28 @@ const COARSE: [Dimension; 4] = [dimension::FAULTS, dimension::NODES, dimension::
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
-    /// Keep all faults, but draw a new storm with less work.
+    /// Keep the kinds of faults that the first result needs, but draw a new storm with less work.
     Redrawn,
     /// Keep only the faults that the run needs, and draw a new storm with less work.
     CoarseRedrawn,
-    /// Keep the storm as it was.
-    Straight,
     /// Begin with the shortest of many runs at other seeds that resemble the best result so far.
     Elsewhere,
 }
 
-/// All routes, how often each is tried, and after how many events in total no further attempt starts once there is a
-/// result. Each time, the next storm that fails is used.
-///
-/// The straight one comes first: it always leads to a result, however little time there is. The others may draw thousands of
-/// storms before one fails, or none.
-const ROUTES: [(Route, u32, u64); 5] = [
-    (Route::Straight, 1, u64::MAX),
+/// The routes after the first result, how often each is tried, and after how many events in total no further attempt
+/// starts. Each time, the next storm that fails is used. They may draw thousands of storms before one fails, or none.
+const ROUTES: [(Route, u32, u64); 4] = [
     (Route::Redrawn, 4, 8_000_000),
     (Route::Elsewhere, 3, 12_000_000),
     (Route::CoarseRedrawn, 3, 16_000_000),
     (Route::Elsewhere, 6, 24_000_000),
 ];
+/// A route is given up after so many attempts in a row without a smaller result.
+const FRUITLESS_MAX: u32 = 2;
 /// A run of one request and so few events is read at a glance. Other routes would try tens of thousands more.
 const SHORT_ENOUGH: u64 = 12;
-/// A run that does not converge mostly waits. The search uses the shortest of these times, in seconds, in which the failure
-/// still looks the same, and checks its results with the original time: see [`Bench::outlasts`].
-const BRIEF: [u64; 4] = [60, 30, 10, 5];
 
-/// The smallest result so far.
+/// A result of the search.
 struct Best {
     cost: u64,
     minimal: bool,
@@ -76,62 +68,92 @@ pub struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// Starts from a scenario that should fail like `verdict`; `None` if it does not.
+    /// Starts from a scenario and its failing run.
     pub fn new(
-        start: Scenario,
-        registry: &'a Registry,
-        verdict: &Verdict,
-        options: &Options,
+        bench: Bench<'a>,
+        current: Scenario,
+        failing: Failing,
+        effort: u32,
         tell: &'a mut dyn FnMut(Progress),
-    ) -> Option<Search<'a>> {
-        // The first run ignores the time limit: without it there would be no result at all.
-        let patient = Options { time: None, ..*options };
-        let patience = start.limits.liveness;
-        let found = Bench::new(registry, patience, verdict, &patient).first([start])?;
-        let bench = Bench::new(registry, patience, verdict, options);
-        let (current, failing) = (found.scenario, found.failing);
-        Some(Search { bench, current, failing, storms: 0, seeds: 0, tuned: false, effort: options.effort, tell })
+    ) -> Search<'a> {
+        Search { bench, current, failing, storms: 0, seeds: 0, tuned: false, effort, tell }
     }
 
     /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
     pub fn run(&mut self) -> bool {
-        let original = (self.current.clone(), self.failing.clone());
-        for seconds in BRIEF.map(Duration::from_secs) {
-            let mut brief = self.current.clone();
-            brief.limits.liveness = brief.limits.liveness.min(seconds);
-            self.take_if_it_fails(Some(brief));
-        }
-        let start = (self.current.clone(), self.failing.clone());
-        let mut best: Option<Best> = None;
+        let mut start = self.result(false);
+        let mut best = self.first_result(&start);
+        // A run that needs another kind of fault probably shows another bug with the same signature.
+        let needed = best.scenario.faults.iter().filter(|fault| !fault.is_disabled());
+        start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.kind == fault.kind));
+        start.scenario.swarm.liveness = best.scenario.swarm.liveness;
         for (route, times, events_max) in ROUTES {
             self.storms = 0;
+            let mut fruitless = 0;
             for _ in 0..times {
                 let is_spent = self.bench.is_late || self.bench.events > self.scaled(events_max);
-                if best.as_ref().is_some_and(|best| is_spent || best.is_short_enough()) {
+                if is_spent || fruitless == FRUITLESS_MAX || best.is_short_enough() {
                     break;
                 }
-                (self.current, self.failing) = match &best {
-                    Some(best) if route == Route::Elsewhere => (best.scenario.clone(), best.failing.clone()),
-                    _ => start.clone(),
-                };
-                self.tuned = false;
-                if !self.set_out(route, &start.0) {
+                self.resume(if route == Route::Elsewhere { &best } else { &start });
+                if !self.set_out(route, &start.scenario) {
                     break;
                 }
                 let minimal = self.minimise();
-                let cost = self.cost();
-                if best.as_ref().is_none_or(|best| cost < best.cost) && self.bench.outlasts(&self.current) {
-                    let (scenario, failing) = (self.current.clone(), self.failing.clone());
-                    best = Some(Best { cost, minimal, scenario, failing });
+                fruitless += 1;
+                if (minimal || !best.minimal) && self.cost() < best.cost && self.bench.failure.confirms(&self.current) {
+                    (best, fruitless) = (self.result(minimal), 0);
                 }
             }
         }
-        let Some(best) = best else {
-            (self.current, self.failing) = original;
-            return false;
-        };
-        self.current = best.scenario;
+        self.resume(&best);
         best.minimal
+    }
+
+    /// Reduces the failing run itself. This always gives a result, however little time there is.
+    fn first_result(&mut self, start: &Best) -> Best {
+        // Faults that came after the failure must not take over when its own are removed.
+        let past = self.tight(|fault| !fault.scripted, |_| false);
+        self.take_if_it_fails(past);
+        self.leave_copies();
+        for dimension in &COARSE {
+            self.sweep(dimension);
+        }
+        let minimal = self.minimise();
+        if self.bench.confirms_each || self.bench.failure.confirms(&self.current) {
+            return self.result(minimal);
+        }
+        // Somewhere on the way, the stall became a run that is only slow.
+        self.bench.confirms_each = true;
+        self.resume(start);
+        self.first_result(start)
+    }
+
+    /// Switches the healed copies off, if the failure does not need nodes that stay broken. The run itself is then
+    /// healed when the failing copy was.
+    fn leave_copies(&mut self) {
+        let mut alone = self.current.clone();
+        alone.swarm.liveness = false;
+        alone.faults.retain(|fault| !fault.is_disabled());
+        if let Some(at) = self.failing.copied_at {
+            alone.limits.safety = Duration::from_nanos(at.0.max(1));
+        }
+        if let Some(found) = self.bench.first([alone]) {
+            self.adopt(found);
+        }
+    }
+
+    fn result(&self, minimal: bool) -> Best {
+        Best { cost: self.cost(), minimal, scenario: self.current.clone(), failing: self.failing.clone() }
+    }
+
+    fn resume(&mut self, from: &Best) {
+        (self.current, self.failing, self.tuned) = (from.scenario.clone(), from.failing.clone(), false);
+    }
+
+    /// What the original scenario allows.
+    pub(super) fn envelope(&self) -> Envelope<'a> {
+        self.bench.failure.envelope
     }
 
     /// A usual budget of runs or events, for the effort that was asked for.
@@ -149,15 +171,13 @@ impl<'a> Search<'a> {
                 self.sweep(dimension);
             }
         }
-        route == Route::Straight
-            || self.told("redraw", |search| search.current.limits.requests as usize, redraw::redraw)
+        self.told("redraw", |search| search.current.limits.requests as usize, redraw::redraw)
     }
 
     /// The cost of the current scenario: what a reader has to understand, and how long its run is.
     fn cost(&self) -> u64 {
-        let strikes = self.failing.struck.iter().filter(|(decision, _)| {
-            !decision.message || meets_messages(self.current.faults[decision.slot as usize].kind)
-        });
+        let counts = |it: &&Strike| !it.decision.message || meets_messages(self.current.faults[it.slot()].kind);
+        let strikes = self.failing.struck.iter().filter(counts);
         let items = [dimension::NODES, dimension::REQUESTS, dimension::KNOBS, dimension::TIMING];
         let items: usize = items.iter().map(|dimension| (dimension.count)(&self.current)).sum();
         (strikes.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
@@ -169,7 +189,6 @@ impl<'a> Search<'a> {
         self.freeze();
         self.rounds(&DIMENSIONS);
         self.told("script", unscripted, script::script);
-        self.told("plainer", events, elsewhere::plainer);
         self.rounds(&DIMENSIONS);
         self.told("times", events, script::simplify);
         self.rounds(&DIMENSIONS);
@@ -221,7 +240,7 @@ impl<'a> Search<'a> {
             Shape::Number => 0..usize::from(count >= chunk),
         };
         let without = move |start: usize| dimension.without(current, &(start..(start + chunk).min(count)));
-        let candidates = starts.step_by(chunk).map(without).filter(dimension::has_system);
+        let candidates = starts.step_by(chunk).map(without);
         if self.tuned && dimension.name == dimension::KNOBS.name {
             // The run may get longer only by less than a knob is worth, or the next tuning would set the knob again.
             let longest = self.failing.events + knobs::PRICE - 1;
@@ -271,7 +290,10 @@ impl<'a> Search<'a> {
         let mut slots = 0..;
         tight.faults.retain_mut(|fault| {
             let slot = slots.next();
-            let mine = self.failing.struck.iter().map(|(decision, _)| decision).filter(|it| Some(it.slot) == slot);
+            if fault.is_disabled() {
+                return true;
+            }
+            let mine = self.failing.struck.iter().map(|strike| &strike.decision).filter(|it| Some(it.slot) == slot);
             let (met, struck): (Vec<&Decision>, Vec<&Decision>) = mine.partition(|decision| decision.message);
             if occurrences(fault) {
                 fault.occurrences = Some(struck.iter().map(|decision| decision.key as u32).collect());

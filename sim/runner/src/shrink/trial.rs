@@ -7,60 +7,58 @@
 )]
 
 use super::Options;
-use crate::draw;
-use crate::exit::Exit;
+use super::failure::{Failure, Outcome};
 use crate::parallel;
-use crate::registry::Registry;
-use crate::run::{self, Keep};
 use crate::scenario::Scenario;
 use crate::scenario::write::{Comments, write};
-use crate::verdict::Verdict;
+use contract::Time;
 use contract::time::Duration;
 use kernel::Decision;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A candidate's event limit is this multiple of the original run's events ...
-const EVENTS_FACTOR: u64 = 2;
-/// ... plus this many.
-const EVENTS_MORE: u64 = 2_000;
-
-/// A run that does not converge has to fail the same way if it waits this long.
-const STEADY: Duration = Duration::from_secs(60);
-
-/// The candidate with more time to converge.
-fn waiting(candidate: &Scenario, patience: Duration) -> Scenario {
-    let mut patient = candidate.clone();
-    patient.limits.liveness = patience;
-    patient
-}
-
 /// Runs candidates and remembers those that did not fail.
 pub struct Bench<'a> {
-    registry: &'a Registry,
-    signature: String,
-    events_max: u64,
-    /// How long the original run waited for convergence.
-    patience: Duration,
+    pub failure: Failure<'a>,
+    /// Whether each stall is confirmed with the longer limit, and not only the results.
+    pub confirms_each: bool,
     jobs: usize,
     deadline: Option<Instant>,
+    stop: &'a AtomicBool,
     /// Candidates that do not fail, by the hash of their text.
     passed: BTreeSet<u64>,
     /// Runs so far, not counting those that only another thread had started.
     pub runs: u64,
     /// Events of those runs.
     pub events: u64,
-    /// Whether the time is up. From then on, no candidate is run.
+    /// Whether the time is up or the user has interrupted the search. From then on, no candidate is run.
     pub is_late: bool,
 }
 
 /// A run that fails the same way.
 #[derive(Clone)]
 pub struct Failing {
-    /// The strikes of its faults, each with its duration.
-    pub struck: Vec<(Decision, Duration)>,
+    pub struck: Vec<Strike>,
+    /// Its length. A stall counts up to the healing: the wait after that is not something to shorten.
     pub events: u64,
+    /// If it failed in a copy, when that was healed.
+    pub copied_at: Option<Time>,
+}
+
+/// An occurrence of a fault, or its effect on one message.
+#[derive(Clone, Copy)]
+pub struct Strike {
+    pub decision: Decision,
+    pub lasts: Duration,
+}
+
+impl Strike {
+    /// The index of its fault in the scenario.
+    pub fn slot(&self) -> usize {
+        self.decision.slot as usize
+    }
 }
 
 /// The first of several candidates that fails the same way.
@@ -74,29 +72,27 @@ pub struct Found {
 
 /// The result of trying a candidate.
 enum Tried {
-    /// It was tried before and does not fail.
-    Known,
+    /// It was tried before, or the original scenario does not allow it.
+    Skipped,
     /// It does not fail, or fails in another way.
     Passed {
         hash: Option<u64>,
         events: u64,
     },
-    Fails(Box<Found>),
+    Fails {
+        found: Box<Found>,
+        events: u64,
+    },
     Late,
 }
 
 impl<'a> Bench<'a> {
-    /// A bench for candidates that should fail like `verdict`.
-    pub fn new(registry: &'a Registry, patience: Duration, verdict: &Verdict, options: &Options) -> Self {
+    /// A bench for candidates that should show `failure`, until the time is up or `stop` is set.
+    pub fn new(failure: Failure<'a>, options: &Options, stop: &'a AtomicBool) -> Self {
         Bench {
-            registry,
-            patience,
-            signature: verdict.signature.clone().unwrap_or_default(),
-            events_max: match verdict.oracle.is_none() && verdict.exit == Exit::NotConverged {
-                // A livelock is recognised only when the run has used up its events.
-                true => u64::MAX,
-                false => verdict.events.saturating_mul(EVENTS_FACTOR).saturating_add(EVENTS_MORE),
-            },
+            failure,
+            confirms_each: false,
+            stop,
             jobs: options.jobs.max(1),
             deadline: options.time.and_then(|time| Instant::now().checked_add(time)),
             passed: BTreeSet::new(),
@@ -108,7 +104,7 @@ impl<'a> Bench<'a> {
 
     /// The first candidate, in the order of the list, that fails the same way.
     pub fn first(&mut self, candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>) -> Option<Found> {
-        self.first_within(self.events_max, candidates)
+        self.first_within(u64::MAX, candidates)
     }
 
     /// Like [`Bench::first`], for runs of at most `events_max` events.
@@ -144,7 +140,7 @@ impl<'a> Bench<'a> {
             candidates.enumerate(),
             |(index, candidate)| this.attempt(index, hash(&candidate), candidate, events_max),
             |result| {
-                let goes_on = matches!(result, Tried::Known | Tried::Passed { .. });
+                let goes_on = matches!(result, Tried::Skipped | Tried::Passed { .. });
                 tried.push(result);
                 goes_on
             },
@@ -156,14 +152,14 @@ impl<'a> Bench<'a> {
     fn take(&mut self, tried: Vec<Tried>) -> Option<Found> {
         for result in tried {
             match result {
-                Tried::Known => {}
+                Tried::Skipped => {}
                 Tried::Passed { hash, events } => {
                     if hash.is_none_or(|hash| self.passed.insert(hash)) {
                         (self.runs, self.events) = (self.runs + 1, self.events + events);
                     }
                 }
-                Tried::Fails(found) => {
-                    (self.runs, self.events) = (self.runs + 1, self.events + found.failing.events);
+                Tried::Fails { found, events } => {
+                    (self.runs, self.events) = (self.runs + 1, self.events + events);
                     return Some(*found);
                 }
                 Tried::Late => self.is_late = true,
@@ -172,47 +168,18 @@ impl<'a> Bench<'a> {
         None
     }
 
-    /// Whether a scenario fails the same way even if it waits as long as the original run did.
-    pub fn outlasts(&self, candidate: &Scenario) -> bool {
-        candidate.limits.liveness >= self.patience || self.run(&waiting(candidate, self.patience), u64::MAX).is_ok()
-    }
-
     fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Tried {
-        if self.is_late || self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+        let is_due = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        if self.is_late || is_due || self.stop.load(Ordering::Relaxed) {
             return Tried::Late;
         }
-        if hash.is_some_and(|hash| self.passed.contains(&hash)) {
-            return Tried::Known;
+        if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
+            return Tried::Skipped;
         }
-        match self.run(&candidate, events_max) {
-            Ok(failing) => Tried::Fails(Box::new(Found { index, scenario: candidate, failing })),
-            Err(events) => Tried::Passed { hash, events },
+        let Outcome { failing, spent: events } = self.failure.test(&candidate, events_max);
+        match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {
+            Some(failing) => Tried::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
+            None => Tried::Passed { hash, events },
         }
-    }
-
-    /// Runs a candidate. If it does not fail the same way, the error is the number of events this took, or 0 if its
-    /// plan cannot be built.
-    fn run(&self, candidate: &Scenario, events_max: u64) -> Result<Failing, u64> {
-        let seed = candidate.seed.unwrap_or_default();
-        let drawn = draw::draw(candidate, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
-        let mut drawn = drawn.map_err(|_| 0_u64)?;
-        // A failing run continues to the end of its time slice. If it were cut before that, it would look shorter than
-        // it is.
-        let cut = events_max.saturating_mul(EVENTS_FACTOR).saturating_add(EVENTS_MORE).min(self.events_max);
-        drawn.settings.events_max = drawn.settings.events_max.min(cut);
-        let mut engine = run::checked(candidate, self.registry, &drawn);
-        engine.explains = false;
-        let finished = run::finished(candidate, drawn.seed, engine.run());
-        let world = &finished.world;
-        if finished.verdict.signature.as_ref() != Some(&self.signature) || world.events() > events_max {
-            return Err(world.events());
-        }
-        let patience = self.patience.min(STEADY);
-        if finished.verdict.exit == Exit::NotConverged && candidate.limits.liveness < patience {
-            // It may only be slow.
-            self.run(&waiting(candidate, patience), self.events_max)?;
-        }
-        let struck = world.decisions().iter().map(|decision| (*decision, world.lasting(decision))).collect();
-        Ok(Failing { struck, events: world.events() })
     }
 }

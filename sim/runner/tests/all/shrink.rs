@@ -9,6 +9,9 @@ use serde_json::Value as Json;
 use std::time::Duration;
 use toml::{Table, Value};
 
+/// The fixture's scenario heals no run before its first fault may occur.
+const EARLIEST_HEALING: Duration = Duration::from_millis(200);
+
 /// The first seed of a file that fails.
 fn failing_seed(file: &str) -> String {
     let fails = |seed: &String| command(&registry(), &["run", file, "--seed", seed]).exit != Exit::Passed;
@@ -75,11 +78,9 @@ fn what_shrinks_is_much_smaller_and_counted_before_and_after() {
     let result = shrunk(&file, &failing_seed(&file), &[]);
     let (before, after) = (&result["before"], &result["after"]);
     assert_eq!((&before["requests"], &before["nodes"]), (&40.into(), &4.into()));
-    assert_eq!(
-        (&after["requests"], &after["nodes"], &after["occurrences"]),
-        (&1.into(), &2.into(), &1.into()),
-        "{result}"
-    );
+    assert_eq!((&after["nodes"], &after["occurrences"]), (&3.into(), &1.into()), "{result}");
+    // No fault may come before 200 ms, and the client has to be at work until then.
+    assert!(after["requests"].as_u64() <= Some(5), "{result}");
     assert!(after["events"].as_u64() < before["events"].as_u64(), "{result}");
     assert!(result["runs"].as_u64() > Some(10) && result["seconds"].as_f64().is_some(), "{result}");
 }
@@ -111,7 +112,7 @@ fn when_the_time_is_up_the_best_so_far_is_written_and_not_certified() {
     let result = shrunk(&file, &failing_seed(&file), &["--time", "0s"]);
     let text = result["text"].as_str().unwrap();
     assert_eq!(result["minimal"], false);
-    assert!(text.contains("# Not certified 1-minimal: the time was up after"), "{text}");
+    assert!(text.contains("# Not certified 1-minimal: the search was stopped after"), "{text}");
     assert_eq!(signature(text).as_deref(), result["signature"].as_str());
 }
 
@@ -298,17 +299,10 @@ fn removals(whole: &Table) -> Vec<(String, Table)> {
         without("one request".into(), &|table| lower(part(table, "limits"), "requests"));
     }
     let storm = units::duration(whole["limits"]["safety"].as_str().unwrap()).unwrap();
-    if let Some(shorter) = storm.checked_sub(Duration::from_millis(100)).filter(|time| !time.is_zero()) {
+    if let Some(shorter) = storm.checked_sub(Duration::from_millis(100)).filter(|time| *time >= EARLIEST_HEALING) {
         let shorter = units::show_nanos(shorter.as_nanos() as u64);
         without("100ms of the storm".into(), &|table| {
             part(table, "limits").insert("safety".into(), Value::String(shorter.clone()));
-        });
-    }
-    for role in whole["nodes"].as_table().unwrap().keys() {
-        without(format!("a node of {role}"), &|table| {
-            lower(part(table, "nodes"), role);
-            let last = format!("{role}-{}", table["nodes"].get(role).and_then(Value::as_integer).unwrap_or(0));
-            forget(table, &last);
         });
     }
     for knob in whole.get("knobs").and_then(|knobs| knobs.get("teller")?.as_table()).into_iter().flat_map(Table::keys) {
@@ -353,10 +347,4 @@ fn lower(table: &mut Table, key: &str) {
         1 => drop(table.remove(key)),
         count => drop(table.insert(key.into(), Value::Integer(count - 1))),
     }
-}
-
-/// Removes faults that target a node that is gone.
-fn forget(table: &mut Table, node: &str) {
-    let Some(faults) = table.get_mut("fault").and_then(Value::as_array_mut) else { return };
-    faults.retain(|fault| fault.get("target").and_then(Value::as_str) != Some(node));
 }

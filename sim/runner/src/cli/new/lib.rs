@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use stormproof::prelude::*;
 
-/// Asks the counter to add an amount. The answer is the new sum.
+/// Asks the counter to add an amount. The reply is the new sum.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Add {
     /// How much.
@@ -24,7 +24,7 @@ hears! {
 }
 
 facts! {
-    /// What the counter reports about itself. The judge below reads it.
+    /// What the counter reports about itself. The oracle below reads it.
     pub enum Fact {
         /// It has started and read its log.
         Opened { sum: u64 } = "counter.opened",

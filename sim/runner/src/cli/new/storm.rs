@@ -9,6 +9,6 @@ fn the_counter_survives_the_storm() {
 }
 
 #[test]
-fn the_judge_finds_the_planted_defect() {
+fn the_oracle_finds_the_planted_defect() {
     Test::file(&registry(), "scenarios/forgetful.toml").seeds(0..500).run();
 }

@@ -1,0 +1,96 @@
+//! Control runs: evidence that correct code can pass with less work than the scenario has.
+//!
+//! A scenario may need a minimum of work. If an oracle waits for a snapshot that is taken every 100 writes, a file with
+//! one request shows the bug today and never converges once it is fixed. The bug cannot be switched off to find that
+//! out, but the faults can. Where no run without faults passes, there is no evidence and the work stays.
+
+use crate::draw;
+use crate::engine::{End, Engine};
+use crate::registry::Registry;
+use crate::scenario::Scenario;
+use contract::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+/// Seeds tried for one amount of work, because a bug may show in some runs without any fault.
+const SEEDS: u64 = 3;
+
+/// What a run has to do, and the time that it gets before it is healed.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Work {
+    requests: u64,
+    /// The nodes of each group.
+    counts: Vec<usize>,
+    safety: Duration,
+}
+
+/// Runs the controls of one search, each once.
+pub struct Controls<'a> {
+    registry: &'a Registry,
+    /// The failing run without its faults.
+    calm: Scenario,
+    /// From when on the original scenario heals some of its runs anyway.
+    healed_from: Duration,
+    passed: Mutex<BTreeMap<Work, bool>>,
+}
+
+impl<'a> Controls<'a> {
+    /// Controls for a run of `origin` whose draws are written out in `start`.
+    pub fn new(origin: &Scenario, start: &Scenario, registry: &'a Registry) -> Self {
+        let mut calm = Scenario { faults: Vec::new(), forks: Vec::new(), ..start.clone() };
+        calm.swarm.liveness = false;
+        // The search moves to the very edge of what is accepted, so the edge needs a margin.
+        calm.limits.liveness /= 2;
+        let healed_from = if origin.swarm.liveness { origin.quiet() } else { start.limits.safety };
+        Controls { registry, calm, healed_from, passed: Mutex::default() }
+    }
+
+    /// Whether there is evidence that the candidate's work can be finished.
+    pub fn vouch_for(&self, candidate: &Scenario) -> bool {
+        let (work, whole) = (self.work(candidate), self.work(&self.calm));
+        let unhurried = Work { safety: whole.safety, ..work.clone() };
+        if work == whole {
+            return true;
+        }
+        // If the bug needs no fault, it may be what fails the control. Then the smaller ones have to do.
+        (unhurried == whole || self.is_ample(&unhurried))
+            && (self.passes(&work) || work == unhurried && !self.passes(&whole))
+    }
+
+    fn work(&self, scenario: &Scenario) -> Work {
+        let is_hurried = scenario.limits.safety < self.healed_from;
+        Work {
+            requests: scenario.limits.requests,
+            counts: scenario.groups.iter().map(|group| group.count).collect(),
+            safety: if is_hurried { scenario.limits.safety } else { self.calm.limits.safety },
+        }
+    }
+
+    /// Whether a run with one request passes, or one with at most half of these.
+    fn is_ample(&self, work: &Work) -> bool {
+        let powers = (0..u64::BITS).map(|power| 1 << power);
+        let mut fewer = powers.take_while(|requests| *requests <= (work.requests / 2).max(1));
+        fewer.any(|requests| self.passes(&Work { requests, ..work.clone() }))
+    }
+
+    fn passes(&self, work: &Work) -> bool {
+        let known = || self.passed.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(passed) = known().get(work) {
+            return *passed;
+        }
+        let mut control = self.calm.clone();
+        (control.limits.requests, control.limits.safety) = (work.requests, work.safety);
+        for (group, count) in control.groups.iter_mut().zip(&work.counts) {
+            group.count = *count;
+        }
+        let mut ends = (0..SEEDS).filter_map(|seed| {
+            let mut engine = Engine::new(&control, &draw::draw(&control, seed, 1, false).ok()?, self.registry);
+            engine.explains = false;
+            Some(engine.run().end)
+        });
+        // A control that does not finish is what this looks for, so it gets no second chance.
+        let passed = ends.find(|end| !matches!(end, End::Violated | End::Panicked(_))) == Some(End::Converged);
+        known().insert(work.clone(), passed);
+        passed
+    }
+}

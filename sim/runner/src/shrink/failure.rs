@@ -1,0 +1,142 @@
+//! The failure that a search must keep, and the test of whether a candidate shows it.
+
+use super::control::Controls;
+use super::envelope::Envelope;
+use super::stall::Stall;
+use super::trial::{Failing, Strike};
+use crate::draw::{self, Drawn};
+use crate::engine::{End, Phase};
+use crate::exit::Exit;
+use crate::registry::Registry;
+use crate::run::{self, Finished, Keep};
+use crate::scenario::Scenario;
+use crate::verdict::Verdict;
+use contract::NodeId;
+use std::collections::BTreeSet;
+
+/// A stall is confirmed with this multiple of `limits.liveness`.
+pub const PATIENCE: u32 = 10;
+
+/// A failure, with the scenario that it must stay within.
+pub struct Failure<'a> {
+    pub envelope: Envelope<'a>,
+    registry: &'a Registry,
+    controls: Controls<'a>,
+    verdict: &'a Verdict,
+    stall: Option<Stall>,
+    /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
+    pub is_stuck: bool,
+    /// Candidates are stopped after so many events.
+    events_max: u64,
+}
+
+/// The result of one candidate.
+#[derive(Default)]
+pub struct Outcome {
+    /// Its run, if that shows the failure.
+    pub failing: Option<Failing>,
+    /// The events that it took to find out.
+    pub spent: u64,
+}
+
+/// A run, with what only its engine knew.
+struct Observed {
+    finished: Finished,
+    failing: Failing,
+    /// The healed nodes, if the run is a stall.
+    stalled: Option<BTreeSet<NodeId>>,
+}
+
+impl<'a> Failure<'a> {
+    /// The failure of a run of `origin` that is written out in `start`, and that run; `None` if it does not repeat.
+    pub fn new(
+        origin: &'a Scenario,
+        start: &Scenario,
+        registry: &'a Registry,
+        verdict: &'a Verdict,
+    ) -> Option<(Self, Failing)> {
+        let drawn = drawn(start)?;
+        let Observed { finished, failing, stalled } = observe(start, registry, &drawn);
+        if finished.verdict.signature != verdict.signature {
+            return None;
+        }
+        let mut events = verdict.events;
+        if failing.copied_at.is_some() {
+            // A copy runs only after the run itself has passed, which may take far more events.
+            let mut alone = start.clone();
+            alone.swarm.liveness = false;
+            events += observe(&alone, registry, &drawn).finished.verdict.events;
+        }
+        let mut failure = Failure {
+            envelope: Envelope(origin),
+            registry,
+            controls: Controls::new(origin, start, registry),
+            verdict,
+            stall: stalled.map(|core| Stall::of(start, &finished, &core)),
+            is_stuck: false,
+            events_max: with_slack(events),
+        };
+        failure.is_stuck = failure.is_stall() && failure.outlasts(start);
+        Some((failure, failing))
+    }
+
+    /// Whether the time for convergence ran out.
+    pub fn is_stall(&self) -> bool {
+        self.stall.is_some()
+    }
+
+    /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
+    pub fn test(&self, candidate: &Scenario, events_max: u64) -> Outcome {
+        let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
+            return Outcome::default();
+        };
+        // Stopping a run early would make it look like a livelock, or hide its stall or its copies.
+        let runs_on = self.verdict.exit == Exit::NotConverged || candidate.swarm.liveness;
+        let cut = if runs_on { self.events_max } else { with_slack(events_max).min(self.events_max) };
+        drawn.settings.events_max = drawn.settings.events_max.min(cut);
+        let Observed { finished, failing, stalled } = observe(candidate, self.registry, &drawn);
+        let stalls_alike = |original: &Stall| {
+            stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
+        };
+        let is_same = finished.verdict.signature == self.verdict.signature
+            && failing.events <= events_max
+            && self.envelope.allows_strikes(candidate, &failing.struck)
+            && self.stall.as_ref().is_none_or(stalls_alike)
+            && self.controls.vouch_for(candidate);
+        Outcome { failing: is_same.then_some(failing), spent: finished.verdict.events }
+    }
+
+    /// Whether a failing candidate is as stuck as the original run. Costs as much as [`PATIENCE`] candidates.
+    pub fn confirms(&self, candidate: &Scenario) -> bool {
+        !self.is_stuck || self.outlasts(candidate)
+    }
+
+    fn outlasts(&self, stalled: &Scenario) -> bool {
+        let mut patient = stalled.clone();
+        patient.limits.liveness = patient.limits.liveness.saturating_mul(PATIENCE);
+        drawn(&patient).is_some_and(|drawn| observe(&patient, self.registry, &drawn).finished.verdict.failed())
+    }
+}
+
+/// The event limit for a run that should take `events`: a failing run continues to the end of its time slice.
+fn with_slack(events: u64) -> u64 {
+    events.saturating_mul(2).saturating_add(2_000)
+}
+
+fn drawn(scenario: &Scenario) -> Option<Drawn> {
+    draw::draw(scenario, scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
+}
+
+fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Observed {
+    let mut engine = run::checked(scenario, registry, drawn);
+    engine.explains = false;
+    engine.run_out();
+    let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
+    let world = engine.world();
+    let failing = Failing {
+        struck: world.decisions().iter().map(|it| Strike { decision: *it, lasts: world.lasting(it) }).collect(),
+        events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),
+        copied_at: engine.check.as_ref().map(|check| check.at),
+    };
+    Observed { finished: run::finished(scenario, drawn.seed, engine.run()), failing, stalled }
+}
