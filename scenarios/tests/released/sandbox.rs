@@ -1,0 +1,108 @@
+//! A temporary copy of a fixture, with its ports and background processes.
+
+use crate::{RELEASE, http, program};
+use host::ReservedPort;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+const LOG: &str = "background.log";
+
+/// What a command printed, or the response to an HTTP request.
+#[derive(Default)]
+pub struct Reply {
+    pub status: i32,
+    pub body: String,
+    pub stderr: String,
+}
+
+pub struct Sandbox {
+    pub folder: PathBuf,
+    ports: BTreeMap<String, ReservedPort>,
+    background: Vec<Child>,
+}
+
+impl Sandbox {
+    pub fn copy_of(fixture: &str) -> Sandbox {
+        static COPIES: AtomicUsize = AtomicUsize::new(0);
+        let parent = std::env::var("STORMPROOF_RUN_IN").unwrap_or(env!("CARGO_TARGET_TMPDIR").to_owned());
+        let name = format!("released-{}-{}", std::process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
+        let mut sandbox =
+            Sandbox { folder: Path::new(&parent).join(name), ports: BTreeMap::new(), background: Vec::new() };
+        copy(&Path::new(RELEASE).join(fixture), &sandbox.folder);
+        for file in ["cluster.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
+            if let Ok(text) = fs::read_to_string(&file) {
+                fs::write(file, sandbox.expand(&text)).unwrap();
+            }
+        }
+        sandbox
+    }
+
+    /// Replaces each `@name@` with a loopback address.
+    fn expand(&mut self, text: &str) -> String {
+        let parts = text.split('@').enumerate();
+        parts.map(|(index, part)| if index % 2 == 0 { part.to_owned() } else { self.address(part) }).collect()
+    }
+
+    fn address(&mut self, name: &str) -> String {
+        if name == "model" {
+            return http::mock_model().to_string();
+        }
+        self.ports.entry(name.to_owned()).or_insert_with(|| ReservedPort::on_loopback().unwrap()).address().to_string()
+    }
+
+    pub fn spawn(&mut self, line: &str) {
+        let log = File::options().create(true).append(true).open(self.folder.join(LOG)).unwrap();
+        let mut command = program(&self.expand(line));
+        command.current_dir(&self.folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        self.background.push(command.spawn().unwrap());
+    }
+
+    pub fn background_is_running(&mut self) -> bool {
+        self.background.iter_mut().all(|child| child.try_wait().unwrap().is_none())
+    }
+
+    pub fn background_log(&self) -> String {
+        fs::read_to_string(self.folder.join(LOG)).unwrap_or_default()
+    }
+
+    pub fn run(&mut self, line: &str) -> std::io::Result<Reply> {
+        let line = self.expand(line);
+        let read = |file| fs::read_to_string(self.folder.join(file));
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            ["cat", file] => Ok(Reply { body: read(file)?, ..Reply::default() }),
+            ["GET", address, path] => http::send(address, &format!("GET {path} HTTP/1.0"), ""),
+            ["POST", address, path, file, header] => {
+                http::send(address, &format!("POST {path} HTTP/1.0\r\n{header}"), &read(file)?)
+            }
+            _ => program(&line).current_dir(&self.folder).output().map(|output| Reply {
+                status: output.status.code().unwrap_or(-1),
+                body: String::from_utf8_lossy(&output.stdout).into_owned(),
+                stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+            }),
+        }
+    }
+}
+
+impl Drop for Sandbox {
+    fn drop(&mut self) {
+        for child in &mut self.background {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+fn copy(from: &Path, to: &Path) {
+    if from.is_file() {
+        fs::copy(from, to).unwrap();
+        return;
+    }
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        copy(&entry.path(), &to.join(entry.file_name()));
+    }
+}

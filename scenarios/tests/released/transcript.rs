@@ -1,0 +1,123 @@
+//! Replays a transcript of commands and compares the output with the release's. The README has the syntax.
+
+use crate::sandbox::{Reply, Sandbox};
+use crate::{RELEASE, TIMEOUT};
+use serde_json::{Deserializer, Value, json};
+use std::time::{Duration, Instant};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Mode {
+    Once,
+    Retry,
+    Background,
+}
+
+struct Step<'a> {
+    line: usize,
+    mode: Mode,
+    command: &'a str,
+    statuses: Vec<i32>,
+    json: Vec<Value>,
+    fragments: Vec<&'a str>,
+}
+
+pub fn replay(name: &str, sandbox: &mut Sandbox) -> Result<(), String> {
+    let path = format!("{RELEASE}/{name}.txt");
+    for step in parse(&std::fs::read_to_string(&path).unwrap()) {
+        step.run(sandbox).map_err(|error| {
+            format!("{path}:{}: `{}`: {error}\n{}", step.line, step.command, sandbox.background_log())
+        })?;
+    }
+    Ok(())
+}
+
+fn parse(text: &str) -> Vec<Step<'_>> {
+    let mut steps: Vec<Step> = Vec::new();
+    for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.is_empty() && !text.starts_with('#')) {
+        let step =
+            |mode, command| Step { line, mode, command, statuses: vec![0], json: Vec::new(), fragments: Vec::new() };
+        match text.split_once(' ') {
+            Some(("$", command)) => steps.push(step(Mode::Once, command)),
+            Some(("~", command)) => steps.push(step(Mode::Retry, command)),
+            Some(("&", command)) => steps.push(step(Mode::Background, command)),
+            _ => steps.last_mut().expect("a transcript begins with a command").add_expectation(text),
+        }
+    }
+    assert!(!steps.is_empty(), "the transcript is empty");
+    steps
+}
+
+impl<'a> Step<'a> {
+    fn add_expectation(&mut self, text: &'a str) {
+        if let Some(statuses) = text.strip_prefix("status ") {
+            self.statuses = statuses.split(' ').map(|status| status.parse().expect(text)).collect();
+        } else if text.starts_with('{') {
+            self.json.push(serde_json::from_str(text).expect(text));
+        } else {
+            self.fragments.push(text);
+        }
+    }
+
+    fn run(&self, sandbox: &mut Sandbox) -> Result<(), String> {
+        if self.mode == Mode::Background {
+            sandbox.spawn(self.command);
+            return Ok(());
+        }
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let result =
+                sandbox.run(self.command).map_err(|error| error.to_string()).and_then(|reply| self.check(&reply));
+            if !sandbox.background_is_running() {
+                return Err("a background process has exited".to_owned());
+            }
+            if result.is_ok() || self.mode == Mode::Once || Instant::now() > deadline {
+                return result;
+            }
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    fn check(&self, Reply { status, body, stderr }: &Reply) -> Result<(), String> {
+        if !self.statuses.contains(status) {
+            return Err(format!("status {status}, expected {:?}\n{body}{stderr}", self.statuses));
+        }
+        if let Some(missing) = self.fragments.iter().find(|fragment| !body.contains(*fragment)) {
+            return Err(format!("`{missing}` is missing from\n{body}"));
+        }
+        if self.json.is_empty() {
+            return Ok(());
+        }
+        let values: Result<Value, _> = Deserializer::from_str(body).into_iter::<Value>().collect();
+        compare(&json!(self.json), &values.map_err(|error| format!("{error} in\n{body}"))?, "output")
+    }
+}
+
+/// Accepts new keys, and no other difference.
+fn compare(old: &Value, new: &Value, path: &str) -> Result<(), String> {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => old.iter().try_for_each(|(key, old)| {
+            let path = format!("{path}.{key}");
+            compare(old, new.get(key).ok_or_else(|| format!("{path} is missing"))?, &path)
+        }),
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            (0..old.len()).try_for_each(|index| compare(&old[index], &new[index], &format!("{path}[{index}]")))
+        }
+        (_, Value::Number(_)) if old == "<number>" => Ok(()),
+        (_, Value::String(_)) if old == "<string>" => Ok(()),
+        (_, Value::Bool(_)) if old == "<boolean>" => Ok(()),
+        (_, Value::Array(_)) if old == "<array>" => Ok(()),
+        _ if old == new => Ok(()),
+        _ => Err(format!("{path} was {old} and is {new}")),
+    }
+}
+
+#[test]
+fn a_new_key_is_accepted_and_other_changes_are_rejected() {
+    let steps = parse("$ list\n{\"a\":[1],\"b\":\"<number>\"}\n");
+    let check = |body: Value| steps[0].check(&Reply { body: body.to_string(), ..Reply::default() });
+    assert_eq!(check(json!({"a": [1], "b": 7, "c": 0})), Ok(()));
+    assert_eq!(check(json!({"a": [1]})).unwrap_err(), "output[0].b is missing");
+    assert_eq!(check(json!({"a": [], "b": 7})).unwrap_err(), "output[0].a was [1] and is []");
+    assert_eq!(check(json!({"a": [2], "b": 7})).unwrap_err(), "output[0].a[0] was 1 and is 2");
+    assert_eq!(check(json!({"a": [1], "b": "7"})).unwrap_err(), r#"output[0].b was "<number>" and is "7""#);
+}
