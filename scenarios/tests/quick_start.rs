@@ -1,0 +1,135 @@
+//! Runs the commands in the `sh` blocks of the README and the quick start, and checks their exit codes.
+//! A command must exit with 0, unless its line ends with a comment such as `# exits with 1`.
+
+#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests start programs and write files")]
+#![cfg(feature = "planted")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_stormproof");
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+/// Stands in for a reader's shell in a fresh clone.
+struct Shell {
+    scratch: PathBuf,
+    current: PathBuf,
+    executed: usize,
+}
+
+impl Shell {
+    fn new(test: &str) -> Shell {
+        let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{test}-{}", std::process::id()));
+        let current = scratch.join("clone");
+        fs::create_dir_all(&current).unwrap();
+        for name in ["Makefile", "scenarios", "sim", "actors", "book"] {
+            std::os::unix::fs::symlink(Path::new(ROOT).join(name), current.join(name)).unwrap();
+        }
+        Shell { scratch, current, executed: 0 }
+    }
+
+    fn run_page(&mut self, page: &str) -> Result<(), String> {
+        let mut language = None;
+        for (index, line) in page.lines().map(str::trim).enumerate() {
+            if let Some(fence) = line.strip_prefix("```") {
+                language = language.is_none().then_some(fence);
+                continue;
+            }
+            let result = match language {
+                None | Some("text" | "toml" | "json" | "rust" | "rust,ignore") if !line.starts_with("$ ") => Ok(()),
+                Some("sh") => self.run_line(line),
+                _ => Err("put commands into a block marked `sh`, and output into one marked `text`".to_owned()),
+            };
+            result.map_err(|error| format!("{}: `{line}`: {error}", index + 1))?;
+        }
+        Ok(())
+    }
+
+    fn run_line(&mut self, line: &str) -> Result<(), String> {
+        let (commands, comment) = line.split_once('#').unwrap_or((line, ""));
+        let code = comment.split_once("exits with ").map_or(Ok(0), |(_, code)| code.parse());
+        let code = code.map_err(|_| "the comment must end with the exit code")?;
+        commands.split("&&").try_for_each(|command| self.run_command(command, code))
+    }
+
+    fn run_command(&mut self, command: &str, code: i32) -> Result<(), String> {
+        if command.contains(|c| "|;<>$*&\\'\"`".contains(c)) {
+            return Err(format!("unknown shell syntax; add it to {}", file!()));
+        }
+        match command.split_whitespace().collect::<Vec<_>>()[..] {
+            [] => Ok(()),
+            // There is no terminal, so the debugger loads the run and quits at the end of its empty input.
+            ["stormproof", "debug", file] => self.execute(PROGRAM, &["debug", file, "--batch"], code),
+            ["stormproof", ref args @ ..] => self.execute(PROGRAM, args, code),
+            ["cd", folder] => {
+                self.current = self.current.join(folder).canonicalize().map_err(|error| error.to_string())?;
+                Ok(())
+            }
+            // The rest compile for minutes, so only what they refer to is checked. `starter.rs` tests a new project.
+            ["make", target] => self.require("Makefile", &format!("\n{target}:")),
+            ["cargo", "install", "--locked", "--path", package] => {
+                self.require(&format!("{package}/Cargo.toml"), "[[bin]]\nname = \"stormproof\"")
+            }
+            ["cargo", "test"] => {
+                self.execute(env!("CARGO"), &["metadata", "--no-deps", "--manifest-path", "Cargo.toml"], 0)
+            }
+            _ => Err(format!("unknown command; add it to {}", file!())),
+        }
+    }
+
+    fn execute(&mut self, program: &str, args: &[&str], code: i32) -> Result<(), String> {
+        let output = Command::new(program).args(args).current_dir(&self.current).output().unwrap();
+        self.executed += 1;
+        if output.status.code() == Some(code) {
+            return Ok(());
+        }
+        let printed = [output.stdout, output.stderr].concat();
+        Err(format!("{}, expected {code}\n{}", output.status, String::from_utf8_lossy(&printed)))
+    }
+
+    fn require(&self, file: &str, text: &str) -> Result<(), String> {
+        let found = fs::read_to_string(self.current.join(file)).is_ok_and(|content| content.contains(text));
+        found.then_some(()).ok_or_else(|| format!("{file} does not contain {text:?}"))
+    }
+}
+
+impl Drop for Shell {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.scratch);
+    }
+}
+
+fn check_page(test: &str, path: &str) {
+    let mut shell = Shell::new(test);
+    let page = fs::read_to_string(Path::new(ROOT).join(path)).unwrap();
+    shell.run_page(&page).unwrap_or_else(|error| panic!("{path}:{error}"));
+    assert!(shell.executed > 0, "{path} has no command to run");
+}
+
+#[test]
+fn the_commands_of_the_readme_work() {
+    check_page("readme", "README.md");
+}
+
+#[test]
+fn the_commands_of_the_quick_start_work() {
+    check_page("quick-start", "book/src/quick-start.md");
+}
+
+#[test]
+fn wrong_and_unknown_commands_are_rejected() {
+    let mut shell = Shell::new("wrong-page");
+    for (block, expected) in [
+        ("sh\nstormproof run missing.toml", "expected 0"),
+        ("sh\nstormproof list # exits with 1", "expected 1"),
+        ("sh\nmake missing", "Makefile does not contain"),
+        ("sh\nstormproof list && ls", "unknown command"),
+        ("sh\nstormproof list | wc", "unknown shell syntax"),
+        ("bash\nstormproof list", "marked `sh`"),
+        ("text\n$ stormproof list", "marked `sh`"),
+    ] {
+        let error = shell.run_page(&format!("```{block}\n```\n")).unwrap_err();
+        assert!(error.starts_with("2: ") && error.contains(expected), "{error}");
+    }
+}
