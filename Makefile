@@ -11,6 +11,9 @@ KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
 IDENTITIES := 10000000
+# What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
+RELEASE := a085d81
+COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig
 # The crates that other projects use.
 FRAMEWORK = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' sim/Cargo.toml sim/*/Cargo.toml)
 # English text for the archive's benchmark: what the dependencies say about themselves.
@@ -58,6 +61,9 @@ waiting-tests: ## Runs the other tests and the doc tests, and checks the build w
 	$(LANE)
 	nice $(ALONE) test --workspace --locked --doc
 	$(QUICKLY) nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
+
+compat: ## Checks the Rust API of all libraries for breaking changes since RELEASE; needs `cargo install --locked cargo-semver-checks`.
+	cargo run --quiet --locked -p stormproof-compat -- $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
