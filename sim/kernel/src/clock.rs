@@ -155,9 +155,9 @@ impl Clock {
 
     /// Sets the drift from now on, in parts per million; negative if the clocks lose time.
     pub fn set_drift(&mut self, truth: u64, ppm: i64) {
-        assert!(ppm > -500_000 && ppm < 500_000, "a clock runs at between half and one and a half speed");
         self.settle(truth);
-        self.drift_ppm = ppm;
+        // A clock runs at between half and one and a half times the true speed.
+        self.drift_ppm = ppm.clamp(-499_999, 499_999);
     }
 
     /// Adds an error to the wall clock until the slot is relieved.

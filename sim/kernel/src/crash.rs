@@ -3,6 +3,7 @@
 use crate::draw::{Identity, StreamFor, index};
 use crate::event::Event;
 use crate::fault::{FaultKind, FaultSpec, Scope};
+use crate::net::FOREVER;
 use crate::process::Ambush;
 use crate::queue::Revision;
 use crate::trace::What;
@@ -22,14 +23,14 @@ const LOSS_STREAM: u32 = 1 << 31;
 impl World {
     /// Kills a process, for drivers and debuggers. It starts again after `down_for`.
     pub fn crash(&mut self, victim: ProcessId, down_for: contract::Duration) {
-        self.end(victim, "crash", nanos(down_for));
+        self.end(victim, "crash", nanos(down_for).min(FOREVER));
     }
 
     /// Cuts a node's power, for drivers and debuggers. Its processes start again after
     /// `down_for`. `variant` selects one of the possible outcomes for unsynced changes.
     pub fn power_loss(&mut self, node: NodeId, down_for: contract::Duration, variant: u32) {
         let mut rng = self.draw.stream(StreamFor::Fault, u64::MAX >> 8 ^ u64::from(variant));
-        self.switch_off(node, nanos(down_for), &mut rng);
+        self.switch_off(node, nanos(down_for).min(FOREVER), &mut rng);
     }
 
     /// Half of the crashes strike now; the others wait for one of the victim's next effects.
@@ -219,6 +220,8 @@ impl World {
     pub(crate) fn pause(&mut self, slot: usize, target: NodeId, lasts: u64) {
         let now = self.now;
         let node = &mut self.nodes[target.0 as usize];
+        // Overlapping pauses add up.
+        let lasts = lasts.min(FOREVER.saturating_sub(node.paused_until));
         node.paused_until = node.paused_until.max(now) + lasts;
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let it = &mut self.processes[process.0 as usize];

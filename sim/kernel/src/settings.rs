@@ -2,7 +2,7 @@
 
 use crate::fault::FaultSpec;
 use crate::note::Finder;
-use contract::Duration;
+use contract::time::{Duration, nanos};
 
 /// A duration drawn uniformly from `least..=most`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +25,10 @@ impl Span {
     /// Always `exactly`.
     pub const fn exactly(exactly: Duration) -> Span {
         Span { least: exactly, most: exactly }
+    }
+    /// Draws a time in nanoseconds. No run reaches `FOREVER`, so longer times are capped there and sums cannot overflow.
+    pub(crate) fn draw(self, bits: u64) -> u64 {
+        crate::draw::within(bits, nanos(self.least), nanos(self.most)).min(crate::net::FOREVER)
     }
     /// Lets an exact time vary by half in both directions. Leaves other spans as they are.
     pub fn loosen(&mut self) {

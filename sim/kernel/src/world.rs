@@ -20,7 +20,6 @@ use crate::topology::Topology;
 use crate::trace::{Trace, What};
 use contract::cell::{Cell, Stop};
 use contract::plan::Plan;
-use contract::time::nanos;
 use contract::{Halt, Mark, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
@@ -364,9 +363,8 @@ impl World {
 
     /// How long a supervisor takes to restart a process.
     pub(crate) fn restart_wait(&self, process: ProcessId) -> u64 {
-        let (least, most) = (nanos(self.settings.restart.least), nanos(self.settings.restart.most));
         let incarnation = self.processes[process.0 as usize].incarnation;
-        within(self.draw.bits(Identity::boot(process.0, incarnation), Purpose::Restart), least, most)
+        self.settings.restart.draw(self.draw.bits(Identity::boot(process.0, incarnation), Purpose::Restart))
     }
 
     /// Drops everything that an incarnation holds, but not its effects.

@@ -78,7 +78,9 @@ fn machine_faults(spec: &FaultSpec, rng: &mut ChaCha8Rng) -> Vec<MachineFault> {
         FaultKind::SlowDisk => vec![MachineFault::SlowDisk(chance, span)],
         FaultKind::HungDisk => vec![MachineFault::HungDisk(chance)],
         FaultKind::SlowMachine => vec![MachineFault::SlowProcessor(span), MachineFault::SlowDisk(chance, span)],
-        FaultKind::ClockSkew => vec![MachineFault::Offset(sign * nanos(within(spec.amount, rng)) as i64)],
+        FaultKind::ClockSkew => {
+            vec![MachineFault::Offset(sign * i64::try_from(nanos(within(spec.amount, rng))).unwrap_or(i64::MAX))]
+        }
         FaultKind::ClockDrift => {
             vec![MachineFault::Drift(chance * (sign * (1 + below(rng, 100) as i64)) as f64 / 100.0)]
         }

@@ -110,10 +110,10 @@ impl Scope<'_> {
         let mut time = usual;
         for slow in ailments.met(FaultKind::SlowDisk, draw, about) {
             storm.fired(slow.slot);
-            time += within(slow.bits(draw, about, 1), slow.amount.0, slow.amount.1);
+            time = time.saturating_add(within(slow.bits(draw, about, 1), slow.amount.0, slow.amount.1));
         }
         for hung in ailments.met(FaultKind::HungDisk, draw, about) {
-            if hung.until > self.local + time {
+            if hung.until > self.local.saturating_add(time) {
                 storm.fired(hung.slot);
                 time = hung.until - self.local;
                 processes[self.process.0 as usize].hung_until = hung.until;

@@ -1,14 +1,13 @@
 //! Connection faults: nodes clogged in turn, connections that break in the middle of a frame,
 //! half-open connections and slow receivers.
 
-use super::{Way, Window};
+use super::{FOREVER, Way, Window};
 use crate::draw::{Identity, index, within};
 use crate::event::{Event, Message};
 use crate::fault::{FaultSpec, Scope};
 use crate::queue::Revision;
 use crate::world::{World, encoded};
 use contract::codec::Frame;
-use contract::time::nanos;
 use contract::{NodeId, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -131,7 +130,7 @@ impl World {
         let (a, b) = (self.topology.node_of(from), self.topology.node_of(to));
         for window in self.net.slow.iter().filter(|window| window.touches(message, self.now, a, b)) {
             let bits = self.draw.slot_bits(message, window.key as usize);
-            longer += within(bits, nanos(window.amount.least), nanos(window.amount.most));
+            longer = (longer + window.amount.draw(bits)).min(FOREVER);
             self.storm.meets(self.now, window.slot, a, message);
         }
         longer

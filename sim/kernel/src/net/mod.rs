@@ -124,7 +124,7 @@ impl Window {
 impl Net {
     /// A network without faults.
     pub fn new(settings: &NetworkSettings) -> Net {
-        let span = |span: Span| (nanos(span.least), nanos(span.most));
+        let span = |span: Span| (nanos(span.least).min(FOREVER), nanos(span.most).min(FOREVER));
         let (latency, local) = (span(settings.latency), span(settings.local));
         Net { latency, local, windows: Vec::new(), cuts: Vec::new(), slow: Vec::new() }
     }
@@ -248,7 +248,7 @@ impl Net {
             }
             journey.struck.push(window.slot);
             let amount_bits = crate::draw::fold(bits | 1, 0x9fb2_1c65_1e98_df25 ^ message.0);
-            let amount = within(amount_bits, nanos(window.amount.least), nanos(window.amount.most));
+            let amount = window.amount.draw(amount_bits);
             match window.kind {
                 FaultKind::HalfOpen if window.room > 0 => {
                     window.room -= 1;
@@ -259,7 +259,7 @@ impl Net {
                 FaultKind::Loss => return journey,
                 FaultKind::Duplication => journey.again = Some(delay + within(amount_bits, 0, slowest)),
                 FaultKind::LateReplay => journey.again = Some(delay + amount),
-                _ => delay += amount,
+                _ => delay = (delay + amount).min(FOREVER),
             }
         }
         journey.arrives = Some(delay + held);

@@ -8,7 +8,6 @@ use crate::note::Note;
 use crate::settings::Span;
 use crate::trace::What;
 use crate::world::World;
-use contract::time::nanos;
 use contract::{Duration, NodeId, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -18,7 +17,7 @@ use std::sync::Arc;
 const TRIGGER_OCTAVES: u64 = 24;
 
 pub(crate) fn draw_span(rng: &mut ChaCha8Rng, span: Span) -> u64 {
-    within(rng.next_u64(), nanos(span.least), nanos(span.most))
+    span.draw(rng.next_u64())
 }
 
 /// How long an occurrence lasts, the gap after it, and its target.
@@ -35,7 +34,7 @@ impl World {
         (1..=spec.limit).take_while(|_| !spec.targets.is_empty()).map(move |occurrence| {
             let (at, (lasts, gap, target)) =
                 (next, draw_occurrence(&mut self.occurrence_stream(slot, occurrence), spec));
-            next += (lasts + gap).max(1);
+            next = next.saturating_add((lasts + gap).max(1));
             let strikes = spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence));
             let victims = if strikes { self.victims(spec, target) } else { Vec::new() };
             (Duration::from_nanos(at), Duration::from_nanos(lasts), victims)
