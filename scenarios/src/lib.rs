@@ -53,25 +53,25 @@ pub fn registry() -> Registry {
             Arc::new(workspace::files::MigrateFiles),
         ],
         #[cfg(feature = "real")]
-        extras: commands(),
+        extras: [cluster_commands(), system_commands()].concat(),
         #[cfg(not(feature = "real"))]
         extras: Vec::new(),
         example: None,
     }
 }
 
-/// The commands of components.
+/// The commands that operate a cluster. Each summary fits into one line of an 80-column `--help`.
 #[cfg(feature = "real")]
-fn commands() -> Vec<runner::Extra> {
+fn cluster_commands() -> Vec<runner::Extra> {
     vec![
         runner::Extra {
             name: "cluster",
-            about: service::cli::CLUSTER_ABOUT,
+            about: "Starts, shows and stops a cluster's nodes on this machine",
             main: |args| service::cli::cluster(&services(), args),
         },
         runner::Extra {
             name: "node",
-            about: service::cli::NODE_ABOUT,
+            about: "Runs one node until SIGTERM or Ctrl-C",
             main: |args| service::cli::node(&services(), args),
         },
         runner::Extra {
@@ -81,27 +81,66 @@ fn commands() -> Vec<runner::Extra> {
         },
         runner::Extra {
             name: "certs",
-            about: service::cli::CERTS_ABOUT,
+            about: "Makes development certificates for nodes and clients",
             main: |args| service::cli::certs(&services(), args),
         },
         runner::Extra {
             name: "judge",
-            about: stormproof::real::judge::ABOUT,
+            about: "Runs oracles on the recorded history of a real cluster",
             main: |args| stormproof::real::judge::main(&registry(), &services(), args),
         },
-        runner::Extra { name: archives::cli::NAME, about: archives::cli::ABOUT, main: archives::cli::main },
-        runner::Extra { name: firehose::cli::NAME, about: firehose::cli::ABOUT, main: firehose::cli::main },
-        runner::Extra { name: local::cli::NAME, about: local::cli::ABOUT, main: local::cli::main },
-        runner::Extra { name: rcs::cli::NAME, about: rcs::cli::ABOUT, main: rcs::cli::main },
-        runner::Extra { name: snapshots::cli::NAME, about: snapshots::cli::ABOUT, main: snapshots::cli::main },
-        runner::Extra { name: custody::cli::NAME, about: custody::cli::ABOUT, main: custody::cli::main },
+    ]
+}
+
+/// The commands of the shipped systems.
+#[cfg(feature = "real")]
+fn system_commands() -> Vec<runner::Extra> {
+    vec![
+        runner::Extra {
+            name: archives::cli::NAME,
+            about: "AT Protocol archive: ingest, look up, prove, compact",
+            main: archives::cli::main,
+        },
+        runner::Extra {
+            name: firehose::cli::NAME,
+            about: "AT Protocol relay: serve, audit, verify streams",
+            main: firehose::cli::main,
+        },
+        runner::Extra {
+            name: local::cli::NAME,
+            about: "Local workspace: event ledger, locks, saved files, snapshots",
+            main: local::cli::main,
+        },
+        runner::Extra {
+            name: rcs::cli::NAME,
+            about: "Coordination service: read, write, watch and lock keys",
+            main: rcs::cli::main,
+        },
+        runner::Extra {
+            name: snapshots::cli::NAME,
+            about: "Snapshot store: list, verify, restore, put",
+            main: snapshots::cli::main,
+        },
+        runner::Extra {
+            name: custody::cli::NAME,
+            about: "Edge buffer: submit records and locate them",
+            main: custody::cli::main,
+        },
         runner::Extra {
             name: custody::outbound::NAME,
-            about: custody::outbound::ABOUT,
+            about: "Outbound gateway: policy, budgets and evidence for API calls",
             main: |args| custody::outbound::main(&services(), args),
         },
-        runner::Extra { name: logbook::cli::NAME, about: logbook::cli::ABOUT, main: logbook::cli::main },
-        runner::Extra { name: territories::cli::NAME, about: territories::cli::ABOUT, main: territories::cli::main },
+        runner::Extra {
+            name: logbook::cli::NAME,
+            about: "Replicated log: append, read, trim",
+            main: logbook::cli::main,
+        },
+        runner::Extra {
+            name: territories::cli::NAME,
+            about: "Sharded graph: import, query, move subgraphs",
+            main: territories::cli::main,
+        },
     ]
 }
 

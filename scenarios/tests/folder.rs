@@ -72,7 +72,8 @@ fn every_file_is_read_and_its_plan_is_built() {
 fn the_book_lists_every_command() {
     let (help, chapter) = (check(&["--help"], 0), include_str!("../../book/src/commands.md"));
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let names = listed.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next());
+    assert!(listed.clone().all(|line| line.len() <= 80 && !line.starts_with("   ")), "one short line each:\n{help}");
+    let names = listed.filter(|line| line.starts_with("  ")).filter_map(|line| line.split_whitespace().next());
     let missing: Vec<&str> = names.filter(|name| !chapter.contains(&format!("| `{name}` |"))).collect();
     assert_eq!(missing, ["help"]);
 }
@@ -190,11 +191,13 @@ fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
     if let Some(why) = text.lines().find(|line| line.contains("traced line by line: this machine")) {
         return println!("skipped: {why}");
     }
-    let (_, look) = text.split_once("look first at").unwrap_or_else(|| panic!("no place is named:\n{text}"));
+    let (head, look) = text.split_once("look first at").unwrap_or_else(|| panic!("no place is named:\n{text}"));
     let first: Vec<&str> = look.lines().skip(1).take(3).map(str::trim).collect();
     assert!(first[0].contains("actors/edge/src/buffer/commit.rs"), "{first:?}");
     assert!(first[1].starts_with("let ended = if certain"), "{first:?}");
-    assert!(first[2].starts_with("With this condition forced the other way, the failure is gone"), "{first:?}");
+    assert!(first[2].starts_with("With this condition forced, the run passes"), "{first:?}");
+    assert_eq!(text.matches("With this condition forced").count(), 1, "no runner-up is shown:\n{text}");
+    assert!(head.contains(" decides, at ") && head.contains("staging.file: Segment -> None"), "{head}");
 }
 
 #[test]

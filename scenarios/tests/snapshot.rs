@@ -56,7 +56,15 @@ fn a_snapshot_is_stored_listed_checked_and_restored() {
     assert!(setup.check(&["snapshot", "list"], 0).contains("COMMITTED"));
 
     assert_eq!(setup.check(&["snapshot", "verify"], 0).matches("correct").count(), 2);
+    if cfg!(target_os = "linux") {
+        let full = fs::File::options().write(true).open("/dev/full").unwrap();
+        let ended = setup.command(&["snapshot", "list", "--json"]).stdout(full).output().unwrap();
+        assert_eq!(ended.status.code(), Some(7));
+        assert!(serde_json::from_slice::<Value>(&ended.stderr).unwrap()["error"].is_string());
+    }
+    fs::write(setup.folder.join("restored.part"), b"mine").unwrap();
     setup.check(&["snapshot", "restore", "t", "restored"], 0);
+    assert_eq!(fs::read(setup.folder.join("restored.part")).unwrap(), b"mine");
     assert!(fs::read(setup.folder.join("restored")).unwrap() == state, "every byte comes back");
     assert!(setup.check(&["snapshot", "restore", "t", "restored"], 2).contains("exists already"));
     assert!(setup.check(&["snapshot", "restore", "nobody", "x"], 1).contains("no committed snapshot"));
@@ -64,7 +72,9 @@ fn a_snapshot_is_stored_listed_checked_and_restored() {
     damage(&setup.folder);
     assert!(setup.check(&["snapshot", "verify"], 1).contains("damaged"));
     assert!(setup.check(&["snapshot", "restore", "t", "broken"], 1).contains("--snapshot ID"));
-    assert!(!setup.folder.join("broken").exists() && !setup.folder.join("broken.part").exists());
+    assert!(
+        setup.folder.read_dir().unwrap().all(|it| !it.unwrap().file_name().to_string_lossy().starts_with("broken"))
+    );
     let id = old["snapshot"].as_str().unwrap();
     setup.check(&["snapshot", "restore", "t", "fallback", "--snapshot", id], 0);
     assert_eq!(fs::read(setup.folder.join("fallback")).unwrap(), b"the old state");

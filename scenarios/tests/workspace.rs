@@ -213,10 +213,30 @@ fn the_list_of_commands_names_it_and_each_command_has_an_example() {
         let ended = Command::new(env!("CARGO_BIN_EXE_stormproof")).args(args).output().unwrap();
         String::from_utf8(ended.stdout).unwrap()
     };
-    assert!(help(&["--help"]).contains("  workspace     A workspace on this machine's disk"), "{}", help(&["--help"]));
+    assert!(help(&["--help"]).contains("  workspace     Local workspace"), "{}", help(&["--help"]));
     let commands = "init status append log lock verify repair snapshot restore migrate project";
     for command in commands.split(' ') {
         let text = help(&["workspace", command, "--help"]);
         assert!(text.contains(&format!("stormproof workspace {command}")), "{text}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_full_disk_fails_a_command_and_a_closed_pipe_does_not() {
+    let here = Scratch::new();
+    here.run("init w");
+    let run = |line: &str, out: Stdio| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
+        command.args(line.split(' ')).current_dir(&here.0).stdout(out).output().unwrap()
+    };
+    let results = ["workspace append w --domain tx --payload 1", "workspace log w --json", "archive ingest", "list"];
+    let helps = scenarios::registry().extras.into_iter().map(|extra| format!("{} --help", extra.name));
+    for line in helps.chain(results.map(str::to_owned)) {
+        let full = run(&line, std::fs::File::options().write(true).open("/dev/full").unwrap().into());
+        assert_eq!(full.status.code(), Some(7), "{line}: {full:?}");
+        assert!(String::from_utf8_lossy(&full.stderr).contains("cannot write standard output"), "{line}: {full:?}");
+        let (_, closed) = std::io::pipe().unwrap();
+        assert!(run(&line, closed.into()).status.success(), "{line}");
     }
 }

@@ -198,3 +198,32 @@ fn the_world_sees_a_relay() {
         assert!(answer.0 == status && answer.1.contains(why), "{request}: {answer:?}");
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_cursor_does_not_pass_an_event_that_could_not_be_printed() {
+    let (world, here) = (World::begin(false), Running::prepare("cursors", &[], ""));
+    let mut follow = here.command(&["atproto", "follow", &world.server, "--directory", &world.directory]);
+    follow.args(["--from", "0", "--json", "--cursors", "cursors.json", "--seconds", "60"]);
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    assert_eq!(follow.stdout(full).output().unwrap().status.code(), Some(7));
+    let cursors = std::fs::read_to_string(here.folder.join("cursors.json")).unwrap();
+    assert_eq!(cursors, serde_json::json!({ &world.server: 0 }).to_string());
+}
+
+#[test]
+fn an_output_replaces_neither_the_archive_nor_the_cluster_file() {
+    let here = Running::prepare("proofs", &[], "");
+    let mut account = Account::new([[1; 32], [2; 32]], "anna.test".to_owned(), 0, tid(0));
+    std::fs::write(here.folder.join("stream"), events(&mut account).concat()).unwrap();
+    here.check(&["archive", "ingest", "stream", "--seal", "--dir", "a"], 0);
+    for entry in here.folder.join("a").read_dir().unwrap() {
+        here.check(&["archive", "prove", "9", entry.unwrap().path().to_str().unwrap(), "--dir", "a"], 2);
+    }
+    for seq in ["9", "10"] {
+        here.check(&["archive", "prove", seq, "a/proof", "--dir", "a"], 0);
+    }
+    for args in [["atproto", "audit", "--out", "cluster.toml"], ["outbound", "report", "--page", "cluster.toml"]] {
+        assert!(here.check(&args, 2).contains("it is the cluster file"));
+    }
+}

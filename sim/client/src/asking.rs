@@ -173,7 +173,7 @@ impl<Q: Question> Asking<Q> {
             self.client.prefer(self.node);
             return;
         }
-        self.tried.insert(self.node, "it cannot answer this now");
+        self.tried.insert(self.node, "it cannot handle this request now");
         let nodes = self.client.cluster.nodes();
         let named = named.and_then(|named| nodes.iter().position(|node| node.name == named));
         // Nodes that name one another could send the question in circles.
@@ -243,7 +243,7 @@ impl<Q: Question> Asking<Q> {
     /// Why the node that is asked now has given no answer; `None` if nobody is asked.
     fn silence(&self) -> Option<&'static str> {
         match self.state {
-            State::Sent => Some("it did not answer"),
+            State::Sent => Some("it did not reply"),
             State::Unsent => Some("it could not be connected to in time"),
             State::Paused => None,
         }

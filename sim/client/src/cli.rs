@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::future::Future;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufRead, IsTerminal, Read, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
@@ -27,7 +27,7 @@ pub struct Common {
     /// Prints JSON only, one value per line; failures are JSON objects on standard error.
     #[arg(long)]
     json: bool,
-    /// Seconds after which a request is given up.
+    /// The timeout of a request, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     deadline: u64,
     /// Makes the nodes log each step of the request, and prints how to find these lines.
@@ -95,12 +95,14 @@ impl Common {
         self.json
     }
 
-    /// Prints a result, for people or for machines. An error means that the reader has closed the pipe, as `head` does.
+    /// Prints a result, for people or for machines.
     ///
     /// # Errors
-    /// See above.
+    /// If nothing more can be printed. Callers may ignore it: [`Common::run`] fails the command at its end, unless the
+    /// reader has only closed the pipe, as `head` does.
     pub fn print(&self, text: &[u8], json: &Value) -> std::io::Result<()> {
-        let mut out = std::io::stdout().lock();
+        // The lock keeps the lines of different threads apart.
+        let (_lock, mut out) = (io::stdout().lock(), output::Stdout);
         if self.json {
             writeln!(out, "{json}")?;
         } else {
@@ -118,7 +120,29 @@ impl Common {
             Ok(runtime) => runtime.block_on(command),
             Err(error) => Err(Failure { code: 1, error: error.to_string(), remedy: String::new() }),
         };
-        result.unwrap_or_else(|failure| failure.report(self.json))
+        finish(result.unwrap_or_else(|failure| failure.report(self.json)), self.json)
+    }
+
+    /// Checks an output file before the work that fills it.
+    ///
+    /// # Errors
+    /// If it cannot be written, or is the cluster file.
+    pub fn check_output(&self, path: &Path) -> Result<(), Failure> {
+        let why = match output::check(path) {
+            Err(error) => error.to_string(),
+            Ok(()) if output::overwrites(path, &self.cluster) => "it is the cluster file".to_owned(),
+            Ok(()) => return Ok(()),
+        };
+        let error = format!("cannot write {}: {why}", path.display());
+        Err(Failure { code: USAGE, error, remedy: "name another file".to_owned() })
+    }
+}
+
+/// The exit code of a command that ended with `code`: a failure if its standard output could not be written.
+pub fn finish(code: ExitCode, as_json: bool) -> ExitCode {
+    match as_json {
+        true => output::finish_with(code, |error, remedy| json!({ "error": error, "remedy": remedy }).to_string()),
+        false => output::finish(code),
     }
 }
 
@@ -132,7 +156,6 @@ pub async fn redraw(
 ) -> Result<ExitCode, Failure> {
     if common.json || !io::stdout().is_terminal() {
         let (text, json) = picture().await?;
-        // An error means that the reader has closed the pipe.
         let _ = common.print(text.as_bytes(), &json);
         return Ok(ExitCode::SUCCESS);
     }
@@ -164,9 +187,8 @@ pub fn parse<C: Subcommand>(
     let matches = command.try_get_matches_from_mut(args.iter().skip(1));
     let parsed = matches.and_then(|matches| C::from_arg_matches(&matches).map_err(|error| error.format(&mut command)));
     parsed.map_err(|error| {
-        // If the terminal refuses the output, nothing can be done.
-        let _ = error.print();
-        ExitCode::from(if error.use_stderr() { USAGE } else { 0 })
+        output::track(error.print());
+        output::finish(ExitCode::from(if error.use_stderr() { USAGE } else { 0 }))
     })
 }
 

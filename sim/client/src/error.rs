@@ -43,8 +43,8 @@ impl fmt::Display for AskError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AskError::Unreached(tried) => write!(f, "no node could be asked {tried}"),
-            AskError::Unanswered(tried) => write!(f, "no answer to {tried}"),
-            AskError::Unsendable(why) => write!(f, "the question cannot be sent: {why}"),
+            AskError::Unanswered(tried) => write!(f, "no reply to {tried}"),
+            AskError::Unsendable(why) => write!(f, "the request cannot be sent: {why}"),
         }
     }
 }
@@ -58,7 +58,7 @@ impl fmt::Display for Tried {
             write!(f, "{} {name} ({address}): {why}", if index == 0 { ":" } else { ";" })?;
         }
         if self.nodes.is_empty() {
-            f.write_str(": there is no node to ask, or too many questions are open")
+            f.write_str(": there is no node to ask, or too many requests are pending")
         } else {
             Ok(())
         }

@@ -90,7 +90,7 @@ fn unreachable(end: End) -> &'static str {
 fn lost(end: End) -> &'static str {
     match end {
         End::IdleTimeout | End::WriteTimeout => "it stopped sending heartbeats or reading",
-        End::Closed => "it closed the connection: it stopped, or none of its processes answers this question",
+        End::Closed => "it closed the connection: it stopped, or none of its processes handles this request",
         End::System | End::Torn => "the connection broke",
         _ => "it sent what is not a valid message",
     }

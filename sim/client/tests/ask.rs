@@ -148,7 +148,7 @@ fn after_the_deadline_the_error_says_what_was_tried() {
         let silent = client.ask(Shout(1), retry(100, 500)).await.unwrap_err();
         assert!((500..1_500).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
         assert!(matches!(&silent, AskError::Unanswered(tried) if tried.nodes.len() == 2), "{silent}");
-        assert!(silent.to_string().contains("it did not answer"), "{silent}");
+        assert!(silent.to_string().contains("it did not reply"), "{silent}");
 
         let stranger =
             Cluster::new("other", rig.cluster().nodes().iter().map(|node| (node.name.clone(), node.address)));

@@ -31,7 +31,7 @@ pub enum Tone {
 }
 
 impl Console<'_> {
-    /// Prints a line of the result. Ignores write errors: a closed pipe does not make a run fail.
+    /// Prints a line of the result. A write error does not stop the command: [`crate::cli::execute`] reports it at the end.
     pub fn say(&mut self, line: impl Display) {
         let _ = writeln!(self.out, "{line}");
     }

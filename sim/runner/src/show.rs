@@ -105,7 +105,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]
     console.say("");
     counts(console, verdict.faults.iter().copied(), &verdict.coverage);
     for (oracle, facts) in &verdict.undecided {
-        console.say(format!("undecided: oracle {oracle} could judge {facts} facts neither way"));
+        console.say(format!("undecided: oracle {oracle} could not decide {facts} facts"));
     }
     let fingerprint = verdict.fingerprint.map_or("none".to_owned(), hex);
     let (time, events) = (Time(verdict.virtual_time), verdict.events);
@@ -156,7 +156,7 @@ pub fn counts(
         }
         let line = format!("{:<18} {:>8} {:>8}", kind.name(), count.asked, count.fired);
         if count.asked > 0 && count.fired == 0 {
-            console.say_as(Tone::Doubtful, line + "  met nobody");
+            console.say_as(Tone::Doubtful, line + "  never took effect");
         } else {
             console.say(line);
         }

@@ -12,7 +12,7 @@ use service::{Catalog, Cluster, recordings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Seek, SeekFrom};
+use std::io::{self, BufRead, BufReader, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -25,7 +25,7 @@ const AFTER: &str = "Examples:
 Choose oracles that need no marks of clients; the book's chapter on the real world names them.
 
 Exit codes:
-  0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 an oracle found nothing to judge";
+  0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 an oracle had nothing to check";
 
 /// How old a mark is when it is judged, and the time between two looks.
 const LAG: Duration = Duration::from_secs(1);
@@ -49,8 +49,16 @@ struct Arguments {
 
 /// Runs the command. `args` are those of the program.
 pub fn main(registry: &Registry, catalog: &Catalog, args: &[OsString]) -> ExitCode {
-    let judged = judge(registry, catalog, &Arguments::parse_from(args.iter().skip(1)));
-    judged.inspect_err(|why| eprintln!("error: {why}")).unwrap_or(Exit::Usage).into()
+    let exit = match Arguments::try_parse_from(args.iter().skip(1)) {
+        Ok(arguments) => {
+            judge(registry, catalog, &arguments).inspect_err(|why| eprintln!("error: {why}")).unwrap_or(Exit::Usage)
+        }
+        Err(error) => {
+            output::track(error.print());
+            if error.use_stderr() { Exit::Usage } else { Exit::Passed }
+        }
+    };
+    output::finish(exit.into())
 }
 
 fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Result<Exit, String> {
@@ -69,27 +77,27 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
             violation = reading.advance(&cluster, horizon)?;
         }
         let judged = BTreeMap::from_iter(reading.panel.judged());
-        if told.replace(reading.marks) != Some(reading.marks) || violation.is_some() {
-            tell(reading.marks, &judged, violation.as_ref(), arguments.json);
-        }
+        let has_news = told.replace(reading.marks) != Some(reading.marks) || violation.is_some();
+        let can_print = !has_news || tell(reading.marks, &judged, violation.as_ref(), arguments.json).is_ok();
         match violation {
             Some(_) => return Ok(Exit::Violated),
-            None if arguments.follow => {}
+            None if arguments.follow && can_print => {}
             None if judged.values().any(|count| *count == 0) => return Ok(Exit::Vacuous),
             None => return Ok(Exit::Passed),
         }
     }
 }
 
-fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) {
+fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) -> io::Result<()> {
+    let mut out = output::Escaped::new(output::Stdout, output::is_github_job());
     let counts: Vec<String> = judged.iter().map(|(name, count)| format!("{name} {count}")).collect();
     let (signature, facts) = violation.map(|it| (it.signature(), &it.facts)).unzip();
     match violation {
         _ if json => {
-            println!("{}", json!({ "marks": marks, "judged": judged, "signature": signature, "facts": facts }));
+            writeln!(out, "{}", json!({ "marks": marks, "judged": judged, "signature": signature, "facts": facts }))
         }
-        Some(it) => println!("VIOLATED  {}\n  {}", it.signature(), it.facts),
-        None => println!("no violation in {marks} marks; facts judged: {}", counts.join(", ")),
+        Some(it) => writeln!(out, "VIOLATED  {}\n  {}", it.signature(), it.facts),
+        None => writeln!(out, "no violation in {marks} marks; facts judged: {}", counts.join(", ")),
     }
 }
 

@@ -5,6 +5,7 @@
 use clap::{Args, Parser};
 use serde_json::{Value, json};
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use triage::{Action, Change, Folder, GitHub, Night, State, Tracker};
@@ -82,11 +83,21 @@ impl Target {
 }
 
 fn main() -> ExitCode {
-    let done = match Command::parse() {
-        Command::File(args) => file(&args),
-        Command::Fetch { out, target } => fetch(&out, &target),
+    let done = match Command::try_parse() {
+        Ok(Command::File(args)) => file(&args),
+        Ok(Command::Fetch { out, target }) => fetch(&out, &target),
+        Err(error) if error.use_stderr() => error.exit(),
+        Err(help) => {
+            output::track(help.print());
+            Ok(())
+        }
     };
-    done.inspect_err(|why| eprintln!("error: {why}")).map_or(ExitCode::from(7), |()| ExitCode::SUCCESS)
+    output::finish(done.inspect_err(|why| eprintln!("error: {why}")).map_or(ExitCode::from(7), |()| ExitCode::SUCCESS))
+}
+
+/// Prints a line that may quote the title of an issue.
+fn say(line: &str) {
+    output::track(writeln!(output::Escaped::new(std::io::stdout(), output::is_github_job()), "{line}"));
 }
 
 /// Accepts only what sorts in the order of time.
@@ -113,7 +124,7 @@ fn file(args: &File) -> Result<(), String> {
         false => triage::file(&night, &*tracker, announce)?,
     };
     for change in &changes {
-        println!("{}", if args.json { object(&night, change).to_string() } else { line(change) });
+        say(&if args.json { object(&night, change).to_string() } else { line(change) });
     }
     eprintln!("causes: {}, changes: {}", night.causes.len(), changes.len());
     Ok(())
@@ -143,8 +154,8 @@ fn fetch(out: &Path, target: &Target) -> Result<(), String> {
     for issue in target.open()?.issues()?.into_iter().filter(|issue| issue.state == State::Open) {
         let Some(scenario) = issue.scenario else { continue };
         let path = out.join(format!("{}.toml", issue.record.key));
-        fs::write(&path, scenario).map_err(broken)?;
-        println!("{}  #{} {}", path.display(), issue.number.unwrap_or_default(), issue.title);
+        output::replace(&path, scenario.as_bytes()).map_err(broken)?;
+        say(&format!("{}  #{} {}", path.display(), issue.number.unwrap_or_default(), issue.title));
     }
     Ok(())
 }

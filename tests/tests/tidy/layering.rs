@@ -30,6 +30,7 @@ const EVERYONE: &[&str] = &[
     "journal",
     "kernel",
     "oracles",
+    "output",
     "runner",
     "host",
     "kit",
@@ -62,12 +63,12 @@ const EVERYONE: &[&str] = &[
 /// protocol. It may also depend on its own component.
 const REAL_SIDE: Layer = Layer {
     folder: "actors/*/real",
-    may_know: &["client", "component", "contract", "host", "shared"],
+    may_know: &["client", "component", "contract", "host", "output", "shared"],
     tests_may_know: &[],
     real: true,
 };
 
-const LAYERS: [Layer; 21] = [
+const LAYERS: [Layer; 23] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -82,18 +83,29 @@ const LAYERS: [Layer; 21] = [
         tests_may_know: &[],
         real: false,
     },
-    Layer { folder: "sim/triage", may_know: &[], tests_may_know: &[], real: true },
+    Layer { folder: "sim/output", may_know: &[], tests_may_know: &[], real: true },
+    Layer { folder: "sim/triage", may_know: &["output"], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/runner",
-        may_know: &["contract", "kernel", "oracles", "trail"],
+        may_know: &["contract", "kernel", "oracles", "output", "trail"],
         tests_may_know: &["triage"],
         real: false,
     },
     Layer { folder: "sim/net", may_know: &["contract"], tests_may_know: &[], real: true },
-    Layer { folder: "sim/client", may_know: &["component", "contract", "net"], tests_may_know: &[], real: true },
+    Layer {
+        folder: "sim/client",
+        may_know: &["component", "contract", "net", "output"],
+        tests_may_know: &[],
+        real: true,
+    },
     Layer { folder: "sim/host", may_know: &["contract", "net"], tests_may_know: &["conformance"], real: true },
-    Layer { folder: "sim/service", may_know: &["component", "contract", "host"], tests_may_know: &[], real: true },
+    Layer {
+        folder: "sim/service",
+        may_know: &["component", "contract", "host", "output"],
+        tests_may_know: &[],
+        real: true,
+    },
     Layer {
         folder: "sim",
         may_know: &[
@@ -103,6 +115,7 @@ const LAYERS: [Layer; 21] = [
             "journal",
             "kernel",
             "oracles",
+            "output",
             "runner",
             "host",
             "kit",
@@ -126,6 +139,7 @@ const LAYERS: [Layer; 21] = [
         real: false,
     },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
+    Layer { folder: "tests/compat", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "tests", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
 ];
 

@@ -34,7 +34,7 @@ impl Error {
             Answer::Refused(why @ (Refusal::NoSession | Refusal::Overtaken)) => {
                 Error::Unknown(format!("the service has forgotten whether it was done ({why:?})"))
             }
-            other => Error::Invalid(format!("a member gave the answer to another request: {other:?}")),
+            other => Error::Invalid(format!("a member sent the reply to another request: {other:?}")),
         }
     }
 

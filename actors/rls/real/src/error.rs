@@ -35,7 +35,7 @@ impl Error {
                 let last = logs.saturating_sub(1);
                 Error::Invalid(format!("the last log is number {last}: for more, raise `logs` under [settings.rls]"))
             }
-            other => Error::Invalid(format!("a process gave the answer to another request: {other:?}")),
+            other => Error::Invalid(format!("a process sent the reply to another request: {other:?}")),
         }
     }
 }

@@ -333,7 +333,7 @@ impl Graph {
         let request = Request { subgraph, change: None };
         match self.at_host(subgraph, request, |reply| *reply != Reply::Elsewhere).await? {
             Reply::Done(version) => Ok(version),
-            reply => Err(Error::Invalid(format!("a host gave the answer to another request: {reply:?}"))),
+            reply => Err(Error::Invalid(format!("a host sent the reply to another request: {reply:?}"))),
         }
     }
 

@@ -41,11 +41,12 @@ struct Column {
 
 /// Runs all three and reports them side by side.
 pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
+    let marks_file = args.out.as_ref().map(|page| page.with_extension("jsonl"));
+    // A device such as /dev/stdout has no room for a file beside it.
+    let marks_file =
+        marks_file.filter(|_| args.out.as_ref().is_some_and(|page| page.parent() != Some("/dev".as_ref())));
+    marks_file.iter().try_for_each(|file| session.reserve(file))?;
     let mut ready = real_run::prepare(session, args.what)?;
-    if let Some(page) = &args.out {
-        // A wrong path must not cost the hour that a run may take.
-        session.write(page, b"The runs have not ended.\n")?;
-    }
     let times = ready.real.measure().map_err(|why| session.broken(why))?;
     let (verdict, report) = ready.run(session)?;
     for fault in &mut ready.drawn.settings.faults {
@@ -74,9 +75,9 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     }
     if let Some(page) = &args.out {
         session.write(page, tables(PAGE, &data).as_bytes())?;
-        if columns[2].verdict.failed() {
+        if let Some(file) = marks_file.filter(|_| columns[2].verdict.failed()) {
             let lines: String = report.marks.iter().map(|seen| format!("{}\n", json!(seen))).collect();
-            session.write(&page.with_extension("jsonl"), lines.as_bytes())?;
+            session.write(&file, lines.as_bytes())?;
         }
     }
     let worst = columns.iter().map(|it| &it.verdict).min_by_key(|it| (!it.failed(), it.exit == Exit::Passed));

@@ -12,14 +12,14 @@ use std::path::PathBuf;
 pub struct DebugArgs {
     #[command(flatten)]
     run: ChosenRun,
-    /// Reads commands from this file, one per line, and prints the answers; needs no terminal.
+    /// Reads commands from this file, one per line, and prints the replies; needs no terminal.
     #[arg(long, value_name = "FILE")]
     script: Option<PathBuf>,
-    /// Reads commands from standard input, one per line, and prints the answers; needs no terminal. Runs after the
+    /// Reads commands from standard input, one per line, and prints the replies; needs no terminal. Runs after the
     /// script, if there is one.
     #[arg(long)]
     batch: bool,
-    /// Prints each answer of --script and --batch as a JSON object.
+    /// Prints each reply to --script and --batch as a JSON object.
     #[arg(long)]
     json: bool,
 }

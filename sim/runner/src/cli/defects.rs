@@ -16,7 +16,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const HEAD: &str = "\
@@ -104,7 +104,8 @@ struct Hit {
 /// Searches for each defect and prints the seeds and the time to its detection.
 pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
     let cases = cases(session, args)?;
-    let mut kept = args.keep.as_ref().and_then(|file| std::fs::read_to_string(file).ok()).unwrap_or_default();
+    let kept = args.keep.as_deref().map(earlier_results).transpose();
+    let mut kept = kept.map_err(|why| session.refused(why))?.unwrap_or_default();
     let known: Vec<Detection> = kept.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let known = |search: &Search| known.iter().rev().find(|it| it.search == *search).cloned();
     let (registry, mut outcome) = (session.registry, Ok(Exit::Passed));
@@ -144,6 +145,15 @@ pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
         outcome.is_ok()
     });
     outcome
+}
+
+/// The lines in the file of `--keep`. It will be rewritten, so an unreadable file must not pass for an empty one.
+fn earlier_results(file: &Path) -> Result<String, String> {
+    match std::fs::read_to_string(file) {
+        Ok(text) => Ok(text.lines().map(|line| format!("{line}\n")).collect()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
+        Err(error) => Err(format!("cannot read {}: {error}; name another file with --keep", file.display())),
+    }
 }
 
 /// The wanted defects or pairs, each with the scenario that plants it.
@@ -285,7 +295,7 @@ impl Detection {
     fn row(&self, defect: &DefectInfo) -> String {
         let Search { strategy, ranges, .. } = &self.search;
         let by = self.first_by.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-        let by = self.chance_max.map_or(by, |chance| format!("nobody: a seed has a chance below {chance:.1e}"));
+        let by = self.chance_max.map_or(by, |chance| format!("no oracle: a seed has a chance below {chance:.1e}"));
         let seeds = [self.seeds_median, self.seeds_p90].map(|it| it.map_or(String::new(), |it| it.to_string()));
         let time =
             [self.processor_median, self.processor_p90].map(|it| it.map_or(String::new(), |it| format!("{it:.3}")));
@@ -303,7 +313,7 @@ fn show(session: &mut Session<'_, '_>, defect: &DefectInfo, found: &Detection) {
     let word = console.paint(tone, word);
     console.say(format!("{}  {word}", found.name(defect)));
     let by: Vec<String> = first_by.iter().map(|(by, count)| format!("{by} {count}")).collect();
-    let by = if by.is_empty() { "nobody".to_owned() } else { by.join(", ") };
+    let by = if by.is_empty() { "no oracle".to_owned() } else { by.join(", ") };
     console.say(format!(
         "  stated oracle {caught_by}; first by: {by}; missed in {missed} of {ranges} ranges of {budget} {strategy} seeds"
     ));

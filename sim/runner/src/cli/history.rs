@@ -7,7 +7,6 @@ use crate::run::{self, Finished, Keep};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
-use std::io::ErrorKind;
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -50,13 +49,7 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     }
     match &args.out {
         Some(path) => session.write(path, &text)?,
-        None => match session.console.out.write_all(&text) {
-            // A closed pipe is not an error: the reader has stopped reading.
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-                return Err(session.broken(format!("cannot write standard output: {error}")));
-            }
-            _ => {}
-        },
+        None => String::from_utf8_lossy(&text).lines().for_each(|line| session.console.say(line)),
     }
     let signature = verdict.signature.map_or(String::new(), |signature| format!(": {signature}"));
     session.console.note(format!("seed {seed} {}{signature}; {} marks", verdict.exit.word(), marks.len()));

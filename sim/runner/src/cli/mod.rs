@@ -7,11 +7,13 @@ mod compare;
 mod crash_points;
 mod debug;
 mod defects;
+mod destinations;
 mod exhaust;
 mod explain;
 mod history;
 mod know;
 mod new;
+mod overview;
 mod progress;
 mod prove;
 mod real_run;
@@ -33,8 +35,10 @@ use crate::scenario::{LoadError, Scenario};
 use crate::sweep::interrupt::Interrupt;
 use crate::sweep::queue::WorkQueue;
 use crate::token::Token;
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use std::path::Path;
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use destinations::Checked;
+use output::Escaped;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -43,7 +47,7 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 
 const EXIT_CODES: &str = "Exit codes:
   0 passed · 1 an invariant was broken · 2 usage or a bad file · 3 not converged (liveness)
-  4 an actor panicked · 5 not deterministic · 6 vacuous (a fault that was asked for met nobody)
+  4 an actor panicked · 5 not deterministic · 6 vacuous (a requested fault never took effect)
   7 infrastructure";
 
 /// Tests distributed systems of actors in a deterministic, seeded simulator.
@@ -56,8 +60,10 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs a scenario once: prints its plan, the verdict and the command that replays it.
-    #[command(after_help = "Examples:
+    /// Runs one seed of a scenario.
+    #[command(after_help = "Prints the plan, the verdict and the command that replays the run.
+
+Examples:
   stormproof run scenarios/fast/edge_custody.toml
   stormproof run scenarios/fast/edge_custody.toml --seed 42 --trace
   stormproof run scenarios/fast/edge_custody.toml --seed 42 --check-determinism
@@ -66,13 +72,15 @@ enum Command {
   stormproof run scenarios/fast/rcs_engines.toml --real --engine rcs=etcd://127.0.0.1:2379
 A negative scenario (with `defect`) is reported like any other: exit 1 when its defect breaks an invariant.")]
     Run(run::RunArgs),
-    /// Runs a scenario in the simulator and on real processes, and says where the simulator's model is off.
-    #[command(after_help = "Examples:
+    /// Compares a simulated run with one on real processes.
+    #[command(after_help = "Reports where the simulator's model is off.
+
+Examples:
   stormproof compare scenarios/fast/edge_custody.toml --out both.html
   stormproof compare scenarios/fast/edge_custody.toml --seed 7 --json
 Faults that real processes cannot be given are left out of all runs. The exit code is that of the first run that fails.")]
     Compare(compare::CompareArgs),
-    /// Runs many seeds of many scenarios on all cores and groups failures by signature.
+    /// Runs many seeds on all cores and groups failures by signature.
     #[command(after_help = "Examples:
   stormproof sweep scenarios/fast
   stormproof sweep scenarios/fast --seeds 0..10000 --out results --junit results/junit.xml
@@ -85,15 +93,19 @@ Faults that real processes cannot be given are left out of all runs. The exit co
 A positive scenario passes when no seed fails and every fault kind it asks for fired in some run.
 A negative scenario (with `defect`) passes when its first failing seed is caught by `caught_by`.")]
     Sweep(Box<sweep::SweepArgs>),
-    /// Runs the ranges of seeds that `sweep --queue` posts, on any number of machines, until Ctrl-C.
-    #[command(after_help = "Examples:
+    /// Runs the seeds that `sweep --queue` posts, until Ctrl-C.
+    #[command(after_help = "Any number of machines can share a queue.
+
+Examples:
   stormproof worker --queue nats://queue.example.com:4222
   stormproof worker --queue nats://127.0.0.1:4222/nightly --jobs 8 --idle 10m
 Start it from the very program and in a folder with the very scenario files that the sweep was started with:
 anything else is refused (exit 2). A range whose worker dies is run by another.")]
     Worker(worker::WorkerArgs),
-    /// Replays a failure from its token, scenario file or recording, and says whether it still fails the same way.
-    #[command(after_help = "Examples:
+    /// Replays a failure from its token, scenario file or recording.
+    #[command(after_help = "Reports whether it still fails the same way.
+
+Examples:
   stormproof replay SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof replay scenarios/regress/lost_ack.toml
   stormproof replay lost.recording
@@ -101,64 +113,77 @@ anything else is refused (exit 2). A range whose worker dies is run by another."
 A recording (--record of run, sweep and shrink) also says where the run first departs from the recorded one.
 The exit code is that of the run: 0 means that the failure is gone.")]
     Replay(replay::ReplayArgs),
-    /// Explains why a run failed, with a space-time diagram, the causes and the nearest run that passes: as a
-    /// self-contained HTML page, a Perfetto trace or text.
-    #[command(after_help = "Examples:
+    /// Explains why a run failed, as HTML, text or a Perfetto trace.
+    #[command(after_help = "Shows a space-time diagram, the causes and the nearest run that passes.
+
+Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
   stormproof explain SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --text
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --perfetto trace.json
 The page needs nothing but a browser: mail it, attach it, print it. The exit code is that of the run.")]
     Explain(explain::ExplainArgs),
-    /// Steps through a run, forward and back: shows states, disks, messages, oracles; injects faults, switches seeds.
-    #[command(after_help = "Examples:
+    /// Steps through a run, forward and back.
+    #[command(after_help = "Shows states, disks, messages and oracles; injects faults and switches seeds.
+
+Examples:
   stormproof debug scenarios/negative/p01_teardown_unlink.toml --seed 0
   stormproof debug SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof debug scenarios/fast/edge_custody.toml --seed 42 --script commands.txt
   printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
 On the terminal, `?` shows the keys. A script ends with the exit code of the run as it stands then.")]
     Debug(debug::DebugArgs),
-    /// Reduces a failing run to a commented scenario file with only what the failure needs.
+    /// Reduces a failing run to a small, commented scenario file.
     #[command(after_help = "Examples:
   stormproof shrink scenarios/fast/edge_custody.toml --seed 42 --out lost_ack.toml
   stormproof shrink SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 7 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
     Shrink(shrink::ShrinkArgs),
-    /// Finds the commit that made a scenario fail. Builds in a clone of its own; your files stay as they are.
-    #[command(after_help = "Examples:
+    /// Finds the commit that made a scenario fail.
+    #[command(after_help = "It builds in a separate clone, so your files stay as they are.
+
+Examples:
   stormproof bisect lost_ack.toml
   stormproof bisect lost_ack.toml --good v1.2.0 --seeds 0..2000 -- --release
 Exit 0 if it names one commit, 6 if it can only narrow them down.")]
     Bisect(bisect::BisectArgs),
-    /// Checks a fix: the failure is gone, also with other seeds, schedules and crashes, and no judge has changed.
-    #[command(after_help = "Examples:
+    /// Checks a fix against other seeds, schedules and crashes.
+    #[command(after_help = "The failure must be gone, and no oracle may have changed.
+
+Examples:
   stormproof prove lost_ack.toml
   stormproof prove lost_ack.toml --before origin/main --runs 10000
 Run it from a build that has the fix. Exit 6 if nothing fails but the evidence is too weak.")]
     Prove(prove::ProveArgs),
-    /// Checks that a run recovers from a crash at every effect boundary, and from a second crash during recovery.
-    #[command(after_help = "Examples:
+    /// Checks recovery from a crash at every effect boundary of a run.
+    #[command(after_help = "It also tries a second crash during recovery.
+
+Examples:
   stormproof crash-points scenarios/fast/edge_custody.toml
   stormproof crash-points scenarios/fast/edge_custody.toml --seed 7 --second all --jobs 8
   stormproof crash-points scenarios/negative/p01_teardown_unlink.toml --faults drawn
 A certificate that time cut short, or a run without effects, exits 6: it proves nothing.")]
     CrashPoints(crash_points::CrashPointsArgs),
-    /// Writes the history of a run: every mark as JSON lines, or the clients' operations as EDN for Jepsen's checkers.
+    /// Exports the history of a run as JSON lines or Jepsen's EDN.
     #[command(after_help = "Examples:
   stormproof history scenarios/fast/edge_custody.toml --seed 42 > marks.jsonl
   stormproof history scenarios/fast/edge_custody.toml --seed 42 --format edn --out history.edn
 The exit code says whether it was written. How the run ended is printed on standard error.")]
     History(history::HistoryArgs),
-    /// Checks a file protocol: all short sequences of operations, every crash point, every legal state of the disk.
-    #[command(after_help = "Examples:
+    /// Checks a file protocol exhaustively for crash safety.
+    #[command(
+        after_help = "Tries all short sequences of operations, every crash point and every legal state of the disk.
+
+Examples:
   stormproof exhaust
   stormproof exhaust edge-buffer
   stormproof exhaust all --length 3 --profile all
   stormproof exhaust edge-ledger --profile ext4-ordered --json
-Exit 6 if states were left out: that certificate is not complete.")]
+Exit 6 if states were left out: that certificate is not complete."
+    )]
     Exhaust(exhaust::ExhaustArgs),
-    /// Measures how many seeds and how much virtual time it takes to detect each planted defect.
+    /// Measures the seeds and time needed to find each planted defect.
     #[command(after_help = "Examples:
   stormproof defects
   stormproof defects P01 --ranges 20 --budget 1000
@@ -166,10 +191,10 @@ Exit 6 if states were left out: that certificate is not complete.")]
   stormproof defects --pairs 50
 Exit 1 if one is missed in some range, or first caught by another oracle than stated.")]
     Defects(defects::DefectsArgs),
-    /// Makes a project with an actor, a judge, scenarios and tests.
+    /// Makes a project with an actor, an oracle, scenarios and tests.
     #[command(after_help = "Examples:\n  stormproof new counter")]
     New(new::NewArgs),
-    /// Prints what a shell needs to complete this program's commands and flags.
+    /// Prints a shell completion script.
     #[cfg(feature = "terminal")]
     #[command(after_help = "Examples:
   stormproof completions bash > ~/.local/share/bash-completion/completions/stormproof
@@ -179,7 +204,7 @@ Exit 1 if one is missed in some range, or first caught by another oracle than st
         /// The shell.
         shell: clap_complete::Shell,
     },
-    /// Validates scenario files and builds their plans, without running anything.
+    /// Validates scenario files and their plans without running them.
     #[command(after_help = "Examples:\n  stormproof check scenarios/fast/*.toml")]
     Check {
         /// Scenario files, or folders of them.
@@ -189,15 +214,16 @@ Exit 1 if one is missed in some range, or first caught by another oracle than st
         #[arg(long)]
         json: bool,
     },
-    /// Prints the JSON Schema of scenario files, with this build's roles, knobs, faults and oracles, or that of a
-    /// command's JSON.
-    #[command(after_help = "Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema explain")]
+    /// Prints the JSON Schema of scenario files or a command's output.
+    #[command(after_help = "The schema of scenario files has this build's roles, knobs, faults and oracles.
+
+Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema explain")]
     Schema {
         /// The command whose lines of JSON to describe.
         #[arg(value_parser = clap::builder::PossibleValuesParser::new(crate::outputs::commands()))]
         command: Option<String>,
     },
-    /// Lists what scenario files can name: roles and workloads with their knobs, faults, oracles, defects.
+    /// Lists roles, workloads, knobs, faults, oracles and defects.
     #[command(after_help = "Examples:\n  stormproof list\n  stormproof list --json")]
     List {
         /// Prints one JSON object.
@@ -238,6 +264,10 @@ struct Session<'a, 'c> {
     console: &'a mut Console<'c>,
     /// Its arguments.
     arguments: Vec<String>,
+    /// The files that it will write.
+    destinations: Vec<PathBuf>,
+    /// Workflow commands for GitHub. They are printed last, and are the only output that is not escaped.
+    annotations: Vec<String>,
 }
 
 /// Runs the command given by `args`, whose first element is the program's name.
@@ -252,36 +282,59 @@ pub fn execute(
     program::is_called(&program);
     let arguments = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
     let parsed = command(registry, &program).try_get_matches_from(args);
-    let cli = match parsed.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
-        Err(error) => return usage(&error, console),
+    let for_github = match parsed.as_ref().ok().and_then(ArgMatches::subcommand) {
+        // A shell would not understand the escapes.
+        Some(("completions", _)) => false,
+        Some((_, args)) if destinations::is_on(args, "github") => true,
+        _ => output::is_github_job(),
     };
-    let mut session = Session { registry, real, console, arguments };
-    let outcome = match cli.command {
-        Command::Run(args) => run::run(&mut session, args),
-        Command::Compare(args) => compare::compare(&mut session, args),
-        Command::Sweep(args) => sweep::sweep(&mut session, &args),
-        Command::Worker(args) => worker::worker(&mut session, &args),
-        Command::Replay(args) => replay::replay(&mut session, &args),
-        Command::Explain(args) => explain::explain(&mut session, &args),
-        Command::Debug(args) => debug::debug(&mut session, &args),
-        Command::Shrink(args) => shrink::shrink(&mut session, &args),
-        Command::Bisect(args) => bisect::bisect(&mut session, &args),
-        Command::Prove(args) => prove::prove(&mut session, &args),
-        Command::CrashPoints(args) => crash_points::crash_points(&mut session, &args),
-        Command::History(args) => history::history(&mut session, &args),
-        Command::Exhaust(args) => exhaust::exhaust(&mut session, &args),
-        Command::Defects(args) => defects::defects(&mut session, &args),
-        Command::New(args) => new::new(&mut session, &args),
+    let mut checked = Checked::new(console.out);
+    let (mut out, mut err) = (Escaped::new(&mut checked, for_github), Escaped::new(&mut *console.err, for_github));
+    let mut escaped = Console { out: &mut out, err: &mut err, ..*console };
+    let mut session =
+        Session { registry, real, console: &mut escaped, arguments, destinations: Vec::new(), annotations: Vec::new() };
+    let exit = match parsed {
+        Ok(matches) => dispatch(&mut session, &matches).unwrap_or_else(|exit| exit),
+        Err(error) => usage(&error, session.console),
+    };
+    let annotations = session.annotations;
+    let mut verbatim = Console { out: &mut checked, err: &mut err, ..*console };
+    annotations.iter().for_each(|line| verbatim.say(line));
+    let Some(error) = checked.finish() else { return exit };
+    console.note(format!("error: cannot write standard output: {error}; free some space or redirect the output"));
+    exit.or_graver(Exit::Infrastructure)
+}
+
+/// Checks the command's output files, then runs it.
+fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
+    let cli = Cli::from_arg_matches(matches).map_err(|error| usage(&error, session.console))?;
+    if let Some((name, args)) = matches.subcommand() {
+        destinations::files(name, args).iter().try_for_each(|file| session.reserve(file))?;
+    }
+    match cli.command {
+        Command::Run(args) => run::run(session, args),
+        Command::Compare(args) => compare::compare(session, args),
+        Command::Sweep(args) => sweep::sweep(session, &args),
+        Command::Worker(args) => worker::worker(session, &args),
+        Command::Replay(args) => replay::replay(session, &args),
+        Command::Explain(args) => explain::explain(session, &args),
+        Command::Debug(args) => debug::debug(session, &args),
+        Command::Shrink(args) => shrink::shrink(session, &args),
+        Command::Bisect(args) => bisect::bisect(session, &args),
+        Command::Prove(args) => prove::prove(session, &args),
+        Command::CrashPoints(args) => crash_points::crash_points(session, &args),
+        Command::History(args) => history::history(session, &args),
+        Command::Exhaust(args) => exhaust::exhaust(session, &args),
+        Command::Defects(args) => defects::defects(session, &args),
+        Command::New(args) => new::new(session, &args),
         #[cfg(feature = "terminal")]
-        Command::Completions { shell } => completions(&mut session, shell),
-        Command::Check { paths, json } => know::check(&mut session, &paths, json),
-        Command::Schema { command } => know::schema(&mut session, command.as_deref()),
-        Command::List { json } => know::list(&mut session, json),
-        Command::RealProcess { args, process } => real_run::process(&mut session, args, &process),
-        Command::RealQuiet(args) => real_run::quiet(&mut session, args),
-    };
-    outcome.unwrap_or_else(|exit| exit)
+        Command::Completions { shell } => completions(session, shell),
+        Command::Check { paths, json } => know::check(session, &paths, json),
+        Command::Schema { command } => know::schema(session, command.as_deref()),
+        Command::List { json } => know::list(session, json),
+        Command::RealProcess { args, process } => real_run::process(session, args, &process),
+        Command::RealQuiet(args) => real_run::quiet(session, args),
+    }
 }
 
 /// The runner's commands, plus those of components, so that the help lists them. Examples name this program and its own
@@ -302,7 +355,7 @@ fn command(registry: &Registry, program: &str) -> clap::Command {
         }
         command.after_help(help)
     };
-    Cli::command().bin_name(program.to_string()).mut_subcommands(fit).subcommands(extras)
+    overview::grouped(Cli::command().bin_name(program.to_string()).mut_subcommands(fit).subcommands(extras))
 }
 
 #[cfg(feature = "terminal")]
@@ -338,10 +391,12 @@ impl Session<'_, '_> {
 
     /// Reads a scenario; prints its errors if it is invalid.
     fn load(&mut self, path: &str) -> Result<Scenario, Exit> {
-        Scenario::load(path, self.registry).map_err(|error| match error {
+        let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
             LoadError::Unreadable(why) => self.refused(why),
             LoadError::Wrong(errors) => self.wrong(&errors),
-        })
+        })?;
+        destinations::sources(&scenario).try_for_each(|file| self.protect(file))?;
+        Ok(scenario)
     }
 
     /// Reports errors in a scenario's text.
@@ -396,12 +451,6 @@ impl Session<'_, '_> {
             return Err(self.refused("this program was built without a host: it reaches no queue"));
         };
         real.queue(url).map_err(|why| self.broken(why))
-    }
-
-    /// Writes a file that the command line names.
-    fn write(&mut self, path: &Path, bytes: &[u8]) -> Result<(), Exit> {
-        let written = std::fs::write(path, bytes);
-        written.map_err(|error| self.broken(format!("cannot write {}: {error}; name another file", path.display())))
     }
 
     /// Reports a failure of the machine, not of the system under test.

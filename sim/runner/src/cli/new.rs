@@ -1,4 +1,4 @@
-//! `stormproof new`: makes a project with an actor, a judge, scenarios and tests.
+//! `stormproof new`: makes a project with an actor, an oracle, scenarios and tests.
 
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
@@ -48,13 +48,12 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
         // Cargo.toml and the readme have the package's name; Rust code has the crate's, in which `-` becomes `_`.
         let name = if file.ends_with(".rs") { name.replace('-', "_") } else { name.to_owned() };
         let path = args.path.join(file);
-        path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(|error| session.broken(error))?;
         session.write(&path, text.replace(NAME, &name).replace("SOURCE", &source).as_bytes())?;
     }
     let folder = args.path.display();
     session
         .console
-        .say(format!("made {folder}: a counter, its judge and two scenarios. Next:\n  cd {folder}\n  cargo test"));
+        .say(format!("made {folder}: a counter, its oracle and two scenarios. Next:\n  cd {folder}\n  cargo test"));
     Ok(Exit::Passed)
 }
 

@@ -30,7 +30,7 @@ pub struct ProveArgs {
     /// How many other schedules, fresh seeds and biased seeds to run, each.
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(10..=1 << 30))]
     runs: u64,
-    /// A judge or scenario that has changed, and that you know is no weaker. May be repeated.
+    /// An oracle or scenario that has changed, and that you know is no weaker. May be repeated.
     #[arg(long, value_name = "FILE")]
     reviewed: Vec<String>,
     #[command(flatten)]
@@ -127,7 +127,7 @@ impl Proof<'_> {
         }
     }
 
-    /// Whether a change makes a judge weaker cannot be computed, so every change needs a person's word.
+    /// Whether a change makes an oracle weaker cannot be computed, so every change needs a person's word.
     fn judges(&self) -> Checked {
         let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", "--diff-filter=MD", &self.before])?;
         let mut doubtful = Vec::new();
@@ -145,11 +145,11 @@ impl Proof<'_> {
             }
         }
         Ok(match (doubtful.is_empty(), self.args.reviewed.is_empty()) {
-            (true, true) => (Exit::Passed, "no judge or scenario has changed".to_owned()),
+            (true, true) => (Exit::Passed, "no oracle or scenario has changed".to_owned()),
             (true, false) => (Exit::Passed, format!("unchanged, apart from {}", self.args.reviewed.join(", "))),
             _ => (
                 Exit::Vacuous,
-                format!("judges or scenarios have changed; if none is weaker, add {}", doubtful.join(" ")),
+                format!("oracles or scenarios have changed; if none is weaker, add {}", doubtful.join(" ")),
             ),
         })
     }

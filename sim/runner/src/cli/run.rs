@@ -62,13 +62,11 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     if let Some(defect) = scenario.expect.defect.as_ref().filter(|_| !args.json && !verdict.failed()) {
         session.console.say(format!("this seed did not trigger the planted defect {defect}; `sweep` tries many seeds"));
     }
-    if let Some(file) = &args.record {
-        record::failure(session, file, &scenario, &finished.verdict)?;
-    }
+    let recorded = args.record.iter().try_for_each(|file| record::failure(session, file, &scenario, &finished.verdict));
     if !args.json {
         session.console.say(format!("replay: {}", verdict.replay()));
     }
-    Ok(verdict.exit)
+    recorded.map(|()| verdict.exit)
 }
 
 /// Runs one seed. Prints its plan first, except with `--json`.

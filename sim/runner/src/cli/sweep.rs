@@ -1,7 +1,7 @@
 //! `stormproof sweep`: runs many seeds, groups their failures, writes files and prints replay commands.
 
 use super::progress::{Progress, bar};
-use super::{Outcome, Pace, Session, record};
+use super::{Outcome, Pace, Session, destinations, record};
 use crate::console::Tone;
 use crate::exit::Exit;
 use crate::explain::Twin;
@@ -15,7 +15,7 @@ use crate::sweep::journal::{self, Past};
 use crate::sweep::options::{Options, time_or_zero};
 use crate::sweep::queue::Posting;
 use crate::sweep::tally::{Counts, Tally};
-use crate::sweep::{self, changed, night, reach, reports};
+use crate::sweep::{self, changed, folder, night, reach, reports};
 use crate::token;
 use clap::Args;
 use contract::time::Duration;
@@ -31,7 +31,8 @@ pub struct SweepArgs {
     #[command(flatten)]
     options: Options,
     /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
-    /// signature that holds its smallest scenario, report, token and facts.
+    /// signature that holds its smallest scenario, report, token and facts. Replaces the results of an earlier sweep
+    /// there, and no other files.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Resumes the sweep whose results are in --out, or starts it if there is none. --time starts from zero again.
@@ -62,7 +63,7 @@ pub struct SweepArgs {
 
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
-    let mut scenarios = session.load_all(&args.paths)?;
+    let mut scenarios = prepare(session, args)?;
     let interrupt = session.interrupt()?;
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
     if let Some(files) = &options.changed {
@@ -97,8 +98,35 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
         how_to_go_on(session, args);
     }
     let kept = kept.map_err(|why| session.broken(why));
-    let written = kept.and_then(|()| write_reports(session, args, &tallies));
+    let written = kept.and(write_reports(session, args, &tallies));
     Ok(written.map_or_else(|broken| exit.or_graver(broken), |()| exit))
+}
+
+/// Loads the scenarios, and checks that all results can be written without destroying one of them.
+fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenario>, Exit> {
+    let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
+    for folder in [&args.out, &failures, &args.save_regressions].into_iter().flatten() {
+        let why = |error| format!("cannot write results to {}: {error}; name another folder", folder.display());
+        output::check_folder(folder).map_err(|error| session.refused(why(error)))?;
+    }
+    if let Some(out) = &args.out {
+        let names = [journal::HEADER, journal::RESULTS, journal::SUMMARY, journal::INDEX, night::NIGHTS];
+        names.iter().try_for_each(|name| session.reserve(&out.join(name)))?;
+        night::read(&out.join(night::NIGHTS)).map_err(|why| session.broken(why))?;
+    }
+    let scenarios = session.load_all(&args.paths)?;
+    let mut inputs = scenarios.iter().flat_map(destinations::sources);
+    if let Some(input) = args.out.as_ref().and_then(move |out| inputs.find(|input| folder::would_remove(out, input))) {
+        let remedy = "copy it elsewhere, or name another folder with --out";
+        return Err(session.refused(format!("the sweep would delete its input {}: {remedy}", input.display())));
+    }
+    if args.options.learn {
+        for file in scenarios.iter().map(|scenario| reach::file(&scenario.path)) {
+            let why = |error| format!("cannot write {}: {error}; leave out --learn", file.display());
+            output::check(&file).map_err(|error| session.broken(why(error)))?;
+        }
+    }
+    Ok(scenarios)
 }
 
 fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {
@@ -233,17 +261,16 @@ fn show_tally(session: &mut Session<'_, '_>, tally: &Tally) {
 }
 
 fn write_reports(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), Exit> {
-    if let Some(path) = &args.junit {
-        session.write(path, reports::junit(tallies).as_bytes())?;
-    }
+    let junit = args.junit.iter().try_for_each(|path| session.write(path, reports::junit(tallies).as_bytes()));
     if args.github {
-        reports::github_annotations(tallies).into_iter().for_each(|line| session.console.say(line));
+        session.annotations = reports::github_annotations(tallies);
         if let Some(path) = &args.github_summary {
             // Appends, because earlier steps of the job may have written there.
-            let file = std::fs::OpenOptions::new().create(true).append(true).open(path);
+            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+            let file = folder.and_then(|()| std::fs::OpenOptions::new().create(true).append(true).open(path));
             let written = file.and_then(|mut file| file.write_all(reports::github_summary(tallies).as_bytes()));
             written.map_err(|error| session.broken(format!("cannot write {}: {error}", path.display())))?;
         }
     }
-    Ok(())
+    junit
 }

@@ -40,9 +40,9 @@ impl fmt::Display for Refused {
                 char::from(MAGIC[7])
             ),
             Refused::Damaged(offset) => {
-                write!(f, "it is cut or damaged at byte {offset}: copy it again, or record anew")
+                write!(f, "it is cut or damaged at byte {offset}: copy it again, or record the run again")
             }
-            Refused::Impossible(why) => write!(f, "{why}: record anew"),
+            Refused::Impossible(why) => write!(f, "{why}: record the run again"),
         }
     }
 }
@@ -129,7 +129,9 @@ fn record<T: serde::de::DeserializeOwned>(bytes: &[u8], offset: &mut usize) -> R
     match codec::read_record(bytes, *offset) {
         RecordAt::Record(body, next) => {
             *offset = next;
-            codec::decode(body).map(Some).map_err(|error| Refused::Impossible(error.to_string()))
+            // The checksum rules out damage. Builds before 0.1.0 wrote other layouts under the same magic.
+            let why = "another version of this program wrote it, and only that version can replay it";
+            codec::decode(body).map(Some).map_err(|_| Refused::Impossible(why.to_owned()))
         }
         RecordAt::End => Ok(None),
         RecordAt::Damaged { .. } => Err(Refused::Damaged(*offset)),

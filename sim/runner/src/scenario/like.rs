@@ -107,7 +107,7 @@ fn read_expect(top: &Section<'_>, sound: &Scenario) -> Expect {
         let place = ["oracles", "caught_by", "defect"].into_iter().find_map(|key| section.key_place(key));
         let help = format!("`{}` asks {}", sound.path, listed(sound.expect.oracles.iter().copied()));
         let place = place.unwrap_or_else(|| section.place.clone());
-        section.push(format!("`{name}` does not judge the sound scenario"), place, "not there", Some(help));
+        section.push(format!("`{name}` is not an oracle of the sound scenario"), place, "not there", Some(help));
     }
     let oracles = if expect.oracles.is_empty() { sound.expect.oracles.clone() } else { expect.oracles };
     Expect { oracles, panic: expect.panic.or(sound.expect.panic.clone()), ..expect }

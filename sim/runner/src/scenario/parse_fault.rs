@@ -18,7 +18,7 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     let kind = section.read("kind")?;
     check_strength(section, kind);
     check_alternatives(section);
-    refuse(section, kind, "messages", meets_messages, "leave it out", "single messages are met by");
+    refuse(section, kind, "messages", meets_messages, "leave it out", "faults that affect single messages:");
     refuse(section, kind, "peers", takes_peers, "it strikes no link", "leave it out; faults of links have peers:");
     let at: Option<Span> = section.read("at");
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes());
@@ -104,7 +104,7 @@ fn read_every(section: &Section<'_>) -> Option<Span> {
     }
     let place = section.key_place("every").unwrap_or_else(|| section.place.clone());
     let help = Some("for example every = \"5s..20s\"".to_owned());
-    section.push("`every` must be longer than nothing".to_owned(), place, "here", help);
+    section.push("`every` must be greater than zero".to_owned(), place, "here", help);
     None
 }
 
@@ -123,7 +123,7 @@ fn read_peers(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targe
     targets.retain(|target| peers.iter().any(|peer| peer != target));
     if targets.is_empty() {
         let help = Some("name at least one node that is not the target".to_owned());
-        section.push("no link lies between `target` and `peers`".to_owned(), place, "nobody else", help);
+        section.push("no link lies between `target` and `peers`".to_owned(), place, "names only the target", help);
     }
     peers
 }

@@ -24,6 +24,9 @@ use std::path::{Path, PathBuf};
 pub const FINDINGS_MAX: usize = 20;
 
 pub(crate) const MINIMAL: &str = "minimal.toml";
+pub(super) const TOKEN: &str = "token";
+pub(super) const FACTS: &str = "facts.txt";
+pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
 #[derive(Clone, Copy)]
@@ -94,8 +97,8 @@ impl Finding<'_> {
         shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
 
-    /// Writes the finding's folder below `folder`, atomically, and returns its facts. Does nothing if the folder exists
-    /// already. `twin` repeats the run of a file or token for the explanation.
+    /// Writes the finding's folder below `folder`, atomically, and returns its facts. Does nothing if the folder is
+    /// complete already. `twin` repeats the run of a file or token for the explanation.
     pub fn write(
         &self,
         folder: &Path,
@@ -104,7 +107,7 @@ impl Finding<'_> {
         twin: &dyn Fn(String) -> Option<Twin>,
     ) -> Result<Vec<String>, String> {
         let (path, temporary) = (folder.join(self.name()), folder.join(format!(".{}", self.name())));
-        if path.exists() {
+        if path.join(FACTS).exists() {
             return Ok(Vec::new());
         }
         let write = || -> io::Result<Vec<String>> {
@@ -112,18 +115,18 @@ impl Finding<'_> {
                 std::fs::remove_dir_all(&temporary)?;
             }
             std::fs::create_dir_all(&temporary)?;
-            std::fs::write(temporary.join("token"), format!("{}\n", self.verdict.token()))?;
+            std::fs::write(temporary.join(TOKEN), format!("{}\n", self.verdict.token()))?;
             if let Ok(text) = minimal {
                 std::fs::write(temporary.join(MINIMAL), text)?;
             }
             let report = self.report((&path, &temporary), minimal.as_ref().ok(), registry, twin);
             let facts = self.facts(minimal.as_ref().err(), report.as_ref());
             let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
-            std::fs::write(temporary.join("facts.txt"), text)?;
+            std::fs::write(temporary.join(FACTS), text)?;
             if let Some(report) = report {
-                std::fs::write(temporary.join("report.html"), page::html(&report))?;
+                std::fs::write(temporary.join(REPORT), page::html(&report))?;
             }
-            std::fs::rename(&temporary, &path)?;
+            super::folder::publish(&temporary, &path)?;
             Ok(facts)
         };
         write().map_err(|error| format!("cannot write {}: {error}", path.display()))
@@ -132,11 +135,10 @@ impl Finding<'_> {
     /// What the folder of a sweep has about it, for the summary; `None` if it has nothing.
     pub fn kept(&self, out: &Path) -> Option<serde_json::Value> {
         let folder = format!("{}/{}", super::journal::FAILURES, self.name());
-        let text = std::fs::read_to_string(out.join(&folder).join("facts.txt")).ok()?;
+        let text = std::fs::read_to_string(out.join(&folder).join(FACTS)).ok()?;
         let mut facts: Vec<&str> = text.strip_prefix(self.signature)?.trim().lines().collect();
         let replay = facts.pop();
-        let files: Vec<_> =
-            [MINIMAL, "report.html"].into_iter().filter(|it| out.join(&folder).join(it).exists()).collect();
+        let files: Vec<_> = [MINIMAL, REPORT].into_iter().filter(|it| out.join(&folder).join(it).exists()).collect();
         Some(serde_json::json!({
             "signature": self.signature, "negative": self.scenario.is_negative(), "folder": folder, "files": files,
             "facts": facts, "replay": replay,
@@ -191,7 +193,11 @@ impl Finding<'_> {
             std::fs::create_dir_all(folder).map_err(broken)?;
             match OpenOptions::new().write(true).create_new(true).open(&path) {
                 Ok(mut file) => {
-                    file.write_all(minimal.as_bytes()).map_err(broken)?;
+                    if let Err(error) = file.write_all(minimal.as_bytes()) {
+                        // A truncated scenario could pass for the regression test.
+                        let _ = std::fs::remove_file(&path);
+                        return Err(broken(error));
+                    }
                     return Ok(Some(path));
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {

@@ -19,8 +19,8 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
 use std::path::{Path, PathBuf};
 
-const RESULTS: &str = "results.jsonl";
-const HEADER: &str = "sweep.json";
+pub(crate) const RESULTS: &str = "results.jsonl";
+pub(crate) const HEADER: &str = "sweep.json";
 /// Written last: its presence says that the sweep has finished.
 pub const SUMMARY: &str = "summary.json";
 /// The same as a page.
@@ -84,21 +84,20 @@ impl Past {
         (self.number, self.length) = (self.number + 1, self.length + self.buffer.len() as u64);
         Verdict::read(&self.buffer, scenario, seed).map(Some).map_err(|why| {
             let number = self.number;
-            format!("{path}:{number}: {why}; cut the file before that line, or leave out --resume to begin anew")
+            format!("{path}:{number}: {why}; cut the file before that line, or leave out --resume to start over")
         })
     }
 }
 
-/// Starts a new sweep in the folder and deletes the results of an older one.
+/// Starts a new sweep in the folder and deletes the results of an older one. Refuses to replace any other file.
 pub fn begin(folder: &Path, header: &Value) -> Result<BufWriter<File>, String> {
+    super::folder::check(folder)?;
     let start = || -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
         unfinish(folder)?;
         absent(std::fs::remove_file(folder.join(RESULTS)))?;
-        absent(std::fs::remove_dir_all(folder.join(FAILURES)))?;
-        let temporary = folder.join("sweep.json.new");
-        std::fs::write(&temporary, format!("{header:#}\n"))?;
-        std::fs::rename(&temporary, folder.join(HEADER))?;
+        super::folder::clear_failures(folder)?;
+        output::replace(&folder.join(HEADER), format!("{header:#}\n").as_bytes())?;
         OpenOptions::new().write(true).create(true).truncate(true).open(folder.join(RESULTS))
     };
     start().map(BufWriter::new).map_err(|error| format!("cannot write results to {}: {error}", folder.display()))
@@ -112,6 +111,7 @@ pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<
         Err(error) => return Err(format!("cannot read {}: {error}", folder.join(HEADER).display())),
     };
     check(folder, &said, header)?;
+    super::folder::check(folder)?;
     let path = folder.join(RESULTS);
     let open = || -> io::Result<(File, File)> {
         unfinish(folder)?;
@@ -127,9 +127,17 @@ pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<
 /// Refuses to resume a sweep with other options.
 fn check(folder: &Path, said: &str, header: &Value) -> Result<(), String> {
     let path = folder.join(HEADER);
-    let remedy = "leave out --resume to begin anew, or name another folder with --out";
-    let old: Value =
-        serde_json::from_str(said).map_err(|error| format!("{} is damaged: {error}; {remedy}", path.display()))?;
+    let remedy = "leave out --resume to start over, or name another folder with --out";
+    let old: Value = serde_json::from_str(said)
+        .map_err(|error| format!("{} is damaged: {error}; name another folder with --out", path.display()))?;
+    // Options of another format or build cannot be compared, and no flag would make them match.
+    if let Some(key) = ["format", "build"].into_iter().find(|key| old[key] != header[key]) {
+        let (path, then, now) = (path.display(), &old[key], &header[key]);
+        return Err(format!(
+            "{path}: another version of this program began the sweep (it had `{key}` {then}, this one has {now}): \
+             resume with that version, {remedy}"
+        ));
+    }
     let keys = header.as_object().into_iter().flatten();
     for (key, now) in keys {
         let then = &old[key.as_str()];
@@ -151,9 +159,7 @@ pub fn began(folder: &Path) -> Option<u64> {
 
 /// Replaces a file, so that a kill leaves the old text or the new one.
 pub fn replace(path: &Path, text: &str) -> Result<(), String> {
-    let temporary = path.with_added_extension("new");
-    let written = std::fs::write(&temporary, text).and_then(|()| std::fs::rename(&temporary, path));
-    written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+    output::replace(path, text.as_bytes()).map_err(|error| format!("cannot write {}: {error}", path.display()))
 }
 
 fn unfinish(folder: &Path) -> io::Result<()> {
@@ -161,7 +167,7 @@ fn unfinish(folder: &Path) -> io::Result<()> {
 }
 
 /// Treats a missing file or folder as removed.
-fn absent(removed: io::Result<()>) -> io::Result<()> {
+pub(super) fn absent(removed: io::Result<()>) -> io::Result<()> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,

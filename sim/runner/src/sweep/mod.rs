@@ -7,6 +7,7 @@
 
 pub mod changed;
 pub mod findings;
+pub(crate) mod folder;
 pub mod interrupt;
 pub mod journal;
 pub mod night;

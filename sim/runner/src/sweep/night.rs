@@ -1,5 +1,5 @@
 //! What a finished sweep adds to its folder: `summary.json` for programs, `index.html` for people, and a line in
-//! `nights.jsonl`, the only file that the next sweep in that folder keeps.
+//! `nights.jsonl`, which the next sweep in that folder continues.
 
 use super::findings::Finding;
 use super::journal::{self, INDEX, SUMMARY};
@@ -11,6 +11,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 const PAGE: &str = include_str!("night.js");
+pub(crate) const NIGHTS: &str = "nights.jsonl";
 const NIGHTS_MAX: usize = 365;
 
 /// Writes the three files. `summary` is the sweep as `--json` prints it.
@@ -23,7 +24,7 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
     let tonight = json!({
         "began": journal::began(folder), "sweep": summary["sweep"], "runs": summary["runs"], "failures": failures,
     });
-    let nights = remember(&folder.join("nights.jsonl"), tonight)?;
+    let nights = remember(&folder.join(NIGHTS), tonight)?;
     // Speed is known only of the runs since the sweep was last resumed.
     let speeds: Vec<f64> = tallies.iter().map(|tally| tally.timed as f64 / tally.wall.as_secs_f64()).collect();
     let data = json!({ "summary": summary, "nights": nights, "speeds": speeds });
@@ -31,8 +32,8 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
     journal::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
 }
 
-/// Adds a night to the history, and returns all of it. A resumed sweep replaces its own line.
-fn remember(file: &Path, tonight: Value) -> Result<Vec<Value>, String> {
+/// The earlier nights.
+pub(crate) fn read(file: &Path) -> Result<Vec<Value>, String> {
     let text = match std::fs::read_to_string(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
@@ -41,7 +42,12 @@ fn remember(file: &Path, tonight: Value) -> Result<Vec<Value>, String> {
         let night = serde_json::from_str::<Value>(line).ok().filter(|night| night["failures"].is_object());
         night.ok_or_else(|| format!("{}:{number}: this is no night; delete the line", file.display()))
     };
-    let mut nights: Vec<Value> = text.lines().zip(1..).map(night).collect::<Result<_, _>>()?;
+    text.lines().zip(1..).map(night).collect()
+}
+
+/// Adds a night to the history, and returns all of it. A resumed sweep replaces its own line.
+fn remember(file: &Path, tonight: Value) -> Result<Vec<Value>, String> {
+    let mut nights = read(file)?;
     nights.retain(|night| night["began"] != tonight["began"]);
     nights.push(tonight);
     nights.drain(..nights.len().saturating_sub(NIGHTS_MAX));

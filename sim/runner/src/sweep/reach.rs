@@ -67,6 +67,11 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     Ok(file)
 }
 
+/// The file that holds what was learned about a scenario.
+pub(crate) fn file(scenario: &str) -> PathBuf {
+    place(scenario).0
+}
+
 fn place(scenario: &str) -> (PathBuf, String) {
     let path = Path::new(scenario);
     (path.with_file_name("reach.txt"), path.file_name().unwrap_or_default().to_string_lossy().into_owned())

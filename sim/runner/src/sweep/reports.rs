@@ -125,20 +125,45 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         vec!["## Stormproof\n\n| scenario | result | runs | vacuous | events |\n|---|---|---|---|---|".to_owned()];
     lines.extend(tallies.iter().map(|tally| {
         let (Counts { runs, events, .. }, word) = (&tally.counts, tally.outcome().0.word());
-        format!("| `{}` | {word} | {runs} | {} | {events} |", tally.path, tally.vacuous)
+        format!("| {} | {word} | {runs} | {} | {events} |", code(&tally.path).replace('|', "\\|"), tally.vacuous)
     }));
     for tally in tallies {
-        lines.extend(tally.warnings().into_iter().map(|warning| format!("\n`{}`: {warning}", tally.path)));
+        lines.extend(
+            tally.warnings().into_iter().map(|warning| format!("\n{}: {}", code(&tally.path), markdown(&warning))),
+        );
     }
     for tally in tallies.iter().filter(|tally| tally.outcome().0 != Exit::Passed) {
-        lines.push(format!("\n### `{}`\n\n{}\n", tally.path, tally.summary()));
-        lines.extend(tally.outcome().1.iter().map(|reason| format!("- {reason}")));
+        lines.push(format!("\n### {}\n\n{}\n", code(&tally.path), markdown(&tally.summary())));
+        lines.extend(tally.outcome().1.iter().map(|reason| format!("- {}", markdown(reason))));
         lines.extend(tally.failures().into_iter().map(|(signature, group)| {
             let (count, seed, replay) = (group.count, group.first.seed, group.first.replay());
-            format!("- {signature}: {count} runs, first seed {seed}\n\n```sh\n{replay}\n```")
+            let (signature, fence) = (markdown(signature), fence(&replay, 3));
+            format!("- {signature}: {count} runs, first seed {seed}\n\n{fence}sh\n{replay}\n{fence}")
         }));
     }
     lines.join("\n") + "\n"
+}
+
+/// Escapes text for one line of Markdown.
+fn markdown(text: &str) -> String {
+    let escape = |(at, c): (usize, char)| match c {
+        '<' => "&lt;".to_owned(),
+        '&' => "&amp;".to_owned(),
+        _ if r"\`*_[]|~$".contains(c) || (at == 0 && c.is_ascii_punctuation()) => format!("\\{c}"),
+        _ => c.to_string(),
+    };
+    text.replace(char::is_control, " ").trim().char_indices().map(escape).collect()
+}
+
+/// Text as a code span of Markdown.
+fn code(text: &str) -> String {
+    let (fence, padding) = (fence(text, 1), if text.contains('`') { " " } else { "" });
+    format!("{fence}{padding}{}{padding}{fence}", text.replace(char::is_control, " "))
+}
+
+/// At least `least` backticks, and more than `text` has in a row.
+fn fence(text: &str, least: usize) -> String {
+    "`".repeat(text.split(|c| c != '`').map(|run| run.len() + 1).fold(least, usize::max))
 }
 
 #[cfg(test)]
@@ -148,6 +173,13 @@ mod tests {
     #[test]
     fn text_cannot_break_out_of_the_document() {
         assert_eq!(xml("a<b>&\"c\"\u{1}\nd"), "a&lt;b&gt;&amp;&quot;c&quot;?\nd");
+    }
+
+    #[test]
+    fn text_cannot_become_markdown() {
+        assert_eq!(markdown("# a\n<b> [c](d) `e`"), r"\# a &lt;b> \[c\](d) \`e\`");
+        assert_eq!([code("a_b"), code("`a\nb")], ["`a_b`", "`` `a b ``"]);
+        assert_eq!(fence("a\n```\nb", 3), "````");
     }
 
     #[test]

@@ -161,7 +161,8 @@ impl Tally {
     /// An empty tally. Fails if what was learned about the scenario cannot be read.
     pub(super) fn new(recipe: &Recipe<'_>, options: &Options) -> Result<Tally, String> {
         let scenario = &recipe.scenario;
-        let asks: BTreeSet<FaultKind> = scenario.faults.iter().map(|fault| fault.kind).collect();
+        let asks: BTreeSet<FaultKind> =
+            scenario.faults.iter().filter(|fault| !fault.is_disabled()).map(|fault| fault.kind).collect();
         let catcher = scenario.expect.caught_by;
         let negative = |defect| Negative { defect, catcher, found: None, goes_on: options.all };
         let explored = |(strategy, lessons): &(Strategy, Lessons)| Exploration {
@@ -231,7 +232,8 @@ impl Tally {
 
     /// One line: how much was run, and how much of it under faults.
     pub fn summary(&self) -> String {
-        let (title, Counts { runs, events, .. }, vacuous) = (&self.title, &self.counts, self.vacuous);
+        let (Counts { runs, events, .. }, vacuous) = (&self.counts, self.vacuous);
+        let title = self.title.replace(char::is_control, " ");
         let seconds = self.virtual_time / 1_000_000_000;
         let harshness = match self.asks.is_empty() {
             true => String::new(),
@@ -385,7 +387,7 @@ impl Tally {
         let Counts { runs, faults, .. } = &self.counts;
         let unmet = self.asks.iter().filter(|kind| faults.get(kind).is_none_or(|count| count.fired == 0));
         let unmet = unmet.map(|kind| {
-            format!("fault {} never fired in {runs} runs: ask for it more often, or run more seeds", kind.name())
+            format!("fault {} never took effect in {runs} runs: ask for it more often, or run more seeds", kind.name())
         });
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
         let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {runs} runs"));

@@ -155,7 +155,7 @@ fn a_fault_that_meets_nobody_exits_6() {
     );
     let printed = command(&registry(), &["run", &file]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
-    assert!(printed.out.contains("fault loss was asked for") && printed.out.contains("met nobody"), "{}", printed.out);
+    assert!(printed.out.contains("fault loss was ") && printed.out.contains("never took effect"), "{}", printed.out);
 }
 
 #[test]
@@ -233,4 +233,18 @@ fn the_schema_and_the_list_name_everything_of_the_registry() {
     for name in ["teller", "burst", "late_replay", "promise", "T01", "0..=64"] {
         assert!(text.contains(name), "{name} is not listed:\n{text}");
     }
+}
+
+#[test]
+fn the_help_groups_only_the_commands_that_a_program_has() {
+    let mut registry = registry();
+    let headings = |registry: &runner::Registry| {
+        let help = command(registry, &["--help"]).out;
+        help.lines().filter_map(|line| Some(line.strip_prefix(' ')?.strip_suffix(':')?.to_owned())).collect::<Vec<_>>()
+    };
+    assert_eq!(headings(&registry), ["Get started", "Find bugs", "Understand a failure"]);
+    let extra = |name| runner::Extra { name, about: "Takes {options}.", main: |_| Exit::Passed.into() };
+    registry.extras = vec![extra("mine"), extra("node")];
+    assert_eq!(headings(&registry)[3..], ["Operate a cluster", "Shipped with this program"]);
+    assert!(command(&registry, &["--help"]).out.contains("program:\n  mine          Takes {options}\n\nOptions:"));
 }

@@ -54,7 +54,7 @@ fn the_history_of_a_failure_on_a_copy_goes_on_to_its_end() {
 fn what_cannot_be_written_is_said() {
     let folder = Folder::new("unwritable");
     let file = folder.write("quorum.toml", QUORUM);
-    let nowhere = folder.path("no/such/folder/marks.jsonl");
+    let nowhere = format!("{file}/marks.jsonl");
     let printed = command(&quorum_registry(), &["history", &file, "--out", &nowhere]);
     assert_eq!(printed.exit, Exit::Infrastructure);
     assert!(printed.err.contains("cannot write ") && printed.err.contains("marks.jsonl"), "{}", printed.err);

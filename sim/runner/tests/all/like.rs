@@ -94,8 +94,8 @@ fn what_is_wrong_is_said_of_the_file_in_which_it_is() {
         (LIKE.replace("[expect]", "nods = 1\n[expect]"), "wrong.toml:4:1", "unknown key `nods`"),
         (LIKE.replace("defect    = \"T01\"", ""), "wrong.toml:4:1", "`defect` is missing"),
         (LIKE.split("[expect]").next().unwrap().to_owned(), "wrong.toml:1:1", "`expect` is missing"),
-        (LIKE.replace("\"promise\"", "\"idle\""), "wrong.toml:6:1", "`idle` does not judge the sound scenario"),
-        (format!("{LIKE}oracles = [\"promise\", \"idle\"]"), "wrong.toml:7:1", "`idle` does not judge"),
+        (LIKE.replace("\"promise\"", "\"idle\""), "wrong.toml:6:1", "`idle` is not an oracle of the sound scenario"),
+        (format!("{LIKE}oracles = [\"promise\", \"idle\"]"), "wrong.toml:7:1", "`idle` is not an oracle"),
     ] {
         let said = complaint(&folder, &text);
         assert!(said.contains(why) && said.contains(&format!(" {place}\n")), "{place} {why}:\n{said}");

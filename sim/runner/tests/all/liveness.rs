@@ -177,7 +177,7 @@ fn what_an_oracle_could_not_decide_is_said() {
     let folder = Folder::new("undecided");
     let file = folder.write("unsure.toml", &QUORUM.replace("\"promise\"", "\"unsure\""));
     let printed = run(&["run", &file]);
-    assert!(printed.out.contains("undecided: oracle unsure could judge 3 facts neither way"), "{}", printed.out);
+    assert!(printed.out.contains("undecided: oracle unsure could not decide 3 facts"), "{}", printed.out);
     let object: Value = serde_json::from_str(&run(&["run", &file, "--json"]).out).unwrap();
     assert_eq!(object["undecided"]["unsure"], 3);
 }

@@ -87,7 +87,7 @@ fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
     let file = folder.write("never.toml", &CALM.replace("[expect]", never));
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..30"]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
-    assert!(printed.out.contains("fault late_replay never fired in 30 runs"), "{}", printed.out);
+    assert!(printed.out.contains("fault late_replay never took effect in 30 runs"), "{}", printed.out);
 }
 
 #[test]

@@ -33,7 +33,7 @@ struct Arguments {
 /// Runs the command. `args` are those of the program.
 pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
     let made = parse(args).and_then(|arguments| make(catalog, &arguments).map_err(|why| failed(USAGE, why)));
-    made.err().unwrap_or(ExitCode::SUCCESS)
+    output::finish(made.err().unwrap_or(ExitCode::SUCCESS))
 }
 
 fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Result<(), String> {
@@ -42,11 +42,11 @@ fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Resu
     let (folder, holders) = (cluster.tls.as_ref().ok_or_else(missing)?, certs::holders(&cluster, client)?);
     certs::issue(folder, &holders, *days)?;
     for (holder, names) in holders {
-        println!("{holder:<16} {}", Vec::from_iter(names).join(" "));
+        output::say(format_args!("{holder:<16} {}", Vec::from_iter(names).join(" ")));
     }
-    println!(
+    output::say(format_args!(
         "\nThey are in {}, and valid for {days} days. Give each holder ca.pem and its own .pem and .key.",
         folder.display()
-    );
+    ));
     Ok(())
 }

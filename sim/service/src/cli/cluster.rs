@@ -143,10 +143,10 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
         Command::Restart(_) => restart(&cluster, &nodes),
         Command::Down(_) => down(&cluster, &nodes),
     };
-    match done {
+    output::finish(match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => failed(NOT_READY, why),
-    }
+    })
 }
 
 /// Starts those that do not run, all at once: one alone may never become ready.
@@ -154,7 +154,7 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
     let mut started = Vec::new();
     for node in nodes {
         if let Some(pid) = folder::holder(&cluster.folder(node)) {
-            println!("{} runs already, as process {pid}", node.name);
+            output::say(format_args!("{} runs already, as process {pid}", node.name));
             continue;
         }
         let one = machine::start(cluster, node).map_err(|error| format!("cannot start {}: {error}", node.name))?;
@@ -163,7 +163,9 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
     let mut wrong = Vec::new();
     for (node, mut one) in started {
         match machine::wait_ready(cluster, node, &mut one) {
-            Ok(()) => println!("{} is ready at {}, process {}", node.name, node.address, one.child.id()),
+            Ok(()) => {
+                output::say(format_args!("{} is ready at {}, process {}", node.name, node.address, one.child.id()));
+            }
             Err(why) => wrong.push(why),
         }
     }
@@ -173,10 +175,10 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
 fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let up_for = |since: u64| if since == 0 { String::new() } else { duration(now.saturating_sub(since)) };
-    println!(
+    output::say(format_args!(
         "{:<16} {:<10} {:>8} {:>8}  {:<22} {:<6} ITS NUMBERS",
         "NODE", "STATE", "PID", "UP FOR", "ADDRESS", "READY"
-    );
+    ));
     let mut bad = Vec::new();
     for node in nodes {
         let state = machine::look(cluster, node);
@@ -195,11 +197,11 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
                 ("up", pid.to_string(), up_for(status.since), ready, status.says)
             }
         };
-        println!(
+        output::say(format_args!(
             "{:<16} {word:<10} {pid:>8} {since:>8}  {:<22} {ready:<6} {says}",
             node.name,
             node.address.to_string()
-        );
+        ));
     }
     if bad.is_empty() { Ok(()) } else { Err(format!("not ready: {}", bad.join(", "))) }
 }
@@ -231,12 +233,10 @@ fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bo
         open.push((prefix, reader));
     }
     found.sort_by(|(a, _), (b, _)| a.cmp(b));
-    let mut out = std::io::stdout().lock();
-    for (_, line) in found {
-        // Whoever closes the output has seen enough.
-        let _ = out.write_all(line.as_bytes());
-    }
-    if !follow {
+    let mut out = output::Stdout;
+    let printed = found.iter().try_for_each(|(_, line)| out.write_all(line.as_bytes()));
+    // `main` reports the error, unless the reader has only closed the pipe.
+    if !follow || printed.is_err() {
         return Ok(());
     }
     loop {

@@ -21,9 +21,8 @@ const USAGE: u8 = 2;
 /// Parses the arguments after the program's name; prints help or what is wrong with them.
 fn parse<P: Parser>(args: &[OsString]) -> Result<P, ExitCode> {
     P::try_parse_from(args.iter().skip(1)).map_err(|error| {
-        // Without a terminal to print to, only the code is left.
-        let _ = error.print();
-        ExitCode::from(if error.use_stderr() { USAGE } else { 0 })
+        output::track(error.print());
+        output::finish(ExitCode::from(if error.use_stderr() { USAGE } else { 0 }))
     })
 }
 

@@ -5,10 +5,10 @@ mod show;
 use crate::folder::{Error, Folder};
 use archive::message::Proven;
 use clap::{Args, Subcommand};
-use client::cli::parse;
+use client::cli::{Failure, USAGE, finish, parse};
 use serde_json::{Value, json};
 use std::ffi::OsString;
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -149,7 +149,10 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Command::Get(args) => (args.common.clone(), show::get(&args)),
         Command::Scan(args) => (args.common.clone(), show::scan(&args)),
         Command::Verify(common) => (common.clone(), verify(&common)),
-        Command::Prove(args) => (args.common.clone(), prove(&args)),
+        Command::Prove(args) => match check_output(&args) {
+            Ok(()) => (args.common.clone(), prove(&args)),
+            Err(failure) => return failure.report(args.common.json),
+        },
         Command::Stats(common) => (common.clone(), show::stats(&common)),
         Command::Compact(args) => (args.common.clone(), compact(&args)),
     };
@@ -157,10 +160,9 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Ok(Outcome(text, json, found)) => {
             let line = if common.json { json.to_string() } else { text };
             if !line.is_empty() && !json.is_null() {
-                // The reader may have closed the pipe (`| head`).
-                let _ = writeln!(std::io::stdout(), "{}", line.trim_end());
+                output::say(line.trim_end());
             }
-            ExitCode::from(if found { 0 } else { 1 })
+            finish(ExitCode::from(if found { 0 } else { 1 }), common.json)
         }
         Err(error) => {
             if common.json {
@@ -226,6 +228,19 @@ fn verify(common: &Common) -> Result<Outcome, Error> {
     Outcome::of(format!("{count} segments are as they were written"), json!({ "segments": count }))
 }
 
+/// Refuses a file for the proof that cannot be written, or that may be part of the archive.
+fn check_output(Prove { out, common, .. }: &Prove) -> Result<(), Failure> {
+    let is_inside = out.canonicalize().is_ok_and(|out| common.dir.canonicalize().is_ok_and(|dir| out.starts_with(dir)));
+    let is_proof = || std::fs::read(out).is_ok_and(|bytes| show::is_proof(&bytes));
+    let why = match output::check(out) {
+        Err(error) => error.to_string(),
+        Ok(()) if is_inside && !is_proof() => "it is a file of the archive's folder".to_owned(),
+        Ok(()) => return Ok(()),
+    };
+    let error = format!("cannot write {}: {why}", out.display());
+    Err(Failure { code: USAGE, error, remedy: "Name another file.".to_owned() })
+}
+
 fn prove(args: &Prove) -> Result<Outcome, Error> {
     let Some(proven) = args.common.open()?.prove(args.seq)? else {
         let text = format!("there is no proof for message {}: it is deleted, or not part of a segment yet", args.seq);
@@ -233,7 +248,7 @@ fn prove(args: &Prove) -> Result<Outcome, Error> {
     };
     let Proven { root, proof } = proven;
     let root: String = root.iter().map(|byte| format!("{byte:02x}")).collect();
-    std::fs::write(&args.out, proof.to_bytes())
+    output::replace(&args.out, &proof.to_bytes())
         .map_err(|error| Error::Input(args.out.display().to_string(), error.to_string()))?;
     Outcome::of(
         format!("{}: proves message {} under the root\n{root}", args.out.display(), args.seq),

@@ -47,10 +47,10 @@ fn to_json(data: &Ipld) -> Value {
 
 pub(super) fn scan(args: &Scan) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
-    let (mut left, mut out) = (args.limit.unwrap_or(usize::MAX), std::io::stdout().lock());
+    let (mut left, mut out) = (args.limit.unwrap_or(usize::MAX), output::Stdout);
     folder.scan(args.from, args.did.as_deref(), &mut |message| {
         left = left.saturating_sub(1);
-        // The reader may have closed the pipe (`| head`).
+        // `main` reports an error, unless the reader has only closed the pipe.
         let printed = writeln!(out, "{}", line(message, args.common.json));
         left > 0 && printed.is_ok()
     })?;
@@ -72,6 +72,12 @@ fn line(Message { seq, time_us, bytes }: &Message, as_json: bool) -> String {
         return json!({ "seq": seq, "time_us": time_us, "kind": kind, "did": did, "paths": paths }).to_string();
     }
     format!("{seq:>10}  {kind:<8}  {did}  {}", paths.join(" "))
+}
+
+/// Whether a file is a proof: four numbers, of which the last counts the hashes that follow, and then a message.
+pub(super) fn is_proof(file: &[u8]) -> bool {
+    let hashes = file.get(24..32).and_then(|bytes| u8::try_from(u64::from_le_bytes(bytes.try_into().ok()?)).ok());
+    hashes.and_then(|count| file.get(32 + 32 * usize::from(count)..)).is_some_and(|rest| Frame::decode(rest).is_ok())
 }
 
 pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {

@@ -5,9 +5,9 @@ use crate::directory::Directory;
 use crate::follow::{Progress, Report, Told, Verdict, verify};
 use crate::upstream::{Server, follow, stream};
 use clap::Args;
-use client::cli::{Failure, USAGE};
+use client::cli::{Failure, USAGE, finish};
 use serde_json::{Map, Value, json};
-use std::io::{IsTerminal, Write, stderr, stdout};
+use std::io::{IsTerminal, Write, stderr};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -67,6 +67,8 @@ pub(super) async fn run(args: &FollowArgs) -> Result<ExitCode, Failure> {
         args.servers.iter().map(|address| Server { address: address.clone(), cursor: cursor(address) }).collect();
     let mut tallies = vec![Tally::default(); servers.len()];
     servers.iter().zip(&mut tallies).for_each(|(server, tally)| tally.progress.cursor = server.cursor);
+    // Fails before any server is contacted if the cursors cannot be written.
+    save(args, &tallies)?;
     let ((news, waiting), (reports, mut told)) = (channel(ROOM), channel(ROOM));
     follow(servers, &dialer, &news);
     drop(news);
@@ -77,7 +79,7 @@ pub(super) async fn run(args: &FollowArgs) -> Result<ExitCode, Failure> {
     while !is_over() {
         tokio::select! {
             report = told.recv() => match report {
-                Some(report) => take(report, args, &mut tallies),
+                Some(report) => if take(report, args, &mut tallies).is_err() { break },
                 None => break,
             },
             _ = tokio::signal::ctrl_c() => break,
@@ -95,10 +97,11 @@ pub(super) async fn run(args: &FollowArgs) -> Result<ExitCode, Failure> {
         }
     }
     save(args, &tallies)?;
-    Ok(summary(args, &tallies))
+    Ok(finish(summary(args, &tallies), args.json))
 }
 
-fn take(report: Report, args: &FollowArgs, tallies: &mut [Tally]) {
+/// Counts and prints a report. The cursor never passes an event that could not be printed.
+fn take(report: Report, args: &FollowArgs, tallies: &mut [Tally]) -> std::io::Result<()> {
     match report {
         Report::Open(server) => (tallies[server].is_open, tallies[server].was_open) = (true, true),
         Report::Closed(server, why) => {
@@ -108,7 +111,6 @@ fn take(report: Report, args: &FollowArgs, tallies: &mut [Tally]) {
         Report::Event(Told { server, place, seq, kind, did, verdict, took }) => {
             let tally = &mut tallies[server];
             tally.events += 1;
-            tally.progress.end(place, seq);
             let (word, why) = match &verdict {
                 Verdict::Right { follows: true } => ("right", None),
                 Verdict::Right { follows: false } => {
@@ -130,26 +132,28 @@ fn take(report: Report, args: &FollowArgs, tallies: &mut [Tally]) {
                 let line = json!({
                     "server": args.servers[server], "seq": seq, "kind": kind, "did": did, "verdict": word, "why": why, "took_us": micros,
                 });
-                let _ = writeln!(stdout(), "{line}");
+                writeln!(output::Stdout, "{line}")?;
             } else if let Some(why) = why {
                 eprintln!("{} event {}: {word}: {why}", args.servers[server], seq.unwrap_or(0));
             }
+            tally.progress.end(place, seq);
         }
     }
+    Ok(())
 }
 
 fn summary(args: &FollowArgs, tallies: &[Tally]) -> ExitCode {
     if !args.json {
-        println!(
+        output::say(format_args!(
             "\n{:<32} {:>10} {:>9} {:>10} {:>6} {:>12}",
             "server", "events", "refused", "undecided", "gaps", "cursor"
-        );
+        ));
         for (server, it) in args.servers.iter().zip(tallies) {
             let cursor = it.progress.cursor.map_or("-".to_owned(), |cursor| cursor.to_string());
-            println!(
+            output::say(format_args!(
                 "{server:<32} {:>10} {:>9} {:>10} {:>6} {cursor:>12}",
                 it.events, it.refused, it.undecided, it.gaps
-            );
+            ));
         }
     }
     if tallies.iter().all(|it| !it.was_open) {
@@ -176,14 +180,6 @@ fn save(args: &FollowArgs, tallies: &[Tally]) -> Result<(), Failure> {
     known.extend(
         args.servers.iter().zip(tallies).filter_map(|(server, it)| Some((server.clone(), json!(it.progress.cursor?)))),
     );
-    let new = path.with_extension("new");
-    let write = || {
-        let mut file = std::fs::File::create(&new)?;
-        file.write_all(Value::Object(known).to_string().as_bytes())?;
-        file.sync_all()?;
-        std::fs::rename(&new, path)
-    };
-    write().map_err(|why: std::io::Error| {
-        failure(&format!("{}: {why}", path.display()), "make room, or name another file")
-    })
+    output::replace(path, Value::Object(known).to_string().as_bytes())
+        .map_err(|why| failure(&format!("{}: {why}", path.display()), "make room, or name another file"))
 }

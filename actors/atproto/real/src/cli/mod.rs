@@ -29,7 +29,8 @@ const EXIT_CODES: &str =
     "A cluster file starts the relay, the mesh and the audit: `stormproof cluster up atproto.toml`.
 
 Exit codes:
-  0 done, and everything was right · 1 something was refused, or is hidden · 2 usage · 3 nobody could be reached";
+  0 done, and everything was right · 1 something was refused, or is hidden · 2 usage · 3 no server could be reached
+  7 standard output could not be written";
 /// How long processes of the cluster are asked.
 const RETRY: Retry = Retry {
     first: Duration::from_millis(500),
@@ -39,7 +40,7 @@ const RETRY: Retry = Retry {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Shows the relay of a cluster to the world: its stream as a WebSocket, and the questions of the protocol.
+    /// Shows the relay of a cluster to the world: its stream as a WebSocket, and the protocol's HTTP requests.
     #[command(after_help = "Examples:
   stormproof atproto relay --cluster atproto.toml
   stormproof atproto relay --cluster atproto.toml --listen 0.0.0.0:2470

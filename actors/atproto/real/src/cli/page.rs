@@ -47,6 +47,9 @@ const REASONS: [Reason; 4] = [
 ];
 
 pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failure> {
+    if !common.is_json() {
+        common.check_output(out)?;
+    }
     let cluster = common.read_cluster()?;
     let remedy = "add audit-0 = \"IP:PORT\" under [nodes]";
     let audit = role(&cluster, "audit").ok_or_else(|| failure(USAGE, "the cluster has no audit", remedy))?;
@@ -72,7 +75,7 @@ pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failu
         .collect();
     let json = json!({ "counts": found.counts, "open": found.open, "missing": missing });
     if !common.is_json() {
-        std::fs::write(out, page(cluster.name(), &found))
+        output::replace(out, page(cluster.name(), &found).as_bytes())
             .map_err(|error| failure(USAGE, format!("{}: {error}", out.display()), "name another file: --out FILE"))?;
     }
     let text = format!("{}: {hidden} changes were left out without a reason\n", out.display());

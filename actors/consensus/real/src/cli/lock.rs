@@ -18,7 +18,7 @@ pub(super) struct LockArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     ttl: u64,
     /// Seconds to wait for the lock; by default as long as it takes.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS")]
     patience: Option<u64>,
     /// The command and its arguments.
     #[arg(last = true, required = true, value_name = "COMMAND")]

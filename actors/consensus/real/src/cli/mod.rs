@@ -20,6 +20,7 @@ const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such key, or it was changed by somebody else · 2 usage, or no such cluster
   3 nothing was changed, the service is not available: try again · 4 unknown whether it was done: read the key
   5 refused: the request has to be changed
+  7 standard output could not be written
   `lock` ends with the code of the command that it ran.";
 
 #[derive(Subcommand)]

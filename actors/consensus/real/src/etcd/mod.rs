@@ -120,7 +120,7 @@ fn no_keys() -> Keys {
 }
 
 fn mismatch() -> Status {
-    Status::internal("a member gave the answer to another request")
+    Status::internal("a member sent the reply to another request")
 }
 
 /// Clients recognise etcd's errors by their exact texts.

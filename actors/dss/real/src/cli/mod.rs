@@ -18,7 +18,8 @@ pub const ABOUT: &str = "Lists, checks, restores and stores snapshots of territo
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such snapshot, or it cannot be used · 2 usage, or no such cluster, or a file failed
   3 a service is not available: try again · 4 unknown whether it was done: list the snapshots
-  5 refused: the request has to be changed";
+  5 refused: the request has to be changed
+  7 standard output could not be written";
 
 #[derive(Subcommand)]
 enum Command {

@@ -5,9 +5,9 @@ use super::{PutArgs, RestoreArgs, Which, connect};
 use crate::{Error, Progress, Snapshot, State};
 use client::cli::Failure;
 use serde_json::json;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -66,24 +66,14 @@ pub(super) async fn restore(args: &RestoreArgs) -> Result<ExitCode, Failure> {
         return Err(in_file(&args.file, "it exists already: remove it, or take another name"));
     }
     let client = connect(&args.common)?;
-    let mut part = args.file.clone().into_os_string();
-    part.push(".part");
-    let part = PathBuf::from(part);
-    let mut file = File::create(&part).map_err(|error| in_file(&part, error))?;
+    let mut file = output::Replacement::begin(&args.file).map_err(|error| in_file(&args.file, error))?;
     let mut meter = Meter::new(format!("restoring {}", args.territory));
     let read = client.read(&args.territory, args.snapshot.as_deref(), |bytes, progress| {
         meter.show(progress);
         file.write_all(bytes)
     });
-    let found = match read.await {
-        Ok(found) => found,
-        Err(error) => {
-            // Nobody should take it for the snapshot.
-            let _ = fs::remove_file(&part);
-            return Err(error.into());
-        }
-    };
-    file.sync_all().and_then(|()| fs::rename(&part, &args.file)).map_err(|error| in_file(&args.file, error))?;
+    let found = read.await?;
+    file.commit().map_err(|error| in_file(&args.file, error))?;
     let (id, lsn) = (&found.snapshot_uuid, found.lsn);
     let text = format!("{}: snapshot {id}, the state at log entry {lsn}", args.file.display());
     let _ = args.common.print(text.as_bytes(), &object(&found));

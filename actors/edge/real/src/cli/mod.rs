@@ -15,7 +15,8 @@ pub const ABOUT: &str = "Hands records in at a running edge, and shows where the
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 some record is at no node that answered · 2 usage, or no such cluster
-  3 not confirmed by any edge in time · 5 refused: the record is too long";
+  3 not confirmed by any edge in time · 5 refused: the record is too long
+  7 standard output could not be written";
 
 #[derive(Subcommand)]
 enum Command {

@@ -41,14 +41,13 @@ pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     let request = Request { destination, sender, purpose, method: "POST", path: &args.path, payload, at: now() };
     let Prepared { declaration, accounts, payload, .. } = prepare(&policy, &request, Default::default());
     accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
-    // An error means that the reader has closed the pipe.
     if args.json {
         let mut json = show::object(&declaration);
         client::cli::bytes(&mut json, "payload", &payload);
-        let _ = writeln!(std::io::stdout(), "{json}");
-        return Ok(ExitCode::SUCCESS);
+        output::say(json);
+        return Ok(client::cli::finish(ExitCode::SUCCESS, args.json));
     }
-    let _ = std::io::stdout().write_all(&payload).and_then(|()| std::io::stdout().flush());
+    output::track(std::io::stdout().write_all(&payload).and_then(|()| std::io::stdout().flush()));
     eprintln!(
         "\n{} of {} bytes would leave to {destination} under policy version {}",
         payload.len(),
@@ -59,5 +58,5 @@ pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     if declaration.most.tokens > 0 {
         eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(client::cli::finish(ExitCode::SUCCESS, args.json))
 }

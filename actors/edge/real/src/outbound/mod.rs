@@ -35,7 +35,8 @@ pub const ABOUT: &str = "Controls what your tools send to outside services, and 
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 no such transmission, or another payload · 2 usage, or a wrong policy
-  3 the ledger does not answer · 5 nothing would leave · 20 to 24 as for `stormproof node`";
+  3 the ledger does not reply · 5 nothing would leave · 20 to 24 as for `stormproof node`
+  7 standard output could not be written";
 /// The sender or purpose of a request that names none.
 const UNNAMED: &str = "unnamed";
 
@@ -61,7 +62,7 @@ enum Command {
     #[command(after_help = "Examples:
   stormproof outbound show 1c9e52a700000004
   stormproof outbound show 1c9e52a700000004 --payload request.json --policy policy.toml
-The id is in the header x-outbound-id of each answer, and in `stormproof outbound report --by id`.")]
+The id is in the header x-outbound-id of each reply, and in `stormproof outbound report --by id`.")]
     Show(show::Arguments),
 }
 
@@ -86,7 +87,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    std::fs::write(path, text)
+    output::replace(path, text.as_bytes())
         .map_err(|error| failure(USAGE, format!("{}: {error}", path.display()), "name a file that can be written"))
 }
 

@@ -82,6 +82,7 @@ pub(super) struct Report {
 }
 
 pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
+    args.page.iter().try_for_each(|page| args.common.check_output(page))?;
     let cluster = args.common.read_cluster()?;
     let ledger = Ledger::new(&cluster, &args.common)?;
     let mut gaps = gaps(&cluster).await?;
@@ -97,7 +98,6 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     }
     let rows: Vec<(String, Sum)> = Sum::by(&report.transmissions, |it| args.by.key(it)).into_iter().collect();
     let text = if args.csv { csv(args.by, &rows) } else { table(args.by, &rows, &report) };
-    // An error means that the reader has closed the pipe.
     let _ = args.common.print(text.as_bytes(), &object(args.by, &rows, &report));
     report.gaps.iter().filter(|_| !args.common.is_json()).for_each(|gap| eprintln!("note: {gap}"));
     Ok(ExitCode::SUCCESS)

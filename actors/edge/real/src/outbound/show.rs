@@ -53,7 +53,6 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
         "id": format!("{:016x}", it.id), "declaration": object(&it.declaration), "outcome": it.word(), "entries": it.entries,
         "tokens": it.cost().tokens, "cost": currency(it.cost().money), "estimated": it.is_estimated(), "matches": matches,
     });
-    // An error means that the reader has closed the pipe.
     let _ = args.common.print(text.as_bytes(), &json);
     Ok(ExitCode::from(u8::from(matches == Some(false))))
 }

@@ -17,7 +17,8 @@ pub const ABOUT: &str = "Appends to territories' logs of a running cluster, read
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 2 usage, or no such cluster · 3 not available: nothing was changed
-  4 it is unknown whether a record was appended · 5 refused: too long, trimmed, or another program has opened the log";
+  4 it is unknown whether a record was appended · 5 refused: too long, trimmed, or another program has opened the log
+  7 standard output could not be written";
 
 #[derive(Subcommand)]
 enum Command {

@@ -20,7 +20,8 @@ pub const ABOUT: &str = "Imports a graph into the territories of a running clust
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such path, or the edge may not grow · 2 usage, or no such cluster, or a file cannot be used
-  3 not available: nothing was changed · 4 it is unknown whether a change was made · 5 refused: the request has to be changed";
+  3 not available: nothing was changed · 4 it is unknown whether a change was made · 5 refused: the request has to be changed
+  7 standard output could not be written";
 
 #[derive(Subcommand)]
 enum Command {
@@ -75,7 +76,7 @@ and with 3 while one has no verdict.")]
   stormproof territory plan --apply
 Needs a node `observer-0`.")]
     Plan(PlanArgs),
-    /// Shows all of this, and busy vertices, live.
+    /// Shows all of this, and supernodes, live.
     #[command(after_help = "Examples:\n  stormproof territory watch")]
     Watch(Common),
 }

@@ -71,7 +71,7 @@ pub(super) async fn watch(common: &Common) -> Result<ExitCode, Failure> {
     redraw(common, async || Ok((picture(&graph).await?, json!({ "error": "see status --json" })))).await
 }
 
-/// Everything that the cluster has: territories, migrations, the graph as a whole, busy vertices and shadows.
+/// Everything that the cluster has: territories, migrations, the graph as a whole, supernodes and shadows.
 async fn picture(graph: &Graph) -> Result<String, Failure> {
     let (mut text, _) = territories(graph).await?;
     if let Ok(overview) = graph.overview().await {
@@ -80,7 +80,7 @@ async fn picture(graph: &Graph) -> Result<String, Failure> {
     }
     let kept = graph.kept().await;
     if !kept.is_empty() {
-        text += "\nbusy vertices: number (edges), and how old the copy may be\n";
+        text += "\nsupernodes: number (edges), and how old the copy may be\n";
     }
     for (node, vertices) in kept {
         let line = vertices.map_or_else(

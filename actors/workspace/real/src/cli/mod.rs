@@ -13,7 +13,6 @@ use ::workspace::Error;
 use clap::{Args, Parser, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsString;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -103,7 +102,7 @@ struct How {
     #[arg(long)]
     json: bool,
     /// Seconds to wait for a lock that a running process holds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = 30)]
     patience: u64,
 }
 
@@ -149,9 +148,8 @@ pub fn main(args: &[OsString]) -> ExitCode {
     let cli = match Cli::try_parse_from(args.iter().skip(1)) {
         Ok(cli) => cli,
         Err(error) => {
-            // If the terminal refuses the output, nothing can be done.
-            let _ = error.print();
-            return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
+            output::track(error.print());
+            return output::finish(ExitCode::from(if error.use_stderr() { 2 } else { 0 }));
         }
     };
     let again: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
@@ -186,8 +184,7 @@ fn finish(common: &Common, again: &[String], result: Result<Outcome, Error>) -> 
     if let Some((text, json)) = shown {
         let line = if common.how.json { json.to_string() } else { text };
         if !line.is_empty() && !json.is_null() {
-            // The reader may have closed the pipe (`| head`).
-            let _ = writeln!(std::io::stdout(), "{}", line.trim_end());
+            output::say(line.trim_end());
         }
     }
     for error in &failures {
@@ -199,7 +196,11 @@ fn finish(common: &Common, again: &[String], result: Result<Outcome, Error>) -> 
             remedies.iter().for_each(|remedy| eprintln!("  {remedy}"));
         }
     }
-    ExitCode::from(failures.first().map_or(0, remedy::code))
+    let code = ExitCode::from(failures.first().map_or(0, remedy::code));
+    match common.how.json {
+        true => output::finish_with(code, |error, remedy| json!({ "error": error, "remedies": [remedy] }).to_string()),
+        false => output::finish(code),
+    }
 }
 
 impl Common {

@@ -89,7 +89,7 @@ fn format(status: Status, here: &str) -> String {
 /// The same command with ten times the default patience.
 fn patient(again: &str) -> String {
     match again.split_once(" -- ") {
-        _ if again.contains("--patience") => again.to_owned(),
+        _ if again.contains("--patience") || again.contains("--timeout") => again.to_owned(),
         Some((ours, command)) => format!("{ours} --patience 300 -- {command}"),
         None => format!("{again} --patience 300"),
     }

@@ -132,7 +132,7 @@ fn from_input() -> Result<Vec<NewEvent>, Error> {
 pub(super) fn log(args: &LogArgs) -> Result<Outcome, Error> {
     let workspace = args.common.open()?;
     let (mut cursor, mut left) = (Cursor::START, args.limit.unwrap_or(u64::MAX));
-    let mut out = std::io::stdout().lock();
+    let mut out = output::Stdout;
     loop {
         let page = workspace.read(cursor, PAGE)?;
         cursor = page.cursor;
@@ -143,7 +143,7 @@ pub(super) fn log(args: &LogArgs) -> Result<Outcome, Error> {
             }
             left -= 1;
             let line = if args.common.how.json { as_json(event).to_string() } else { as_text(event) };
-            // The reader has closed the pipe (`| head`).
+            // `finish` reports the error, unless the reader has only closed the pipe.
             if writeln!(out, "{line}").is_err() {
                 left = 0;
             }

@@ -56,7 +56,8 @@ pub fn not_struck(session: &mut Session<'_, '_>, base: &Base<'_>, as_json: bool)
         }
     } else {
         let word = console.paint(Tone::Doubtful, "VACUOUS");
-        console.say(format!("{word}  the base run has no effects, or oracles that judge nothing: {:?}", verdict.idle));
+        console
+            .say(format!("{word}  the base run has no effects, or oracles with nothing to check: {:?}", verdict.idle));
     }
     session.say_command("replay: ", &command);
     exit

@@ -1,0 +1,14 @@
+//! Output for command-line programs.
+//!
+//! A command calls [`check`] on each destination before its work and [`replace`] after it. It prints through [`Stdout`]
+//! or [`say`], and passes its exit code through [`finish`], so that lost output is never reported as success.
+
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it writes the files of real programs")]
+
+mod file;
+mod github;
+mod stdout;
+
+pub use file::{Replacement, check, check_folder, overwrites, replace};
+pub use github::{Escaped, is_github_job};
+pub use stdout::{Stdout, UNWRITABLE, finish, finish_with, is_loss, say, track};

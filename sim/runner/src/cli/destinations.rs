@@ -1,0 +1,105 @@
+//! Where commands write: files are checked before the work starts, and errors of standard output are remembered.
+
+use super::Session;
+use crate::exit::Exit;
+use crate::explain::twin;
+use crate::scenario::Scenario;
+use clap::ArgMatches;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+/// Whether the command has this switch, and it is on.
+pub fn is_on(args: &ArgMatches, switch: &str) -> bool {
+    matches!(args.try_get_one::<bool>(switch), Ok(Some(true)))
+}
+
+/// The output files that a command line names or implies.
+pub fn files(command: &str, args: &ArgMatches) -> Vec<PathBuf> {
+    let flags: &[&str] = match command {
+        "run" => &["record"],
+        "sweep" if is_on(args, "github") => &["record", "junit", "github_summary"],
+        "sweep" => &["record", "junit"],
+        "explain" => &["out", "perfetto"],
+        "shrink" => &["out", "record"],
+        "compare" | "history" => &["out"],
+        "defects" => &["keep"],
+        _ => &[],
+    };
+    let named: Vec<PathBuf> = flags.iter().filter_map(|flag| args.get_one(flag).cloned()).collect();
+    let only_prints = || is_on(args, "text") || is_on(args, "json") || twin::is_asked();
+    if command == "explain" && named.is_empty() && !only_prints() { vec!["explain.html".into()] } else { named }
+}
+
+/// The files that a scenario was read from.
+pub fn sources(scenario: &Scenario) -> impl Iterator<Item = &Path> {
+    std::iter::once(&scenario.path).chain(&scenario.like).map(Path::new)
+}
+
+impl Session<'_, '_> {
+    /// Checks that an output can be written and differs from the others. Call it before loading any scenario.
+    pub(super) fn reserve(&mut self, path: &Path) -> Result<(), Exit> {
+        if self.destinations.iter().any(|other| output::overwrites(path, other)) {
+            return Err(self.refused(format!("two outputs would be written to {}; name another file", path.display())));
+        }
+        self.destinations.push(path.to_owned());
+        output::check(path).map_err(|error| self.unwritable(path, &error))
+    }
+
+    /// Refuses to continue if an output would replace this input.
+    pub(super) fn protect(&mut self, input: &Path) -> Result<(), Exit> {
+        if self.destinations.iter().any(|path| output::overwrites(path, input)) {
+            return Err(
+                self.refused(format!("an output would overwrite the input {}; name another file", input.display()))
+            );
+        }
+        Ok(())
+    }
+
+    /// Writes a file atomically, and creates its folder if necessary.
+    pub(super) fn write(&mut self, path: &Path, bytes: &[u8]) -> Result<(), Exit> {
+        output::replace(path, bytes).map_err(|error| self.unwritable(path, &error))
+    }
+
+    fn unwritable(&mut self, path: &Path, error: &io::Error) -> Exit {
+        self.broken(format!("cannot write {}: {error}; name another file", path.display()))
+    }
+}
+
+/// A stream that remembers its first error, so that a command still writes its files when it cannot print.
+pub struct Checked<'a> {
+    inner: &'a mut dyn Write,
+    error: Option<io::Error>,
+}
+
+impl<'a> Checked<'a> {
+    pub fn new(inner: &'a mut dyn Write) -> Self {
+        Checked { inner, error: None }
+    }
+
+    /// Flushes the stream, and returns the first error that lost output.
+    pub fn finish(self) -> Option<io::Error> {
+        self.error.or(self.inner.flush().err().filter(output::is_loss))
+    }
+
+    fn defer(&mut self, result: io::Result<()>) -> io::Result<()> {
+        match result {
+            Err(error) if output::is_loss(&error) => {
+                self.error.get_or_insert(error);
+                Ok(())
+            }
+            other => other,
+        }
+    }
+}
+
+impl Write for Checked<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.inner.write_all(bytes);
+        self.defer(written).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        let flushed = self.inner.flush();
+        self.defer(flushed)
+    }
+}

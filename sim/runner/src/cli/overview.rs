@@ -1,0 +1,51 @@
+//! The program's `--help`: its commands in groups, one line each. Clap itself cannot group subcommands.
+
+use clap::Command;
+
+/// The groups in their order, each with the names of its commands. All other commands go into [`OTHERS`].
+const GROUPS: [Group; 4] = [
+    Group { heading: "Get started", names: &["new", "check", "list", "schema", "completions", "help"] },
+    Group { heading: "Find bugs", names: &["run", "sweep", "worker", "crash-points", "exhaust", "compare", "defects"] },
+    Group {
+        heading: "Understand a failure",
+        names: &["replay", "shrink", "explain", "debug", "history", "bisect", "prove"],
+    },
+    Group { heading: "Operate a cluster", names: &["cluster", "node", "top", "certs", "judge"] },
+];
+const OTHERS: &str = "Shipped with this program";
+
+struct Group {
+    heading: &'static str,
+    names: &'static [&'static str],
+}
+
+/// Replaces the flat list of commands in the program's help.
+pub fn grouped(program: Command) -> Command {
+    let style = *program.get_styles().get_header();
+    let list = format!("{style}Commands:{style:#}\n{}", list(&program));
+    let head = "{about}\n\n{usage-heading} {usage}\n\n{before-help}";
+    program.before_help(list).help_template(format!("{head}{style}Options:{style:#}\n{{options}}{{after-help}}"))
+}
+
+fn list(program: &Command) -> String {
+    // Clap adds this command only when it parses.
+    let help = Command::new("help").about("Prints this list, or the help of a command");
+    let commands: Vec<&Command> = program.get_subcommands().chain([&help]).filter(|it| !it.is_hide_set()).collect();
+    let names = || commands.iter().map(|it| it.get_name());
+    let width = names().map(str::len).max().unwrap_or(0);
+    let style = program.get_styles().get_literal();
+    let line = |name: &&str| {
+        let command = commands.iter().find(|it| it.get_name() == *name)?;
+        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let summary = about.lines().next().unwrap_or_default().trim_end_matches('.');
+        Some(format!("\n  {style}{name:width$}{style:#}  {summary}"))
+    };
+    let section = |heading: &str, names: &[&str]| {
+        let lines: String = names.iter().filter_map(line).collect();
+        (!lines.is_empty()).then(|| format!(" {heading}:{lines}"))
+    };
+    let others: Vec<&str> = names().filter(|name| GROUPS.iter().all(|group| !group.names.contains(name))).collect();
+    let sections = GROUPS.iter().filter_map(|group| section(group.heading, group.names));
+    // Scripts read the commands up to the first empty line, so the line between two groups holds a space.
+    sections.chain(section(OTHERS, &others)).collect::<Vec<_>>().join("\n \n")
+}
