@@ -39,11 +39,14 @@ impl World {
 
     /// On nodes that are not `sound`, makes stopped processes, pauses and storage faults permanent.
     fn strand(&mut self, sound: &[bool]) {
-        let (processes, now) = (&self.processes, self.now);
+        let (processes, nodes, now) = (&self.processes, &self.nodes, self.now);
         self.queue.revise(|_, event| match event {
             Event::Boot { process, .. } => {
                 let process = &processes[process.0 as usize];
-                let stranded = !sound[process.node.0 as usize] && !process.is_up();
+                let node = &nodes[process.node.0 as usize];
+                // A process that merely awaits its first start is not broken.
+                let is_broken = process.incarnation > 0 || node.off || node.paused_until > now;
+                let stranded = !sound[process.node.0 as usize] && !process.is_up() && is_broken;
                 if stranded { Revision::Drop } else { Revision::Keep }
             }
             _ => Revision::Keep,

@@ -3,7 +3,7 @@
 use crate::probe;
 
 use contract::{Duration, NodeId, Observed, Time};
-use kernel::{FaultKind, FaultSpec, Settings, Span, World};
+use kernel::{FaultKind, FaultSpec, Scope, Settings, Span, World};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -123,6 +123,18 @@ fn ailments_and_wrong_clocks_stay_outside_and_end_inside() {
         let epoch = dates(0).next().map(|(wall, at)| wall - at).expect("the first probe has rounds");
         let off = |process: u32| dates(process).any(|(wall, at)| wall.abs_diff(epoch + at) > SECOND);
         assert!(!off(0) && off(2) != core.contains(&2), "core {core:?}");
+    }
+}
+
+#[test]
+fn a_process_outside_the_core_still_starts_for_the_first_time_unless_a_fault_prevents_it() {
+    for kind in [FaultKind::PowerLoss, FaultKind::Pause] {
+        // With this scope, a power loss does not wait for an effect of its victim.
+        let at_once =
+            FaultSpec { every: Span::exactly(Duration::from_nanos(1)), limit: 1, scope: Scope::All, ..fault(kind) };
+        let (_, marks) = healed(at_once, &[0], 2);
+        let running: Vec<u32> = (0..5).filter(|process| count(&marks, *process, "probe.round") > 0).collect();
+        assert_eq!(running, [0, 1, 3, 4], "{kind:?}");
     }
 }
 
