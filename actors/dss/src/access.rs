@@ -59,7 +59,7 @@ pub enum Reply {
 impl Access {
     /// Nothing has been asked yet.
     pub fn new<S: Service>(config: &Arc<Config>, ctx: &mut Ctx<'_, S>) -> Self {
-        let service = Client::new(Arc::clone(&config.service), ctx);
+        let service = Client::with_backoff(Arc::clone(&config.service), ctx);
         Access { config: Arc::clone(config), service, awaited: 0 }
     }
 

@@ -14,7 +14,7 @@
 //! they are durable. So an actor changes its state in one place only, and its next start finds the same state.
 
 use crate::message::{Action, BATCH_MAX, Batch, Claim, Holder, Reply, Request};
-use component::{Answer, Ctx, Service, To};
+use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time};
 use std::collections::VecDeque;
@@ -49,6 +49,8 @@ pub struct Client {
     /// How often in a row no node has opened the log in time. Each gets longer than the last one: asking another node stops
     /// what this one has begun.
     failures: u32,
+    /// Outlasts a successful open, unlike `failures`: the read or append after it may be what takes too long.
+    backoff: Backoff,
     /// When a node last did what it was asked.
     heard: Time,
     state: State,
@@ -133,6 +135,7 @@ impl Client {
             id,
             node,
             failures,
+            backoff: Backoff::default(),
             heard: ctx.now(),
             state,
             question,
@@ -250,7 +253,10 @@ impl Client {
             (_, Some(refused @ Reply::NoLog { .. }), _) => {
                 (self.state, events) = (State::Ended, vec![Event::Refused(refused)]);
             }
-            (_, None | Some(Reply::NotOpen), _) => {
+            (_, reply @ (None | Some(Reply::NotOpen)), _) => {
+                if reply.is_none() {
+                    self.backoff.timed_out(ctx.now());
+                }
                 self.node = (self.node + 1) % self.config.nodes.len();
                 self.failures += 1;
                 self.state = State::Opening;
@@ -314,7 +320,7 @@ impl Client {
         ctx.forget::<Request>(self.question);
         let Retry { deadline, .. } = self.config.retry;
         let longer = |deadline: Duration| deadline.max(LONGEST.min(deadline * (1 << self.failures.min(8))));
-        let deadline = deadline.map(longer);
+        let deadline = deadline.map(|deadline| longer(deadline).max(self.backoff.timeout(deadline, ctx.now())));
         let request = Request { log: self.log, action };
         self.question = ctx.ask(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
     }

@@ -2,13 +2,15 @@
 
 use crate::client::{Config, Owner};
 use crate::message::{Action, Claim, Holder, Reply, Request};
-use component::{Answer, Ctx};
-use contract::Blob;
+use component::{Answer, Backoff, Ctx};
 use contract::calls::Retry;
+use contract::{Blob, Duration, Time};
 use std::sync::Arc;
 
 /// The most records of an answer.
 const LIMIT: u64 = 256;
+/// How far the timeout grows: its length with default knobs.
+const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 
 /// A log that is being followed.
 #[derive(Clone, Debug)]
@@ -24,14 +26,23 @@ pub struct Tail {
     overdue: Option<u64>,
     /// The LSN of the next record.
     next: u64,
+    backoff: Backoff,
 }
 
 impl Tail {
     /// Returns the records of a log from LSN `from` on.
     pub fn follow<S: Owner>(config: &Arc<Config>, log: u32, from: u64, ctx: &mut Ctx<'_, S>) -> Self {
         assert!(from > 0, "LSNs begin with 1");
-        let mut tail =
-            Tail { config: Arc::clone(config), log, node: 0, refusals: 0, question: 0, overdue: None, next: from };
+        let mut tail = Tail {
+            config: Arc::clone(config),
+            log,
+            node: 0,
+            refusals: 0,
+            question: 0,
+            overdue: None,
+            next: from,
+            backoff: Backoff::up_to(TIMEOUT_MAX),
+        };
         tail.read(ctx);
         tail
     }
@@ -58,6 +69,7 @@ impl Tail {
             (_, Some(Reply::Trimmed { start })) => return Err(start),
             // A read of an idle log may wait for longer than we do. Taking the log over then would fence its owner.
             (Action::Read { .. }, None) => {
+                self.backoff.timed_out(ctx.now());
                 self.overdue = Some(answer.id);
                 self.ask(Action::Status, ctx);
             }
@@ -65,7 +77,7 @@ impl Tail {
             (Action::Status, Some(Reply::Status(status))) if status.open => {
                 self.question = overdue.unwrap_or(answer.id);
                 let request = Request { log: self.log, action: Action::Read { from: self.next, limit: LIMIT } };
-                ctx.ask_as(self.question, self.config.nodes[self.node], request, self.retry());
+                ctx.ask_as(self.question, self.config.nodes[self.node], request, self.retry(ctx.now()));
             }
             // It was opened, or a pause has ended.
             (Action::Open(_), Some(Reply::Opened { .. })) | (Action::Status, _) if overdue.is_none() => self.read(ctx),
@@ -106,11 +118,11 @@ impl Tail {
 
     fn ask<S: Owner>(&mut self, action: Action, ctx: &mut Ctx<'_, S>) {
         let request = Request { log: self.log, action };
-        self.question = ctx.ask(self.config.nodes[self.node], request, self.retry());
+        self.question = ctx.ask(self.config.nodes[self.node], request, self.retry(ctx.now()));
     }
 
     /// Gives up soon enough to try another node if this one is gone.
-    fn retry(&self) -> Retry {
-        Retry { deadline: Some(2 * self.config.retry.longest), ..self.config.retry }
+    fn retry(&self, now: Time) -> Retry {
+        Retry { deadline: Some(self.backoff.timeout(2 * self.config.retry.longest, now)), ..self.config.retry }
     }
 }

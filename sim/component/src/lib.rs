@@ -3,6 +3,7 @@
 //! | to | use |
 //! |---|---|
 //! | ask another process, and handle its answer or a timeout | [`question!`], [`hears!`], [`Ctx::ask`] |
+//! | wait longer after a timeout, so that slow work can finish | [`Backoff`] |
 //! | react to questions, answers, messages and timers | [`Service`] |
 //! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |
 //! | declare configuration: limits, intervals, sizes and addresses | [`config!`] |
@@ -19,6 +20,7 @@
 
 pub mod alone;
 pub mod ask;
+mod backoff;
 pub mod client;
 pub mod config;
 #[cfg(feature = "date")]
@@ -36,6 +38,7 @@ pub mod service;
 pub mod trial;
 
 pub use ask::{Answer, Answered, Ask, Asked, Call, Question, To, once};
+pub use backoff::Backoff;
 pub use client::{Client, Driver};
 pub use config::Settings;
 pub use facts::{Facts, Unreadable};

@@ -11,7 +11,7 @@ pub mod pace;
 
 use crate::identity::directory::Entry;
 use crate::message::{Crawl, Export, Exported};
-use component::{Answer, Ctx, Service, To, once};
+use component::{Answer, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, Time, mark};
 use pace::Pace;
@@ -65,6 +65,7 @@ pub enum Timer {
 pub struct Crawler {
     config: Arc<Config>,
     pace: Pace,
+    backoff: Backoff,
     /// When each open question was sent.
     open: BTreeMap<u64, Time>,
     /// The place after which to go on. All before it was read, is being read, or is in `again`.
@@ -87,6 +88,7 @@ impl Service for Crawler {
         let crawler = Crawler {
             config: Arc::clone(config),
             pace: Pace::new(FIRST_RATE, ctx.now()),
+            backoff: Backoff::default(),
             open: BTreeMap::new(),
             next: 0,
             again: BTreeSet::new(),
@@ -102,6 +104,7 @@ impl Service for Crawler {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Exported(answer) => {
+                self.backoff.observe(&answer, ctx.now());
                 self.read(answer, ctx);
                 self.schedule(ctx);
             }
@@ -138,7 +141,8 @@ impl Crawler {
             after
         });
         // A repetition is a request like any other, so it has to wait for its turn.
-        let id = ctx.ask(self.config.directory, Export { after, count }, once(self.config.answer_within));
+        let timeout = self.backoff.timeout(self.config.answer_within, ctx.now());
+        let id = ctx.ask(self.config.directory, Export { after, count }, once(timeout));
         self.open.insert(id, ctx.now());
         self.pace.sent(ctx.now());
     }

@@ -17,7 +17,7 @@ use crate::stream::outlet::{self, Outlet};
 use crate::wire::frame::{AccountEvent, IdentityEvent};
 use crate::wire::{Cid, Frame};
 use account::{Account, Change, Secret, Status};
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Answer, Ask, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Halt, codec, mark};
 use journal::Log;
@@ -36,6 +36,9 @@ pub fn process(address: &str, count: usize) -> usize {
     let number = address.strip_prefix("https://pds-").and_then(|rest| rest.strip_suffix(".test")?.parse().ok());
     number.unwrap_or_else(|| id(&Cid::of_raw(address.as_bytes())) as usize) % count
 }
+
+/// The latest clock reading that revisions use. They have 53 bits, which end in 2255, and each must exceed the one before.
+const LATEST_MICROSECONDS: u64 = (1 << 53) - (1 << 40);
 
 component::config! {
     /// Configuration of a server.
@@ -99,6 +102,7 @@ pub struct Server {
     log: Log<Entry>,
     accounts: BTreeMap<String, Account>,
     outlet: Outlet,
+    backoff: Backoff,
 }
 
 impl Service for Server {
@@ -111,7 +115,7 @@ impl Service for Server {
         let mut entries = Vec::new();
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
         let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
-        let mut server = Server { config, log, accounts, outlet };
+        let mut server = Server { config, log, accounts, outlet, backoff: Backoff::default() };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -126,6 +130,9 @@ impl Service for Server {
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if heard.is_timeout() {
+            self.backoff.timed_out(ctx.now());
+        }
         match heard {
             Heard::Subscribe(ask) => self.outlet.serve(&ask, &self.config.outlet, ctx),
             Heard::Write(Ask { call, question }) => {
@@ -177,10 +184,26 @@ impl Service for Server {
     }
 }
 
+impl Heard {
+    fn is_timeout(&self) -> bool {
+        matches!(
+            self,
+            Heard::Submitted(Answer { answer: None, .. })
+                | Heard::Adopted(Answer { answer: None, .. })
+                | Heard::Activated(Answer { answer: None, .. })
+                | Heard::Noted(Answer { answer: None, .. })
+        )
+    }
+}
+
 impl Server {
+    fn retry(&self, ctx: &Ctx<'_, Self>) -> Retry {
+        self.backoff.retry(self.config.again, ctx.now())
+    }
+
     /// Asks the relay to follow this server.
     fn announce_itself(&self, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.relay, Crawl { servers: vec![address(self.config.index)] }, self.config.again);
+        ctx.ask(self.config.relay, Crawl { servers: vec![address(self.config.index)] }, self.retry(ctx));
     }
 
     fn create(&self, number: u32, ctx: &mut Ctx<'_, Self>) -> Entry {
@@ -191,10 +214,10 @@ impl Server {
 
     /// A revision after the last one, even if the clock was set back.
     fn rev(&self, last: Option<Tid>, ctx: &Ctx<'_, Self>) -> Tid {
-        let now = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
+        let now = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0).min(LATEST_MICROSECONDS);
         let after = last.map_or(0, |last| last.microseconds() + 1);
         let rev = Tid::new(now.max(after), self.config.index as u16 % 1_024);
-        rev.unwrap_or_else(|| unreachable!("the year 2255 has not come"))
+        rev.unwrap_or_else(|| unreachable!("there is room for 2^40 more revisions"))
     }
 
     /// Makes entries durable, applies them, and tells consumers.
@@ -368,7 +391,7 @@ impl Server {
                 (moved.status, moved.moves, moved.plan) = (Status::Arriving, account.moves + 1, None);
                 moved.operation = *cid;
                 let account = codec::encode(&moved).unwrap_or_else(|error| unreachable!("it has a form: {error}"));
-                ctx.ask(self.config.servers[*to as usize], Adopt { account: account.into() }, self.config.again);
+                ctx.ask(self.config.servers[*to as usize], Adopt { account: account.into() }, self.retry(ctx));
             }
             Some(_) => self.submit(did, ctx),
             None if account.status == Status::Gone => self.hand_over(did, ctx),
@@ -379,7 +402,7 @@ impl Server {
     fn submit(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(plan) = self.accounts.get(did).and_then(|account| account.plan.as_ref()) else { return };
         let question = Submit { did: did.to_owned(), operation: Blob::from(&plan.operation[..]) };
-        ctx.ask(self.config.directory, question, self.config.again);
+        ctx.ask(self.config.directory, question, self.retry(ctx));
     }
 
     /// The directory has accepted an operation.
@@ -433,7 +456,7 @@ impl Server {
     fn hand_over(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(Account { moves, home: Some(home), .. }) = self.accounts.get(did) else { return };
         let question = Activate { did: did.to_owned(), moves: moves + 1 };
-        ctx.ask(self.config.homes[*home as usize], question, self.config.again);
+        ctx.ask(self.config.homes[*home as usize], question, self.retry(ctx));
     }
 
     /// Takes an account in, unless this is an old request.

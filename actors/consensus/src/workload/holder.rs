@@ -129,7 +129,7 @@ impl Service for Holder {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         assert!(config.service.retry.deadline.is_some(), "a holder gives up some time");
         let mut holder = Holder {
-            service: Client::new(Arc::clone(&config.service), ctx),
+            service: Client::with_backoff(Arc::clone(&config.service), ctx),
             asked: BTreeMap::new(),
             nonce: ctx.random(),
             rounds: 0,

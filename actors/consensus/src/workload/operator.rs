@@ -70,7 +70,7 @@ impl Service for Operator {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let service = Client::new(Arc::clone(&config.service), ctx);
+        let service = Client::with_backoff(Arc::clone(&config.service), ctx);
         let (config, operation) = (Arc::clone(config), ctx.random());
         let operator = Operator { config, service, operation, statuses: Vec::new(), actions: 0, done: false };
         if operator.config.awaited {

@@ -66,7 +66,7 @@ impl Service for Log {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (service, config) = (Client::new(Arc::clone(&config.service), ctx), Arc::clone(config));
+        let (service, config) = (Client::with_backoff(Arc::clone(&config.service), ctx), Arc::clone(config));
         let (entries, records) = (BTreeMap::new(), BTreeMap::new());
         let mut log = Log { config, service, entries, records, revision: 0, listing: None };
         log.list(ctx);

@@ -13,7 +13,7 @@
 use super::{Servers, payload};
 use crate::judges::territory_log::Fact;
 use crate::message::{Action, Batch, Claim, Reply, Request};
-use component::{Answer, Ctx, Service, To};
+use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Blob, Duration, Halt, Value, mark};
@@ -63,6 +63,7 @@ pub struct Host {
     issued: u32,
     /// How often in a row it did not get the log. Each time it waits for longer, as others may want the log too.
     losses: u32,
+    backoff: Backoff,
 }
 
 /// A producer.
@@ -85,13 +86,26 @@ impl Service for Host {
         let lanes = (0..config.lanes).map(lane).collect();
         let (id, server) = (ctx.random(), ctx.random_below(config.servers.nodes.len() as u64) as usize);
         let (config, log) = (Arc::clone(config), config.servers.log_of(config.index));
-        let mut host = Host { config, log, id, server, open: None, last: None, known: 0, lanes, issued: 0, losses: 0 };
+        let mut host = Host {
+            config,
+            log,
+            id,
+            server,
+            open: None,
+            last: None,
+            known: 0,
+            lanes,
+            issued: 0,
+            losses: 0,
+            backoff: Backoff::default(),
+        };
         host.open(ctx);
         host.go_on(ctx);
         Ok(host)
     }
 
     fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.backoff.observe(&answer, ctx.now());
         let Answer { question, to, answer, .. } = answer;
         match (question.action, answer) {
             (Action::Open(claim), Some(Reply::Opened { epoch, next })) => {
@@ -163,7 +177,7 @@ impl Host {
         let new = Claim::New { owner: self.id, after: self.known };
         let claim = self.last.map_or(new, |epoch| Claim::Again { owner: self.id, epoch });
         let open = Request { log: self.log, action: Action::Open(claim) };
-        ctx.ask(nodes[self.server % nodes.len()], open, self.config.retry);
+        ctx.ask(nodes[self.server % nodes.len()], open, self.backoff.retry(self.config.retry, ctx.now()));
     }
 
     fn open_later(&self, pause: Duration, ctx: &mut Ctx<'_, Self>) {
@@ -188,7 +202,11 @@ impl Host {
         let Some((server, epoch)) = self.open.filter(|_| !records.is_empty()) else { return };
         let payloads = records.iter().map(|(_, payload)| payload.clone()).collect();
         let batch = Batch { producer: *producer, first: *number, payloads };
-        ctx.ask(server, Request { log: self.log, action: Action::Append { epoch, batch } }, self.config.retry);
+        ctx.ask(
+            server,
+            Request { log: self.log, action: Action::Append { epoch, batch } },
+            self.backoff.retry(self.config.retry, ctx.now()),
+        );
     }
 
     /// Sends what a former process of the log had not committed, as another producer: other lanes may have appended in

@@ -6,7 +6,7 @@
 use super::{Servers, identify};
 use crate::judges::territory_log::Fact;
 use crate::message::{Action, Claim, Holder, Reply, Request};
-use component::{Answer, Ctx, Service};
+use component::{Answer, Backoff, Ctx, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
 use std::sync::Arc;
@@ -33,6 +33,7 @@ pub struct Reader {
     refusals: usize,
     /// The next LSN.
     next: u64,
+    backoff: Backoff,
 }
 
 impl Service for Reader {
@@ -44,12 +45,14 @@ impl Service for Reader {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let log = config.servers.log_of(config.index);
         ctx.state(Fact::Reading { log });
-        let reader = Reader { config: Arc::clone(config), log, server: 0, refusals: 0, next: 1 };
+        let reader =
+            Reader { config: Arc::clone(config), log, server: 0, refusals: 0, next: 1, backoff: Backoff::default() };
         reader.read(ctx);
         Ok(reader)
     }
 
     fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.backoff.observe(&answer, ctx.now());
         let Answer { question, answer, .. } = answer;
         match (question.action, answer) {
             (Action::Release { .. }, _) => return Ok(()),
@@ -93,7 +96,11 @@ impl Service for Reader {
 
 impl Reader {
     fn ask(&self, action: Action, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.servers.nodes[self.server], Request { log: self.log, action }, self.config.retry);
+        ctx.ask(
+            self.config.servers.nodes[self.server],
+            Request { log: self.log, action },
+            self.backoff.retry(self.config.retry, ctx.now()),
+        );
     }
 
     fn read(&self, ctx: &mut Ctx<'_, Self>) {

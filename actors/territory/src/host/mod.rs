@@ -26,7 +26,7 @@ use crate::policy::Rules;
 use crate::shadow::message::Reflect;
 use crate::shadow::mirror::Mirror;
 use crate::state::{Made, State, Subgraph};
-use component::{Answer, Ask, Call, Ctx, Service, To};
+use component::{Answer, Ask, Backoff, Call, Ctx, Service, To};
 use contract::{Duration, Halt, Time, codec, mark};
 use dss::access::{self, Access, Transfer};
 use dss::upload::Upload;
@@ -152,6 +152,7 @@ struct Seat {
     pulls: BTreeMap<(u32, u64), Pull>,
     /// How each host is asked: directly (0), or through which manager. After a silence, it is the next way.
     ways: BTreeMap<u32, usize>,
+    fetch_backoff: Backoff,
 }
 
 #[derive(Clone, Debug)]
@@ -363,6 +364,7 @@ impl Seat {
             copies: BTreeMap::new(),
             pulls: BTreeMap::new(),
             ways: BTreeMap::new(),
+            fetch_backoff: Backoff::default(),
         }
     }
 

@@ -14,9 +14,10 @@ use crate::follower::{self, Follower};
 use crate::graph::Edge;
 use crate::hubs::message::{Barrier, Consume, Publish, Pulse, Record, What};
 use crate::loading::Loaded;
+use crate::locator::HOST_TIMEOUT_MAX;
 use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
-use component::{Answer, Ask, Ctx, Service, To, once};
+use component::{Answer, Ask, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, codec};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -83,6 +84,8 @@ pub struct Egress {
     asked: Option<(u64, Vec<Ask<Pulse>>)>,
     /// Those that are answered once the log has been read up to an entry.
     due: Vec<(u64, Ask<Pulse>)>,
+    /// For barriers, each of which is a new entry of the log.
+    backoff: Backoff,
 }
 
 /// What an egress waits for.
@@ -114,6 +117,7 @@ impl Service for Egress {
             new: Vec::new(),
             asked: None,
             due: Vec::new(),
+            backoff: Backoff::up_to(HOST_TIMEOUT_MAX),
         })
     }
 
@@ -260,12 +264,16 @@ impl Egress {
         }
         let Config { territory, ref hosts, ref managers, .. } = *self.config;
         let host = *hosts.get(self.host).unwrap_or_else(|| &managers[self.host - hosts.len()]);
-        let question = ctx.ask(host, Barrier { territory }, once(self.config.retry.longest));
+        let question =
+            ctx.ask(host, Barrier { territory }, once(self.backoff.timeout(self.config.retry.longest, ctx.now())));
         self.asked = Some((question, std::mem::take(&mut self.new)));
     }
 
     fn on_passed(&mut self, Answer { id, answer, .. }: Answer<Barrier>, ctx: &mut Ctx<'_, Self>) {
         let Some((_, asked)) = self.asked.take_if(|(question, _)| *question == id) else { return };
+        if answer.is_none() {
+            self.backoff.timed_out(ctx.now());
+        }
         if let Some(lsn) = answer.flatten() {
             self.due.extend(asked.into_iter().map(|ask| (lsn, ask)));
             self.answer_due(ctx);
@@ -326,6 +334,7 @@ mod tests {
     use crate::event::{Change, Edit, Event, Outage, Weight};
     use crate::graph::Edge;
     use crate::hubs::message::What;
+    use crate::locator::HOST_TIMEOUT_MAX;
     use crate::planted::Planted;
     use crate::state::State;
 

@@ -136,7 +136,7 @@ impl Service for Manager {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let service = Client::new(Arc::clone(&config.service), ctx);
+        let service = Client::with_backoff(Arc::clone(&config.service), ctx);
         let (config, view) = (Arc::clone(config), View::default());
         let mut manager = Manager {
             config,

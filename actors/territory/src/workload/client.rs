@@ -6,7 +6,7 @@ use crate::fact::Fact;
 use crate::graph::{Draw, Edge, hub, subgraph_of};
 use crate::manager::view::{self, View};
 use crate::message::{Page, Read, Reply, Request};
-use component::{Answer, Ctx, Service, To};
+use component::{Answer, Backoff, Ctx, Service, To};
 use consensus::rcs::client::{self, Client as Routing, Outcome};
 use consensus::rcs::message;
 use contract::history::{Done, Op, Outcome as Ended};
@@ -85,6 +85,7 @@ pub struct Client<S = Random> {
     changes: u64,
     done: u64,
     open: Option<Open>,
+    backoff: Backoff,
     source: PhantomData<S>,
 }
 
@@ -118,7 +119,7 @@ impl<S: Source> Service for Client<S> {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let service = Routing::new(Arc::clone(&config.service), ctx);
+        let service = Routing::with_backoff(Arc::clone(&config.service), ctx);
         let (config, view, versions) = (Arc::clone(config), View::default(), BTreeMap::new());
         let (imports, unread, changes, done) = (None, None, 0, 0);
         let client = Client {
@@ -132,6 +133,7 @@ impl<S: Source> Service for Client<S> {
             changes,
             done,
             open: None,
+            backoff: Backoff::default(),
             source: PhantomData,
         };
         ctx.set_timer_about((), client.config.rate);
@@ -225,7 +227,8 @@ impl<S: Source> Client<S> {
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>) {
         let host = self.open.as_ref().and_then(|open| self.view.host_of(open.subgraph()));
         let host = host.map(|host| host as usize);
-        let (retry, Config { hosts, readers, .. }) = (self.config.service.retry, &*self.config);
+        let Config { hosts, readers, service, .. } = &*self.config;
+        let retry = self.backoff.retry(service.retry, ctx.now());
         match (&self.open, host) {
             (Some(Open::Request(open)), Some(host)) if host < hosts.len() => {
                 _ = ctx.ask(hosts[host], open.clone(), retry);
@@ -256,6 +259,7 @@ impl<S: Source> Client<S> {
     }
 
     fn on_reply(&mut self, answer: &Answer<Request>, ctx: &mut Ctx<'_, Self>) {
+        self.backoff.observe(answer, ctx.now());
         let Some(Open::Request(open)) = &self.open else { return };
         if *open != answer.question {
             return;
@@ -283,6 +287,7 @@ impl<S: Source> Client<S> {
     }
 
     fn on_page(&mut self, answer: Answer<Read>, ctx: &mut Ctx<'_, Self>) {
+        self.backoff.observe(&answer, ctx.now());
         let Some(Open::Read(read, before)) = self.open else { return };
         if read != answer.question {
             return;

@@ -1,7 +1,7 @@
 //! An operator: moves subgraphs to other territories, one after the other.
 
 use crate::message::{Relocate, Relocated};
-use component::{Answer, Ctx, Service, To};
+use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
@@ -27,6 +27,7 @@ pub struct Operator {
     done: u64,
     wants: Option<Relocate>,
     manager: usize,
+    backoff: Backoff,
 }
 
 impl Service for Operator {
@@ -36,12 +37,14 @@ impl Service for Operator {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let operator = Operator { config: Arc::clone(config), done: 0, wants: None, manager: 0 };
+        let operator =
+            Operator { config: Arc::clone(config), done: 0, wants: None, manager: 0, backoff: Backoff::default() };
         operator.rest(ctx);
         Ok(operator)
     }
 
     fn hear(&mut self, answer: Answer<Relocate>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.backoff.observe(&answer, ctx.now());
         match answer.answer {
             Some(reply @ (Relocated::Done | Relocated::Taken)) => {
                 if self.wants.take().is_some() {
@@ -68,7 +71,7 @@ impl Service for Operator {
             self.wants = Some(Relocate { subgraph, to });
         }
         if let Some(wants) = self.wants {
-            ctx.ask(managers[self.manager % managers.len()], wants, *retry);
+            ctx.ask(managers[self.manager % managers.len()], wants, self.backoff.retry(*retry, ctx.now()));
         }
         Ok(())
     }
