@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
-use super::{ChosenRun, Outcome, Session, record};
+use super::{ChosenRun, Outcome, Session, destinations, record};
 use crate::console::{Console, Tone};
 use crate::exit::Exit;
 use crate::parallel;
@@ -44,7 +44,7 @@ pub struct ShrinkArgs {
 
 /// Shrinks the failure, writes the scenario file and prints a summary.
 pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
-    let (scenario, seed) = session.chosen(&args.run)?;
+    let (scenario, seed) = chosen(session, args)?;
     let options = Options { time: Some(args.time), jobs: parallel::threads(args.jobs), effort: args.effort };
     let interrupt = Interrupt::listen().map_err(|error| session.broken(format!("cannot handle Ctrl-C: {error}")))?;
     let started = Instant::now();
@@ -74,6 +74,17 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     }
     report(session, args, &scenario, &shrunk, started.elapsed());
     Ok(Exit::Passed)
+}
+
+/// Loads the run. A file that `shrink` wrote may be shrunk further in place; no other input may be overwritten.
+fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Exit> {
+    session.destinations.retain(|path| Some(path) != args.out.as_ref());
+    let (scenario, seed) = session.chosen(&args.run)?;
+    if scenario.saved_seed().is_none() || scenario.like.is_some() {
+        session.destinations.extend(args.out.clone());
+        destinations::sources(&scenario).try_for_each(|file| session.protect(file))?;
+    }
+    Ok((scenario, seed))
 }
 
 fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {

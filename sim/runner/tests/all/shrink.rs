@@ -47,6 +47,7 @@ fn a_broken_promise_shrinks_to_a_commented_file_that_breaks_it_again() {
     let last = printed.out.lines().last().unwrap();
     assert_eq!(last, format!("replay: stormproof replay {out}"));
     assert_eq!(command(&registry(), &["check", &out]).exit, Exit::Passed);
+    assert_eq!(command(&registry(), &["shrink", &out, "--out", &out, "--effort", "0"]).exit, Exit::Passed);
     let replayed = command(&registry(), &["replay", &out]);
     assert_eq!(replayed.exit, Exit::Violated);
     assert!(replayed.out.contains("it still fails the same way"), "{}", replayed.out);
