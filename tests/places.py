@@ -1,6 +1,6 @@
 """`make places`: shrinks the first failure of each planted defect, and checks whether `explain` names the planted line.
 
-A line counts as named if it is in the code that the page shows around one of its three places. A planted defect is a
+A line counts as named if it is in the code that the page shows around one of its places. A planted defect is a
 condition in the code, and a real bug often is not, so the column `without` leaves out places that are that very condition.
 Shrunk scenarios are kept in the folder; remove it to shrink again.
 """
@@ -81,12 +81,14 @@ def main():
         begun = time.monotonic()
         places = json.loads(call(args.program, root, "explain", file, "--json", "--out", file.with_suffix(".html")))["places"]
         named, without = (rank(places, lines[defect], but_itself) for but_itself in (False, True))
-        rows.append((size, before and before[1], named, without))
+        rows.append((size, before and before[1], named, without, [bool(rank([it], lines[defect], False)) for it in places]))
         sizes = [" ".join(f"{it[key]:>4}" for key in SIZES) if it else "" for it in rows[-1][:2]]
         first = f"{places[0]['file']}:{places[0]['line']}" if places else ""
         print(f"{defect:<4}{sizes[0]:>22}{sizes[1]:>18}{named or '-':>7}{without or '-':>9}{time.monotonic() - begun:>9.1f}  {first}", flush=True)
     named, first, without = (sum(map(bool, it)) for it in zip(*((row[2], row[2] == 1, row[3]) for row in rows)))
     print(f"named: {named} of {len(rows)}, as the first place: {first}; without the planted condition itself: {without}")
+    shown = [right for row in rows for right in row[4]]
+    print(f"places shown: {len(shown)}, right: {sum(shown)}, wrong: {len(shown) - sum(shown)}; reports without one: {sum(not row[4] for row in rows)}")
     print("median events:", statistics.median(row[0]["events"] for row in rows))
     if both := [row for row in rows if row[1]]:
         for key in SIZES:

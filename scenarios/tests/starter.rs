@@ -63,7 +63,7 @@ fn fails_if_the_next_test_starts_it() {
 }
 
 #[test]
-fn a_failing_test_names_the_line_and_how_to_repeat_it() {
+fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     let run = |scenario: Option<&str>| {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
@@ -77,11 +77,12 @@ fn a_failing_test_names_the_line_and_how_to_repeat_it() {
     };
     let said = run(None);
     assert!(said.contains("small/S1: the sum is large (20 of 20 runs)"), "{said}");
+    assert!(said.contains("changed the state of counter-0/main:") && said.contains("  sum: "), "{said}");
     if let Some(why) = said.lines().find(|line| line.contains("traced line by line: this machine")) {
         println!("skipped: {why}");
     } else {
-        assert!(said.contains("look first at") && said.contains("cli/new/lib.rs:"), "{said}");
-        assert!(!said.contains(" in see\n"), "the judge is no suspect:\n{said}");
+        // The counter is sound, and the oracle is no suspect.
+        assert!(said.contains("No place in the code was found.") && !said.contains("could not be traced"), "{said}");
     }
     let again = said.lines().find_map(|line| line.strip_prefix("once more: STORMPROOF_SCENARIO=")).unwrap();
     let (file, command) = again.split_once(' ').unwrap();

@@ -6,7 +6,7 @@ use super::{ChosenRun, Outcome, Session};
 use crate::console::Tone;
 use crate::draw;
 use crate::exit::Exit;
-use crate::explain::{Report, Twin, page, perfetto, story, twin};
+use crate::explain::{Report, Twin, page, perfetto, story, summary, twin};
 use crate::run::Keep;
 use crate::show;
 use clap::Args;
@@ -28,7 +28,7 @@ pub struct ExplainArgs {
     /// Prints the chains of causes as text, oldest first.
     #[arg(long)]
     text: bool,
-    /// Prints one JSON object: the verdict, the places to look at first and the event that decides.
+    /// Prints one JSON object: the verdict, the deciding event, the changes of state and any places in the code.
     #[arg(long, conflicts_with = "text")]
     json: bool,
 }
@@ -89,6 +89,8 @@ fn json(report: &Report) -> serde_json::Value {
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();
     let deciding = curve.as_ref().and_then(|curve| curve.deciding(failing));
     object["deciding_event"] = deciding.map(|(index, ..)| failing.events[index].number).into();
+    object["state_changes"] = summary::json(report);
+    object["no_place"] = report.untraced.clone().into();
     object["faults_did"] = faults.iter().map(|fault| fault.did.clone()).collect();
     object["nearest_passing"] = passing.as_ref().map(|passing| passing.words.clone()).into();
     object

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of changes reported for one event.
 const TOLD_MAX: usize = 12;
+/// If there are more, how many are kept of a collection's entries, so that a large map does not hide the other fields.
+const SIBLINGS_MAX: usize = 3;
 /// Characters kept of a reported value.
 const VALUE_MAX: usize = 60;
 
@@ -32,9 +34,16 @@ pub fn between(before: &str, after: &str) -> Vec<String> {
         told.push(format!("{path}: {} -> {}", side(was), side(is)));
     }
     if told.len() > TOLD_MAX {
-        let more = told.len() - TOLD_MAX;
+        let (all, mut siblings) = (told.len(), BTreeMap::new());
+        told.retain(|change| {
+            let path = change.split(": ").next().unwrap_or_default();
+            let count =
+                siblings.entry(path.trim_end_matches(|c: char| c.is_ascii_digit() || c == ']').to_owned()).or_insert(0);
+            *count += 1;
+            *count <= SIBLINGS_MAX
+        });
         told.truncate(TOLD_MAX);
-        told.push(format!("and {more} more"));
+        told.push(format!("and {} more", all - told.len()));
     }
     told
 }
@@ -49,11 +58,25 @@ struct Open {
     wrapper: String,
 }
 
+/// The trimmed lines of a state, without the table of open requests that the framework prints after each service. Its
+/// fields would be taken for the service's own.
+fn own_lines(state: &str) -> Vec<&str> {
+    let (mut own, mut lines) = (Vec::<&str>::new(), state.lines());
+    while let Some(line) = lines.next() {
+        let follows_value = own.last().is_some_and(|last| !last.ends_with([',', '{', '[', '(']));
+        match line.strip_suffix("Asking {").filter(|_| follows_value) {
+            Some(indent) => _ = lines.find(|line| line.strip_prefix(indent).is_some_and(|rest| rest.starts_with('}'))),
+            None => own.push(line.trim()),
+        }
+    }
+    own
+}
+
 /// The values of a state by path. A value with members is represented by its type or its length.
 fn values(state: &str) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     let mut open = vec![Open { path: String::new(), elements: None, wrapper: String::new() }];
-    for line in state.lines().map(str::trim) {
+    for line in own_lines(state) {
         // A map key may span several lines. Its value then starts on the key's closing line and has the same path.
         let entry = line.strip_prefix(['}', ')', ']']).and_then(|rest| rest.strip_prefix(": "));
         let (path, value) = if line.starts_with(['}', ']', ')']) && open.len() > 1 {
@@ -177,6 +200,18 @@ mod tests {
         let mut later = after.clone();
         later.state = State::Busy(Pass { number: 8, name: "" });
         assert_eq!(told(&after, &later), ["state.name: \"a: b\" -> \"\"", "state.number: 7 -> 8"]);
+    }
+
+    #[test]
+    fn a_large_collection_does_not_hide_the_fields_after_it() {
+        let state = |value: u8| format!("{:#?}", ([value; 20], value));
+        assert_eq!(between(&state(0), &state(1))[3..], ["[1]: 0 -> 1", "and 17 more"]);
+    }
+
+    #[test]
+    fn the_open_requests_of_a_service_are_not_taken_for_its_fields() {
+        let after = "Host {\n    open: 2,\n}\nAsking {\n    open: {\n        1: 1,\n    },\n    last_id: 1,\n}";
+        assert_eq!(between("Host {\n    open: 1,\n}", after), ["open: 1 -> 2"]);
     }
 
     #[test]

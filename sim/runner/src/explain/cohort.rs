@@ -7,6 +7,8 @@ use contract::Duration;
 const TIME_MAX: Duration = Duration::from_secs(1);
 /// How many runs of each kind are looked at.
 const LOOKED_AT: u64 = 64;
+/// Both limits are so many times higher while failing runs are lacking, because no place can be named without them.
+const EXTENSION: u32 = 3;
 /// How many failing and passing ones of each kind are enough.
 const ENOUGH: usize = 8;
 /// A run with more events is of no use.
@@ -44,7 +46,8 @@ impl Cohort {
 impl Runs {
     fn like(own: &Trial, lab: &mut Lab<'_>, variant: fn(u64) -> Variant) -> Runs {
         let (mut runs, mut spent) = (Runs::default(), Duration::ZERO);
-        for variant in (0..LOOKED_AT).map(variant) {
+        for nth in 0..LOOKED_AT * u64::from(EXTENSION) {
+            let variant = variant(nth);
             let Some(plain) = lab.plain(variant, EVENTS_MAX) else { continue };
             spent += plain.took;
             match &plain.signature {
@@ -52,7 +55,8 @@ impl Runs {
                 signature if *signature == own.signature => runs.failing.push((variant, plain)),
                 Some(_) => {}
             }
-            if spent > TIME_MAX || runs.failing.len().min(runs.passing.len()) >= ENOUGH {
+            let may_end = spent > TIME_MAX || nth + 1 >= LOOKED_AT || runs.passing.len() >= ENOUGH;
+            if may_end && runs.failing.len() >= ENOUGH || spent > EXTENSION * TIME_MAX {
                 break;
             }
         }

@@ -3,11 +3,15 @@
 //! The run is forked after an event. In each fork the faults end there, and all further timing is drawn anew. The share
 //! of forks that still fail that way says how much harm is done already, and the deciding event is the one at which it rises
 //! most. Short runs are probed after every event; in long ones, the steepest stretch is halved until one event is left.
+//! The forks of a stall are cut short during the search, and the result is confirmed with the full time limit.
 
+use super::course::{Course, is_over};
 use super::difference::phrase;
 use super::model::Run;
+use super::significance::Share;
 use crate::draw::Drawn;
 use crate::engine::{End, Engine, Phase};
+use crate::liveness::Check;
 use crate::registry::Registry;
 use crate::scenario::Scenario;
 use crate::{parallel, run};
@@ -31,55 +35,109 @@ pub struct Curve {
 }
 
 /// How a run ended, and which invariant it broke.
-fn ending(engine: &Engine) -> Option<(Discriminant<End>, Option<&'static str>)> {
+type Ending = Option<(Discriminant<End>, Option<&'static str>)>;
+
+fn ending(engine: &Engine) -> Ending {
     let Phase::Over(end) = engine.phase() else { return None };
     Some((discriminant(end), engine.judge.violation().map(|violation| violation.invariant)))
+}
+
+/// Forks a run.
+#[derive(Clone, Copy)]
+struct Prober<'c> {
+    check: Option<&'c Check>,
+    failure: Ending,
+    storm_end: Time,
+    /// How many events the run has.
+    events: u64,
+    seed: u64,
+    /// A fork that reaches this event counts as stalled.
+    horizon: u64,
+}
+
+/// The result of some forks.
+#[derive(Default)]
+struct Probe {
+    failed: u64,
+    events: u64,
+}
+
+impl Prober<'_> {
+    fn fork(&self, mut fork: Engine, nth: u64) -> Probe {
+        let before = fork.world().events();
+        fork.calm(!self.seed ^ nth, self.check);
+        // A healed run ends as soon as no oracle waits, which may be before its clients got as far as in the failure.
+        if fork.world().now() < self.storm_end {
+            fork.run_to(self.storm_end);
+        }
+        while !is_over(&fork) && fork.world().events() < self.horizon {
+            fork.advance();
+        }
+        let fails = !is_over(&fork) || ending(&fork) == self.failure;
+        Probe { failed: fails.into(), events: fork.world().events() - before }
+    }
+
+    fn probe(&self, engine: &Engine, forks: u64) -> Probe {
+        let mut sum = Probe::default();
+        let copies = (0..forks).map(|nth| (engine.clone(), nth)).collect::<Vec<_>>();
+        let fork = |(fork, nth)| self.fork(fork, nth);
+        parallel::in_order(parallel::threads(None), copies, fork, |Probe { failed, events }| {
+            sum = Probe { failed: sum.failed + failed, events: sum.events + events };
+            true
+        });
+        sum
+    }
+
+    /// The curve up to event `last`, if a fork takes about `cost` events.
+    fn search(&self, start: &Engine, last: u64, cost: u64) -> Option<Curve> {
+        let search = (cost * u64::from(last.checked_ilog2()? + 1)).max(self.events);
+        if search * FORKS.0 > 20 * BUDGET {
+            return None;
+        }
+        let forks = (BUDGET / search).clamp(FORKS.0, FORKS.1);
+        let Probe { failed, events: mut spent } = self.probe(start, forks);
+        let mut curve = Curve { forks, points: vec![(0, failed), (last, forks)] };
+        let mut engines = vec![start.clone()];
+        while let Some(index) = curve.next(spent < BUDGET / 10).filter(|_| spent < 20 * BUDGET) {
+            let middle = curve.points[index].0.midpoint(curve.points[index + 1].0);
+            let mut engine = engines[index].clone();
+            engine.follow(self.check, middle);
+            let probe = self.probe(&engine, forks);
+            spent += probe.events;
+            curve.points.insert(index + 1, (middle, probe.failed));
+            engines.insert(index + 1, engine);
+        }
+        Some(curve)
+    }
+
+    /// Whether it gets the same counts at the points that a report quotes.
+    fn confirms(&self, start: &Engine, curve: &Curve) -> bool {
+        let mut engine = start.clone();
+        curve.points[curve.step().map_or(0..=0, |index| index..=index + 1)].iter().all(|&(event, failed)| {
+            engine.follow(self.check, event);
+            self.probe(&engine, curve.forks).failed == failed
+        })
+    }
 }
 
 impl Curve {
     /// Measures it for a run that fails; `None` if its forks take far too long.
     pub fn of(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Curve> {
-        let drawn = super::nearest::quiet(drawn);
-        let start = run::checked(scenario, registry, &drawn);
-        let mut end = start.clone();
-        end.run_out();
-        let (last, check, failure) = (end.world().events(), end.check.as_ref(), ending(&end));
+        let start = run::checked(scenario, registry, &super::nearest::quiet(drawn));
+        Curve::along(&Course::abridged(scenario, registry, drawn), &start, drawn.seed)
+    }
+
+    /// The same for a known course. `start` is the run before its first event.
+    pub(super) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
+        let (end, all) = (&course.end, course.end.world().events());
         let storm_end = end.healed_at().unwrap_or(end.world().now());
-        let fork = |(mut fork, nth): (Engine, u64)| {
-            let before = fork.world().events();
-            fork.calm(!drawn.seed ^ nth, check);
-            // A healed run ends as soon as no judge waits, which may be before its clients got as far as in the failure.
-            if fork.world().now() < storm_end {
-                fork.run_to(storm_end);
-            }
-            fork.run_out();
-            (u64::from(ending(&fork) == failure), fork.world().events() - before)
-        };
-        let search = last.max(fork((start.clone(), 0)).1) * u64::from(last.checked_ilog2()? + 1);
-        if search * FORKS.0 > 20 * BUDGET {
-            return None;
-        }
-        let forks = (BUDGET / search).clamp(FORKS.0, FORKS.1);
-        let probe = |engine: &Engine, spent: &mut u64| {
-            let mut failed = 0;
-            let copies = (0..forks).map(|nth| (engine.clone(), nth)).collect::<Vec<_>>();
-            parallel::in_order(parallel::threads(None), copies, fork, |(fails, events)| {
-                (failed, *spent) = (failed + fails, *spent + events);
-                true
-            });
-            failed
-        };
-        let mut spent = 0;
-        let mut curve = Curve { forks, points: vec![(0, probe(&start, &mut spent)), (last, forks)] };
-        let mut engines = vec![start];
-        while let Some(index) = curve.next(spent < BUDGET / 10).filter(|_| spent < 20 * BUDGET) {
-            let middle = curve.points[index].0.midpoint(curve.points[index + 1].0);
-            let mut engine = engines[index].clone();
-            engine.follow(check, middle);
-            curve.points.insert(index + 1, (middle, probe(&engine, &mut spent)));
-            engines.insert(index + 1, engine);
-        }
-        Some(curve)
+        let full =
+            Prober { check: course.check(), failure: ending(end), storm_end, events: all, seed, horizon: u64::MAX };
+        let first = full.fork(start.clone(), 0);
+        // A fork that converges has at most the work of a whole run left.
+        let horizon = 2 * (course.last + if first.failed == 0 { first.events } else { 0 });
+        let quick = (horizon < all).then(|| Prober { horizon, ..full }.search(start, course.last, horizon)).flatten();
+        quick.filter(|curve| full.confirms(start, curve)).or_else(|| full.search(start, all, all.max(first.events)))
     }
 
     /// For each stretch between two points: its rise, its length and its index.
@@ -93,35 +151,40 @@ impl Curve {
         (length > 1 && (has_budget || rise > 0) && self.points.len() < PROBES_MAX).then_some(index)
     }
 
-    /// The deciding event as an index into the run, and how many forks failed before and after it. `None` if no event
-    /// adds more than a quarter.
-    pub fn deciding(&self, run: &Run) -> Option<(usize, u64, u64)> {
+    /// The index of the point just before the deciding event.
+    fn step(&self) -> Option<usize> {
         let (rise, _, index) = self.stretches().filter(|(_, length, _)| *length == 1).max()?;
+        let share = |index: usize| Share { hits: self.points[index].1, runs: self.forks };
+        (rise * 4 > self.forks && share(index + 1).exceeds(share(index), 1)).then_some(index)
+    }
+
+    /// The deciding event as an index into the run, and how many forks failed before and after it. `None` if no event
+    /// adds more than a quarter, and more than chance explains.
+    pub fn deciding(&self, run: &Run) -> Option<(usize, u64, u64)> {
+        let index = self.step()?;
         let (event, after) = self.points[index + 1];
-        (rise * 4 > self.forks).then_some((run.index(event)?, after - rise, after))
+        Some((run.index(event)?, self.points[index].1, after))
     }
 
     /// The result in words: what decides, and the evidence.
     pub fn words(&self, run: &Run) -> [String; 2] {
         let forks = self.forks;
-        let Some((index, before, after)) = self.deciding(run) else {
-            let evidence = format!("Without any fault, {} of {forks} forks fail from the start.", self.points[0].1);
+        let Some(step) = self.step() else {
+            let evidence = format!("If the run is healed at its start, {} of {forks} forks fail.", self.points[0].1);
             return ["No single event decides.".to_owned(), evidence];
+        };
+        let ((_, before), (number, after)) = (self.points[step], self.points[step + 1]);
+        let evidence =
+            format!("If the faults end just before it, {before} of {forks} forks fail; just after it, {after} do.");
+        let Some(index) = run.index(number) else {
+            return [format!("Event {number} decides, which is not among the recorded ones."), evidence];
         };
         let event = &run.events[index];
         let deed = event.effects.iter().find(|effect| !effect.taken_back && super::story::matters(effect));
         let deed = deed
             .filter(|_| event.what != What::Crash)
             .map_or(String::new(), |effect| format!(" ({:.100})", effect.words(run)));
-        [
-            format!(
-                "Event {} decides, at {}: {} {}{deed}.",
-                event.number,
-                Time(event.at),
-                run.place(event),
-                phrase(run, event)
-            ),
-            format!("If the faults end just before it, {before} of {forks} forks fail; just after it, {after} do."),
-        ]
+        let (at, process) = (Time(event.at), run.place(event));
+        [format!("Event {number} decides, at {at}: {process} {}{deed}.", phrase(run, event)), evidence]
     }
 }

@@ -48,9 +48,11 @@ fn sentence(run: &Run, index: usize) -> String {
         did.push(local(run, window, first, &struck));
     }
     if did.is_empty() {
-        did.push("met nobody".to_owned());
+        did.push("never took effect".to_owned());
     }
-    format!("{}, {} to {}, {}", window.name(run), moment(window.from), moment(window.to), did.join("; it "))
+    let outlasts_healing = run.healed.is_some_and(|healed| healed < window.to) && window.to == run.end;
+    let to = if outlasts_healing { "the end".to_owned() } else { moment(window.to) };
+    format!("{}, {} to {to}, {}", window.name(run), moment(window.from), did.join("; it "))
 }
 
 /// Whether a fault acts on a node itself rather than on its messages.

@@ -2,6 +2,7 @@
 //!
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
+use crate::exit::Exit;
 use crate::verdict::Verdict;
 use kernel::{FaultKind, What};
 
@@ -22,7 +23,7 @@ pub struct Run {
     pub windows: Vec<Window>,
     /// When the system was healed, in nanoseconds.
     pub healed: Option<u64>,
-    /// When the run ended, in nanoseconds.
+    /// When the recording ended, in nanoseconds.
     pub end: u64,
     /// How many earlier events are missing because there were too many.
     pub left_out: u64,
@@ -164,6 +165,16 @@ impl Run {
     /// The index of the event with this number.
     pub fn index(&self, number: u64) -> Option<usize> {
         index(&self.events, number)
+    }
+
+    /// How many events of a stall came after the last recorded one.
+    pub(super) fn tail(&self) -> u64 {
+        self.verdict.events.saturating_sub(self.left_out + self.events.len() as u64)
+    }
+
+    /// Whether the verdict points at events. A stall does not.
+    pub(super) fn has_evidence(&self) -> bool {
+        self.verdict.exit == Exit::Panicked || self.verdict.evidence.iter().any(|number| self.index(*number).is_some())
     }
 
     /// Whether a client handled the event with this number.

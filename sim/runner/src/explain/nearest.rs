@@ -76,7 +76,9 @@ pub fn find(
         tried += 1;
         tick(tried);
         let Some(changed) = apply(scenario, drawn, run, &change) else { continue };
-        let verdict = run::run_drawn(scenario, registry, &quiet(&changed)).verdict;
+        let mut engine = run::checked(scenario, registry, &quiet(&changed));
+        engine.explains = false;
+        let verdict = run::finished(scenario, changed.seed, engine.run()).verdict;
         events += verdict.events;
         if !verdict.failed() {
             let mut words = words(&change, drawn, run);
@@ -88,7 +90,7 @@ pub fn find(
         *failures.entry(verdict.signature.unwrap_or_default()).or_default() += 1;
     }
     let without = if run.windows.is_empty() {
-        "it fails though no fault struck"
+        "it fails without any fault"
     } else {
         "it fails without each of its faults, and without all"
     };

@@ -7,6 +7,7 @@ use super::places::Place;
 use super::report::Report;
 use super::sites::Site;
 use super::spots::{self, Spot};
+use super::summary;
 use crate::verdict::hex;
 use kernel::{Family, What};
 use serde::Serialize;
@@ -63,7 +64,7 @@ fn escape(text: &str) -> String {
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.
 pub fn data(report: &Report) -> Value {
-    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced: _ } =
+    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced } =
         report;
     let verdict = &failing.verdict;
     json!({
@@ -88,6 +89,12 @@ pub fn data(report: &Report) -> Value {
             "forks": it.forks, "points": it.points, "words": it.words(failing),
             "event": it.deciding(failing).map(|(event, ..)| event),
         })),
+        "deciding": summary::deciding(report),
+        "state_changes": summary::json(report),
+        "no_place": untraced,
+        "evidence_is": summary::evidence(failing),
+        "tail": failing.tail(),
+        "virtual_time": verdict.virtual_time,
         "tree": failing.tree,
         "spots": spots.iter().map(|it| spot(it, failing)).collect::<Vec<_>>(),
         "sites": sites.iter().map(site).collect::<Vec<_>>(),

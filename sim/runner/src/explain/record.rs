@@ -1,15 +1,15 @@
 //! Repeats a run with notes and builds its model for a report.
 
+use super::course::Course;
 use super::model::{Deed, Effect, Event, Message, Process, Run, Window, index};
 use super::{nearest, touched};
 use crate::draw::Drawn;
-use crate::engine::Phase;
 use crate::legible;
 use crate::registry::Registry;
-use crate::run::{self, Finished};
+use crate::run;
 use crate::scenario::Scenario;
-use contract::Time;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
+use contract::{NodeId, Time};
 use kernel::{FaultKind, Happening, Note, What, World};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,18 +20,24 @@ const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.
 pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
+    along(&Course::whole(scenario, registry, drawn), scenario, registry, drawn)
+}
+
+/// Records the events of a course.
+pub(super) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let quiet = nearest::quiet(drawn);
     let mut drawn = drawn.clone();
     (drawn.settings.trace_capacity, drawn.settings.narrate) = (EVENTS_MAX, true);
     drawn.settings.finder = kernel::Finder(super::places::here);
     let mut engine = run::checked(scenario, registry, &drawn).recording();
     let mut outline = oracles::Outline::default();
-    while !matches!(engine.phase(), Phase::Over(_)) {
-        engine.advance();
+    while course.continues(&engine) {
+        course.advance(&mut engine);
         engine.take_history().iter().for_each(|seen| outline.see(seen));
     }
     let healed = engine.healed_at().map(|at| at.0);
-    let Finished { verdict, world, .. } = run::finished(scenario, drawn.seed, engine.run());
+    let verdict = run::finished(scenario, drawn.seed, course.end.clone().run()).verdict;
+    let world = engine.world();
     let plan = world.plan();
     let mut taken = Taken { run: empty(verdict, plan, healed, world.now()), kinds: BTreeMap::new() };
     for happening in world.happenings() {
@@ -40,10 +46,10 @@ pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let mut run = taken.run;
     run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);
-    windows(&mut run, &drawn, &world);
+    windows(&mut run, &drawn, world, &engine.core());
     taken_back(&mut run);
     fates(&mut run);
-    touched::tie(&mut run, &world, &touched::touches(scenario, registry, &quiet));
+    touched::tie(&mut run, world, &touched::touches(course, scenario, registry, &quiet));
     run
 }
 
@@ -147,7 +153,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Pairs the beginning of each fault with its end.
-fn windows(run: &mut Run, drawn: &Drawn, world: &World) {
+fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>) {
     let limit = run.healed.unwrap_or(run.end);
     let mut open: BTreeMap<u32, usize> = BTreeMap::new();
     for (at, happening) in world.happenings().enumerate() {
@@ -169,6 +175,12 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World) {
         open.insert(slot, run.windows.len());
         run.events[at].window = Some(run.windows.len());
         run.windows.push(Window { kind, slot: slot as usize, occurrence, number: 0, nodes, from, to, event: at });
+    }
+    // Healing does not end a fault outside the core.
+    for window in open.into_values() {
+        if run.windows[window].nodes.iter().any(|node| !core.contains(&NodeId(*node as u32))) {
+            run.windows[window].to = run.end;
+        }
     }
     number(&mut run.windows);
 }

@@ -1,6 +1,7 @@
 //! The content of a report, before it is rendered.
 
 use super::causes::{self, Slice};
+use super::course::Course;
 use super::deciding::Curve;
 use super::difference::{self, Difference};
 use super::faults::{self, Fault};
@@ -8,11 +9,12 @@ use super::model::Run;
 use super::nearest::{self, Change};
 use super::record;
 use super::sites::{self, Site};
-use super::spots::{self, Spot};
+use super::spots::{self, Search, Spot};
 use super::twin::Twin;
 use crate::draw::Drawn;
 use crate::exit::Exit;
 use crate::registry::Registry;
+use crate::run;
 use crate::scenario::Scenario;
 use contract::Time;
 
@@ -30,13 +32,13 @@ pub struct Report {
     pub slice: Slice,
     /// The faults that may have mattered, with what they did.
     pub faults: Vec<Fault>,
-    /// Where in the code to look first; empty if the run could not be traced line by line.
+    /// The places in the code that evidence sets apart; often none.
     pub spots: Vec<Spot>,
-    /// Why it could not be traced, if that was tried.
+    /// Why the failure could not be traced to a place, if that was tried.
     pub untraced: Option<String>,
     /// How the chance to fail grew, if that was measured.
     pub curve: Option<Curve>,
-    /// The code that stated the facts behind the verdict.
+    /// The events behind the verdict, latest first, and then the deciding one, with their code and changes of state.
     pub sites: Vec<Site>,
     /// The nearest run that passes.
     pub passing: Option<Passing>,
@@ -66,9 +68,10 @@ impl Report {
             Ok(nearest) => {
                 let mut run = record::record(scenario, registry, &nearest.drawn);
                 record::number_like(&mut run.windows, &failing.windows);
-                // A run with another seed differs from the start, so the first difference says nothing.
-                let other = matches!(nearest.change, Change::Seed(_));
-                let difference = if other { None } else { difference::telling(failing, &run, slice) };
+                // A run with another seed differs from the start, and runs without their beginnings cannot be aligned.
+                let is_comparable = !matches!(nearest.change, Change::Seed(_)) && failing.left_out + run.left_out == 0;
+                let difference = is_comparable.then(|| difference::telling(failing, &run, slice)).flatten();
+                let difference = difference.filter(|it| it.here.is_some() || failing.tail() == 0);
                 report.passing = Some(Passing { run, words: nearest.words, difference });
             }
             Err(why) => report.alone = Some(why),
@@ -76,35 +79,51 @@ impl Report {
         report
     }
 
-    /// Adds the places in the code to look at first, found by tracing `twin` line by line.
+    /// Adds the places in the code that experiments on `twin` set apart, or why there are none.
     pub fn with_spots(self, twin: Option<&Twin>) -> Report {
-        match twin.map_or(Ok(Vec::new()), |twin| spots::spots(&self.failing, &self.slice, twin)) {
-            Ok(spots) => Report { spots, ..self },
-            Err(why) => Report { untraced: Some(why.to_string()), ..self },
+        if !self.failing.verdict.failed() {
+            return self;
         }
+        let twin = twin.ok_or_else(|| std::io::Error::other("the program does not know its own file"));
+        let why = match twin.and_then(|twin| spots::search(&self.failing, twin)) {
+            Ok(Search::Found(spots)) => return Report { spots, ..self },
+            Ok(Search::Nothing(why)) => why,
+            Err(why) => format!("The code could not be traced line by line: {why}."),
+        };
+        Report { untraced: Some(why), ..self }
     }
 
-    /// Adds the event that decides a failure.
-    pub fn with_curve(self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
-        let curve = self.failing.verdict.failed().then(|| Curve::of(scenario, registry, drawn)).flatten();
-        Report { curve, ..self }
+    /// Adds the event that decides a failure, and what it changed.
+    pub fn with_curve(mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+        if !self.failing.verdict.failed() {
+            return self;
+        }
+        let course = Course::abridged(scenario, registry, drawn);
+        let start = run::checked(scenario, registry, &nearest::quiet(drawn));
+        self.curve = Curve::along(&course, &start, drawn.seed);
+        if let Some((event, ..)) = self.curve.as_ref().and_then(|curve| curve.deciding(&self.failing))
+            && self.sites.iter().all(|site| site.event != event)
+        {
+            self.sites.extend(sites::of_event(&course, start, &self.failing, event));
+        }
+        self
     }
 
     /// Runs `drawn` without searching for a run to compare with.
     pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
-        let failing = record::record(scenario, registry, drawn);
+        let failing = record::along(&Course::abridged(scenario, registry, drawn), scenario, registry, drawn);
         let slice = causes::slice(&failing);
         let sites = if failing.verdict.failed() {
             sites::sites(scenario, registry, drawn, &failing, &slice)
         } else {
             Vec::new()
         };
-        let judge = registry.oracles.iter().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
+        let oracle = registry.oracles.iter().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
         let (title, sentence) = (scenario.title.clone(), sentence(&failing));
         Report {
             title,
             sentence,
-            about: judge.map(|kind| kind.about),
+            about: oracle.map(|kind| kind.about),
             faults: faults::faults(&failing, &slice),
             failing,
             slice,
@@ -124,19 +143,22 @@ fn sentence(run: &Run) -> String {
     let oracle = verdict.oracle.as_deref().unwrap_or("the run");
     let when = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).max();
     let when = when.map_or(String::new(), |index| format!(" at {}", Time(run.events[index].at)));
-    let end = Time(run.end);
+    let end = Time(verdict.virtual_time);
     match verdict.exit {
         Exit::Violated => {
             let signature = verdict.signature.as_deref().and_then(|signature| signature.split_once(": "));
             let (invariant, shape) = signature.unwrap_or((oracle, "an invariant was broken"));
             format!("Violated{when}: {shape} ({invariant}).")
         }
+        Exit::NotConverged if verdict.oracle.is_none() => format!("Not converged: the run was stopped at {end}."),
         Exit::NotConverged => {
             format!("Not converged: the healed system still had work to do at {end}; {oracle} waits.")
         }
         Exit::Panicked => format!("Panicked: an actor broke an assertion of its own at {end}."),
         Exit::Passed => format!("Passed: every invariant held until {end}."),
-        Exit::Vacuous => format!("Vacuous: every invariant held until {end}, but something asked for never happened."),
+        Exit::Vacuous => {
+            format!("Vacuous: every invariant held until {end}, but a requested fault or check never took effect.")
+        }
         other => format!("Ended as {} at {end}.", other.word()),
     }
 }

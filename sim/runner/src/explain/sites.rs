@@ -5,16 +5,19 @@
 
 use super::causes::Slice;
 use super::changes;
+use super::course::Course;
 use super::model::{Deed, Effect, Run};
+use super::nearest::quiet;
 use super::places::{Place, Symbols};
 use crate::draw::Drawn;
-use crate::engine::{Engine, Phase};
+use crate::engine::Engine;
 use crate::legible;
 use crate::registry::Registry;
 use crate::run;
 use crate::scenario::Scenario;
 use contract::ProcessId;
-use std::collections::{BTreeMap, BTreeSet};
+use kernel::What;
+use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.
 const SITES_MAX: usize = 3;
@@ -34,8 +37,13 @@ pub struct Site {
     pub changes: Vec<String>,
 }
 
-/// The sites of a run's evidence, latest event first.
+/// The sites of a run's evidence, latest event first. Empty if the verdict points at no event.
 pub fn sites(scenario: &Scenario, registry: &Registry, drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Site> {
+    if !run.has_evidence() {
+        return Vec::new();
+    }
+    let course = Course::whole(scenario, registry, drawn);
+    let start = run::checked(scenario, registry, &quiet(drawn));
     let mut evidence = slice.evidence.clone();
     evidence.sort_unstable_by(|a, b| b.cmp(a));
     let mut places = Symbols::default();
@@ -46,20 +54,38 @@ pub fn sites(scenario: &Scenario, registry: &Registry, drawn: &Drawn, run: &Run,
         }
         let effect = &run.events[event].effects[effect];
         let lines = lines(places.of(&effect.origin));
-        if !lines.is_empty() && found.iter().all(|site| site.event != event) {
-            found.push(Site { event, deed: effect.words(run), lines, changes: Vec::new() });
+        if found.iter().all(|site| site.event != event) {
+            let changes = changed(&course, start.clone(), run, event);
+            if !lines.is_empty() || !changes.is_empty() {
+                found.push(Site { event, deed: effect.words(run), lines, changes });
+            }
         }
-    }
-    let mut changed = changed(scenario, registry, drawn, run, &found);
-    for site in &mut found {
-        site.changes = changed.remove(&site.event).unwrap_or_default();
     }
     found
 }
 
+/// The site of any event, if it changed its actor. `start` is the run before its first event.
+pub(super) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) -> Option<Site> {
+    let it = &run.events[event];
+    let effect = it.effects.iter().find(|effect| !effect.taken_back && super::story::matters(effect));
+    // A fault has no state of its own, but the first process that it kills does.
+    let is_victim = |next: &usize| {
+        let next = &run.events[*next];
+        next.what == What::Crash && it.window.is_some_and(|window| next.met.contains(&window))
+    };
+    let affected = (event..run.events.len()).find(is_victim).unwrap_or(event);
+    let site = Site {
+        event,
+        deed: effect.map_or_else(|| super::difference::phrase(run, it), |effect| effect.words(run)),
+        lines: effect.map(|effect| lines(Symbols::default().of(&effect.origin))).unwrap_or_default(),
+        changes: changed(course, start, run, affected),
+    };
+    (!site.changes.is_empty()).then_some(site)
+}
+
 /// The effect that says most about the failure, as an event and an index into its effects. If the event only delivered
 /// a message to a client, or did nothing itself, this is the send that caused it.
-pub(super) fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
+fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
     let it = &run.events[event];
     let sent = || {
         let told = |effect: &Effect| matches!(effect.deed, Deed::Send { fate: Some(fate), .. } if fate == event);
@@ -88,7 +114,7 @@ pub(super) fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
 }
 
 /// The names and numbers in a text, which identify one thing among others of its kind.
-pub(super) fn names(text: &str) -> BTreeSet<&str> {
+fn names(text: &str) -> BTreeSet<&str> {
     let words = text.split([' ', '=', '"', '[', ']', '(', ')', ',', ';']).map(|word| word.trim_end_matches([':', '.']));
     words.filter(|word| word.contains(|c: char| c.is_ascii_digit() || c == '/')).collect()
 }
@@ -100,33 +126,22 @@ fn lines(mut all: Vec<Place>) -> Vec<Place> {
     all
 }
 
-/// What the events of the sites changed in their actors, by event. Repeats the run step by step.
-fn changed(
-    scenario: &Scenario,
-    registry: &Registry,
-    drawn: &Drawn,
-    run: &Run,
-    sites: &[Site],
-) -> BTreeMap<usize, Vec<String>> {
-    let wanted: BTreeMap<u64, usize> = sites.iter().map(|site| (run.events[site.event].number, site.event)).collect();
-    let mut found = BTreeMap::new();
-    let mut engine = run::checked(scenario, registry, drawn);
-    let state = |engine: &Engine, event: usize| {
-        let process = run.events[event].process.map(|process| ProcessId(process as u32));
-        process.and_then(|process| engine.world().inspect(process)).unwrap_or_default()
+/// What an event changed in its actor. A process has no state while it is down, so for a crash or a start this compares the
+/// states on both sides of the restart.
+fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<String> {
+    let Some(process) = run.events[event].process.filter(|_| run.events[event].what != What::Drop) else {
+        return Vec::new();
     };
-    while found.len() < wanted.len() && !matches!(engine.phase(), Phase::Over(_)) {
-        let next = engine.world().events() + 1;
-        let Some(&event) = wanted.get(&next) else {
-            engine.step();
-            continue;
-        };
-        let before = state(&engine, event);
-        while engine.world().events() < next && !matches!(engine.phase(), Phase::Over(_)) {
-            engine.step();
-        }
-        let changes = changes::between(&before, &state(&engine, event));
-        found.insert(event, changes.iter().map(|change| legible::short(change)).collect());
-    }
-    found
+    let is_handler = |index: &usize| {
+        let it = &run.events[*index];
+        it.process == Some(process) && matches!(it.what, What::Deliver | What::Timer | What::Boot)
+    };
+    let is_end = matches!(run.events[event].what, What::Crash | What::Halt);
+    let after = if is_end { (event..run.events.len()).find(is_handler) } else { Some(event) };
+    let [before, after] = [(0..event).rfind(is_handler), after].map(|index| {
+        engine.follow(course.check(), run.events[index?].number);
+        engine.world().inspect(ProcessId(process as u32))
+    });
+    let changes = changes::between(&before.unwrap_or_default(), &after.unwrap_or_default());
+    changes.iter().map(|change| legible::short(change)).collect()
 }

@@ -1,8 +1,9 @@
-//! Reads source files as far as a report needs them: where a function begins and ends, and whether a line decides
-//! anything.
+//! Reads source files as far as a report needs them: where a function begins and ends.
 
 use super::places::plain;
+use super::spots::NEAR;
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::Range;
 use trail::Line;
 
@@ -22,10 +23,6 @@ const ROUTINE: [&str; 12] = [
     "serialize",
 ];
 
-/// Any of these marks a line as a decision.
-const DECIDES: [&str; 12] =
-    ["if ", "match ", "&&", "||", "=> ", "while ", "for ", ".then", "filter", "==", " < ", " > "];
-
 /// Caches the files that were read.
 #[derive(Default)]
 pub struct Sources {
@@ -40,6 +37,16 @@ impl Sources {
             self.files.insert(file.to_owned(), read());
         }
         &self.files[file]
+    }
+
+    /// Fails if tracing has led to no file that can be read. The experiments then had nothing to try.
+    pub fn check(&self) -> io::Result<()> {
+        let why = match self.files.keys().next() {
+            _ if self.files.values().any(|lines| !lines.is_empty()) => return Ok(()),
+            Some(file) => format!("its sources cannot be read, such as {file}"),
+            None => "no line of a handler was seen; build the actors with `debug = \"line-tables-only\"`".to_owned(),
+        };
+        Err(io::Error::other(why))
     }
 
     /// The lines of the function around a line, found by rustfmt's indentation. `None` outside of functions, as in
@@ -60,10 +67,22 @@ impl Sources {
         self.function(&line.file, line.line).is_some() && !ROUTINE.contains(&&*plain(&line.function))
     }
 
-    /// Whether a line contains a decision.
-    pub fn decides(&mut self, file: &str, line: u32) -> bool {
-        let text = self.lines(file).get((line as usize).wrapping_sub(1));
-        text.is_some_and(|text| DECIDES.iter().any(|word| text.contains(word)))
+    /// Whether two lines count as one place: they are in one function, or in one excerpt.
+    pub fn is_one_place(&mut self, one: &Line, other: &Line) -> bool {
+        one.file == other.file
+            && (one.line.abs_diff(other.line) <= NEAR
+                || self.function(&one.file, one.line).is_some_and(|span| span.contains(&other.line)))
+    }
+
+    /// How many places these lines are in.
+    pub fn places<'l>(&mut self, lines: impl Iterator<Item = &'l Line>) -> usize {
+        let mut firsts: Vec<&Line> = Vec::new();
+        for line in lines {
+            if !firsts.iter().any(|first| self.is_one_place(first, line)) {
+                firsts.push(line);
+            }
+        }
+        firsts.len()
     }
 }
 
@@ -89,6 +108,5 @@ mod tests {
         let mut sources = Sources { files: [("a.rs".to_owned(), lines)].into() };
         let of = |line| sources.function("a.rs", line);
         assert_eq!([1, 2, 3, 5, 6, 8, 99].map(of), [None, Some(2..6), Some(2..6), None, Some(6..7), None, None]);
-        assert!(sources.decides("a.rs", 3) && !sources.decides("a.rs", 4));
     }
 }

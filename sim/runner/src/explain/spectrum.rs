@@ -1,10 +1,11 @@
 //! Finds a line that runs in the failing runs of a cohort and hardly ever in the passing ones.
 //!
-//! This is spectrum-based fault localisation, with Ochiai's score. Unlike [forcing](super::suspects), it also finds a wrong
+//! This is spectrum-based fault localisation. Unlike [forcing](super::suspects), it also finds a wrong
 //! value or call, provided that the line is on a rare path.
 
 use super::cohort::Cohort;
 use super::model::Run;
+use super::significance::Share;
 use super::source::Sources;
 use super::twin::Twin;
 use contract::Duration;
@@ -15,13 +16,8 @@ use trail::{Line, Program};
 const RUNS_MAX: usize = 16;
 /// The processor time for the passing runs, and that for the failing ones.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// A line is dropped if it runs in more than one in so many passing runs, with one to spare. With fewer passing runs than
-/// this, no line is named.
+/// A line is dropped if it runs in more than one in so many passing runs, with one to spare.
 const RARE: u64 = 4;
-/// A line with a lower score is not named.
-const SCORE_MIN: f64 = 0.9;
-/// If more lines have the best score, the passing runs did not come near the failure, and none is named.
-const EQUALS_MAX: usize = 20;
 
 /// A line that tells failing runs from passing ones.
 #[derive(Clone, Debug)]
@@ -45,22 +41,23 @@ pub struct Spectrum {
 }
 
 impl Spectrum {
-    fn ochiai(self) -> f64 {
-        let ((failing, all_failing), (passing, _)) = (self.failing, self.passing);
-        failing as f64 / ((all_failing * (failing + passing)) as f64).sqrt()
+    /// Whether every failure runs the line, and too few passing runs do for it to be the luckiest of so many `lines`.
+    fn is_telling(self, lines: usize) -> bool {
+        let [failing, passing] = [self.failing, self.passing].map(|(hits, runs)| Share { hits, runs });
+        failing.hits == failing.runs && failing.exceeds(passing, lines)
     }
 }
 
-/// The line that tells best, if one stands out. Among equals it is the earliest: the others may only run because of it.
+/// The line that stands out, or a sentence on why none does.
 pub(super) fn telltale(
     run: &Run,
     twin: &Twin,
     program: &Program,
     cohort: &Cohort,
     sources: &mut Sources,
-) -> Option<Telltale> {
+) -> Result<Telltale, String> {
     let mut all = Vec::new();
-    for statement in twin.statements(program).unwrap_or_default() {
+    for statement in twin.statements(program).map_err(|why| format!("The lines could not be traced: {why}."))? {
         let event = statement.after.parse().unwrap_or_default();
         let Some(line) = statement.lines.into_iter().find(|line| sources.is_own(line)) else { continue };
         if !run.is_in_client(event) {
@@ -71,6 +68,14 @@ pub(super) fn telltale(
                 at: statement.at,
             });
         }
+    }
+    let lines = all.iter().map(|it| &it.line).collect::<BTreeSet<_>>().len();
+    let failing = (1 + cohort.near.failing.len() + cohort.origin.failing.len()) as u64;
+    let passing = (cohort.near.passing.len() + cohort.origin.passing.len()) as u64;
+    if !(Spectrum { failing: (failing, failing), passing: (0, passing) }).is_telling(lines.max(1)) {
+        return Err(format!(
+            "There are too few similar runs to compare their lines: {failing} failing, {passing} passing."
+        ));
     }
     let mut lab = twin.lab(program);
     // The passing runs first: they rule out most lines, and each line that is left costs a breakpoint in every run.
@@ -90,14 +95,19 @@ pub(super) fn telltale(
             }
         }
     }
-    best(all)
+    best(all, lines, sources)
 }
 
-fn best(mut all: Vec<Telltale>) -> Option<Telltale> {
-    let score = all.iter().map(|it| it.spectrum.ochiai()).fold(SCORE_MIN, f64::max);
-    all.retain(|it| it.spectrum.ochiai() >= score && it.spectrum.passing.1 >= RARE);
-    let lines: BTreeSet<(&str, u32)> = all.iter().map(|it| (&*it.line.file, it.line.line)).collect();
-    (lines.len() <= EQUALS_MAX).then(|| all.first().cloned())?
+/// Within one place the earliest line is chosen: the others may only run because of it.
+fn best(mut all: Vec<Telltale>, lines: usize, sources: &mut Sources) -> Result<Telltale, String> {
+    all.retain(|it| it.spectrum.is_telling(lines));
+    let fewest = all.iter().map(|it| it.spectrum.passing.0).min();
+    all.retain(|it| Some(it.spectrum.passing.0) == fewest);
+    match sources.places(all.iter().map(|it| &it.line)) {
+        0 => Err("No line tells the failing runs from the passing ones.".to_owned()),
+        1 => Ok(all.swap_remove(0)),
+        places => Err(format!("Lines in {places} places are equally typical of the failing runs.")),
+    }
 }
 
 #[cfg(test)]
@@ -112,14 +122,15 @@ mod tests {
             spectrum: Spectrum { failing: (failing, 10), passing: (passing, runs) },
             at: 0,
         };
-        best((1..).zip(lines).map(telltale).collect()).map(|it| it.line.line)
+        best((1..).zip(lines).map(telltale).collect(), 1_000, &mut Sources::default()).ok().map(|it| it.line.line)
     }
 
     #[test]
     fn a_line_is_named_only_if_it_stands_out() {
         assert_eq!(best_of(20, &[(10, 1), (10, 0), (10, 0), (9, 0)]), Some(2));
-        assert_eq!(best_of(20, &[(10, 4), (7, 0)]), None);
-        assert_eq!(best_of(20, &[(10, 0); EQUALS_MAX + 1]), None);
+        assert_eq!(best_of(20, &[(10, 6), (9, 0)]), None);
+        assert_eq!(best_of(20, &[(10, 0); 7]), None, "two places do equally well");
+        assert_eq!(best_of(4, &[(10, 0)]), None, "one of a thousand lines does that by chance");
         assert_eq!(best_of(0, &[(10, 0)]), None, "without passing runs, nothing tells");
     }
 }

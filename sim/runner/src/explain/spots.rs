@@ -1,33 +1,24 @@
-//! Finds the places in the code to look at first, by repeating the failure and tracing it line by line.
+//! Finds the places in the code that evidence sets apart, by repeating the failure and tracing it line by line.
 //!
-//! There are three signals. The [suspects](super::suspects) are conditions that decide the failure. The
-//! [spectrum](super::spectrum) finds a line that only failing runs reach. And code that ran right before the facts were stated,
-//! or before the files they name were changed, is close to the cause; of those functions, the last ones that decide something
-//! are reported. All are experiments on the run: none knows what is correct.
+//! There are two experiments, and each names at most one place. The [suspects](super::suspects) are conditions that remove
+//! the failure when they are forced. The [spectrum](super::spectrum) finds a line that only failing runs reach. Neither knows
+//! what is correct.
 
 use super::causes::Slice;
 use super::cohort::Cohort;
-use super::model::{Deed, Run};
+use super::model::Run;
 use super::places::{Place, plain, shown};
-use super::sites::{names, telling};
 use super::source::Sources;
 use super::spectrum::{Spectrum, telltale};
-use super::suspects::{Similar, suspects};
-use super::twin::{Trails, Twin};
-use crate::exit::Exit;
+use super::suspects::{Similar, suspect};
+use super::twin::Twin;
 use std::collections::BTreeSet;
-use std::ops::Range;
+use std::io;
 use std::path::Path;
 use trail::Line;
 
-/// Maximum number of places reported.
-const SPOTS_MAX: usize = 3;
 /// Two places at most this many lines apart are reported as one.
 pub const NEAR: u32 = 5;
-/// Maximum number of moments whose lines are examined.
-const MOMENTS_MAX: usize = 7;
-/// Functions with fewer lines are mostly helpers that decide little.
-const SHORT: u32 = 10;
 
 /// A place to look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,26 +40,19 @@ pub enum Reason {
     Decides(Similar),
     /// It runs in the similar runs that fail, and hardly in those that pass.
     Tells(Spectrum),
-    /// It ran before this one of the event's effects.
+    /// It ran before this one of the event's effects. That sets no place apart, so reports do not use it.
     Precedes(usize),
 }
 
 impl Spot {
     /// Why to look there, in words.
     pub fn why(&self, run: &Run) -> String {
-        const PASSES: &str = "With this condition forced the other way, the failure is gone";
         let event = &run.events[self.event];
         match self.reason {
-            Reason::Decides(Similar { tried: 0, .. }) => format!("{PASSES}."),
-            Reason::Decides(similar @ Similar { tried, failed: 0, failed_before, .. }) => {
-                let doubt = if similar.changes_much() { " But it changes much else in them." } else { "" };
-                format!("{PASSES}, also from {tried} similar runs, of which {failed_before} fail now.{doubt}")
-            }
-            Reason::Decides(Similar { tried, failed, .. }) => {
-                format!("{PASSES}, but {failed} of {tried} similar runs fail.")
-            }
+            Reason::Decides(similar) => similar.words(),
             Reason::Tells(Spectrum { failing: (failing, all_failing), passing: (passing, all_passing) }) => format!(
-                "This line runs in {failing} of {all_failing} similar runs that fail, and in {passing} of {all_passing} that pass."
+                "This line runs in {failing} of {all_failing} similar runs that fail, and in {passing} of {all_passing} that pass. \
+                 No line elsewhere separates them as well. It may be a cause of the failure, or a consequence."
             ),
             Reason::Precedes(effect) => {
                 let then = event.effects.get(effect).map_or("it broke off".to_owned(), |effect| effect.words(run));
@@ -78,135 +62,52 @@ impl Spot {
     }
 }
 
-/// An event and the index of one of its effects; an index past the last effect is the end of the handler.
-type Moment = (usize, usize);
-
-/// A function that ran before a moment.
-struct Ran<'t> {
-    /// The index of the moment.
-    moment: usize,
-    /// How many functions ran between it and the moment.
-    since: usize,
-    /// Its line that ran last.
-    last: &'t Line,
-    /// The lines it spans in the file.
-    span: Range<u32>,
+/// The result of the experiments.
+pub(super) enum Search {
+    Found(Vec<Spot>),
+    /// Why no place stands out, in sentences.
+    Nothing(String),
 }
 
-/// The places to look at first. Empty if the run passed. Fails if the program cannot be traced.
-pub fn spots(run: &Run, slice: &Slice, twin: &Twin) -> std::io::Result<Vec<Spot>> {
-    if !run.verdict.failed() {
-        return Ok(Vec::new());
+/// A line that an experiment has set apart.
+struct Lead {
+    line: Line,
+    /// The number of the event in which it first ran.
+    event: u64,
+    reason: Reason,
+}
+
+/// The places to look at first. Empty if the run passed or no place stands out. Fails if the program cannot be traced.
+pub fn spots(run: &Run, _slice: &Slice, twin: &Twin) -> io::Result<Vec<Spot>> {
+    match run.verdict.failed().then(|| search(run, twin)).transpose()? {
+        Some(Search::Found(spots)) => Ok(spots),
+        _ => Ok(Vec::new()),
     }
+}
+
+/// Runs both experiments on a failure.
+pub(super) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
     let program = twin.program()?;
+    let Some(cohort) = Cohort::of(&mut twin.lab(&program)) else {
+        let why = "The failure did not recur in a second process, which allows at least a minute to converge.";
+        return Ok(Search::Nothing(why.to_owned()));
+    };
     let mut sources = Sources::default();
-    let (suspects, telltale) = match Cohort::of(&mut twin.lab(&program)) {
-        Some(cohort) => {
-            (suspects(run, twin, &program, &cohort, &mut sources), telltale(run, twin, &program, &cohort, &mut sources))
-        }
-        None => (Vec::new(), None),
-    };
-    let index = |event| run.index(event).unwrap_or(0);
-    let mut leads = apart(suspects.iter().map(|it| (&it.line, index(it.event), Reason::Decides(it.similar))));
-    if let Some(it) = &telltale {
-        // A third suspect is seldom right, and this is another kind of evidence.
-        leads.insert(leads.len().min(SPOTS_MAX - 1), (&it.line, index(it.event), Reason::Tells(it.spectrum)));
+    let forced = suspect(run, twin, &program, &cohort, &mut sources);
+    let typical = telltale(run, twin, &program, &cohort, &mut sources);
+    if let (Err(forced), Err(typical)) = (&forced, &typical) {
+        return sources.check().map(|()| Search::Nothing(format!("{forced} {typical}")));
     }
-    let moments = moments(run, slice);
-    let events = moments.iter().map(|(event, _)| event).chain(leads.iter().map(|(_, event, _)| event));
-    let trails = twin.follow(&program, &events.map(|event| run.events[*event].number).collect()).unwrap_or_default();
-    let mut ran: Vec<Ran<'_>> = Vec::new();
-    for (nth, &moment) in moments.iter().enumerate() {
-        ran.extend(functions(run, &trails, nth, moment, &mut sources));
-    }
-    let near = nearest(&ran).into_iter().map(|ran| {
-        let (event, effect) = moments[ran.moment];
-        (ran.last, event, Reason::Precedes(effect))
-    });
-    let spot = |(line, event, reason): Found<'_>| {
+    let forced = forced.map(|it| Lead { line: it.line, event: it.event, reason: Reason::Decides(it.similar) });
+    let typical = typical.map(|it| Lead { line: it.line, event: it.event, reason: Reason::Tells(it.spectrum) });
+    let mut leads: Vec<Lead> = forced.into_iter().chain(typical).collect();
+    leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
+    let trails = twin.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
+    let spot = |Lead { line, event, reason }| {
         let place = Place { file: shown(Path::new(&line.file)), line: line.line, function: plain(&line.function) };
-        let lines = trails.get(&run.events[event].number).into_iter().flatten().flatten();
-        Spot { place, ran: lines.filter(|it| it.file == line.file).map(|it| it.line).collect(), event, reason }
+        let lines = trails.get(&event).into_iter().flatten().flatten();
+        let ran = lines.filter(|it| it.file == line.file).map(|it| it.line).collect();
+        Spot { place, ran, event: run.index(event).unwrap_or(0), reason }
     };
-    Ok(apart(leads.into_iter().chain(near)).into_iter().map(spot).collect())
-}
-
-/// A line, the event in which it ran, and why to look at it.
-type Found<'t> = (&'t Line, usize, Reason);
-
-/// The first places that are not near an earlier one.
-fn apart<'t>(places: impl Iterator<Item = Found<'t>>) -> Vec<Found<'t>> {
-    let mut found: Vec<Found<'_>> = Vec::new();
-    for place in places {
-        let is_near = |(line, ..): &Found<'_>| line.file == place.0.file && line.line.abs_diff(place.0.line) <= NEAR;
-        if found.len() < SPOTS_MAX && !found.iter().any(is_near) {
-            found.push(place);
-        }
-    }
-    found
-}
-
-/// The moments to examine: where the facts were stated, latest first, and then the changes to the files that they name.
-fn moments(run: &Run, slice: &Slice) -> Vec<Moment> {
-    let mut evidence = slice.evidence.clone();
-    evidence.sort_unstable_by(|a, b| b.cmp(a));
-    let mut found: Vec<Moment> = Vec::new();
-    if run.verdict.exit == Exit::Panicked {
-        found.extend(evidence.iter().map(|event| (*event, run.events[*event].effects.len())));
-    }
-    found.extend(evidence.iter().filter_map(|event| telling(run, *event)));
-    let facts = run.verdict.facts.join(" ");
-    let files: Vec<&str> = names(&facts).into_iter().filter(|name| name.contains('/')).collect();
-    for event in (0..=evidence.first().copied().unwrap_or_default()).rev() {
-        let changes = run.events[event].effects.iter().enumerate().rev().filter(|(_, effect)| match &effect.deed {
-            Deed::Disk(call) if call.is_change() && call.outcome.is_ok() => {
-                files.iter().any(|file| call.path.contains(file) || call.detail.contains(file))
-            }
-            _ => false,
-        });
-        found.extend(changes.map(|(nth, _)| (event, nth)));
-    }
-    let mut seen = BTreeSet::new();
-    let is_client = |event: usize| run.events[event].process.is_none_or(|process| run.processes[process].client);
-    found.retain(|moment| !is_client(moment.0) && seen.insert(*moment));
-    found.truncate(MOMENTS_MAX);
-    found
-}
-
-/// The functions that ran in an event before a moment, last one first.
-fn functions<'t>(
-    run: &Run,
-    trails: &'t Trails,
-    nth: usize,
-    (event, effect): Moment,
-    sources: &mut Sources,
-) -> Vec<Ran<'t>> {
-    let event = &run.events[event];
-    // The twin reports one list of lines for each effect, and one for the end of the handler.
-    let Some(trail) = trails.get(&event.number).filter(|trail| trail.len() == event.effects.len() + 1) else {
-        return Vec::new();
-    };
-    let mut found: Vec<Ran<'_>> = Vec::new();
-    for line in trail[..=effect].iter().flatten().rev() {
-        let Some(span) = sources.function(&line.file, line.line).filter(|_| sources.is_own(line)) else { continue };
-        if !found.iter().any(|ran| ran.last.file == line.file && ran.span == span) {
-            found.push(Ran { moment: nth, since: found.len(), last: line, span });
-        }
-    }
-    found.retain(|ran| ran.span.clone().any(|line| sources.decides(&ran.last.file, line)));
-    found
-}
-
-/// The functions that ran last: first the best one for each moment, then the others.
-fn nearest<'r, 't>(ran: &'r [Ran<'t>]) -> Vec<&'r Ran<'t>> {
-    let weight = |ran: &Ran<'_>| {
-        let helper = if ran.span.len() < SHORT as usize { 0.5 } else { 1.0 };
-        helper * 0.95_f64.powi(ran.moment as i32) / (1.0 + 0.4 * ran.since as f64)
-    };
-    let mut all: Vec<&Ran<'_>> = ran.iter().collect();
-    all.sort_by(|a, b| weight(b).total_cmp(&weight(a)));
-    let mut seen = BTreeSet::new();
-    let (mut first, rest): (Vec<_>, Vec<_>) = all.into_iter().partition(|ran| seen.insert(ran.moment));
-    first.extend(rest);
-    first
+    Ok(Search::Found(leads.into_iter().map(spot).collect()))
 }

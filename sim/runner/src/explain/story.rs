@@ -6,9 +6,13 @@ use super::model::{Deed, Effect, Run};
 use super::places::Place;
 use super::report::Report;
 use super::spots::Spot;
+use super::summary;
 use contract::Time;
 use kernel::What;
 use std::fmt::Write;
+
+/// How many of the first and of the last causes of a stall are listed. Its retries form long chains.
+const STALL_ENDS: usize = 20;
 
 /// The whole report as text.
 pub fn text(report: &Report) -> String {
@@ -19,7 +23,7 @@ pub fn text(report: &Report) -> String {
         let _ = writeln!(out, "  {fact}");
     }
     if let Some(about) = report.about {
-        let _ = writeln!(out, "  {} promises: {about}", run.verdict.oracle.as_deref().unwrap_or("the oracle"));
+        let _ = writeln!(out, "  the oracle checks: {about}");
     }
     let _ = writeln!(out);
     let look = look(report);
@@ -43,7 +47,7 @@ pub fn text(report: &Report) -> String {
     out
 }
 
-/// Where to look first: the deciding event, and each place with its line of code and the reason.
+/// Where to look first: the deciding event, the changes of state, and each place with its evidence or why there is none.
 pub fn look(report: &Report) -> Vec<String> {
     let spot = |spot: &Spot| {
         let Place { file, line, function } = &spot.place;
@@ -52,10 +56,15 @@ pub fn look(report: &Report) -> Vec<String> {
         let function = if function.is_empty() { String::new() } else { format!(" in {function}") };
         format!("  {file}:{line}{function}{}\n    {}", code.collect::<String>(), spot.why(&report.failing))
     };
-    let title = (!report.spots.is_empty()).then(|| "look first at".to_owned());
-    let deciding = report.curve.iter().flat_map(|curve| curve.words(&report.failing));
-    let untraced = report.untraced.iter().map(|why| format!("the code could not be traced line by line: {why}"));
-    deciding.chain(untraced).chain(title).chain(report.spots.iter().map(spot)).collect()
+    let mut lines = summary::deciding(report);
+    for change in summary::state_changes(report) {
+        lines.push(change.what);
+        lines.extend(change.site.changes.iter().map(|change| format!("  {change}")));
+    }
+    lines.extend(report.untraced.iter().map(|why| format!("No place in the code was found. {why}")));
+    lines.extend((!report.spots.is_empty()).then(|| "look first at".to_owned()));
+    lines.extend(report.spots.iter().map(spot));
+    lines
 }
 
 /// The code that stated the facts, and what it changed.
@@ -81,21 +90,26 @@ fn code(out: &mut String, report: &Report) {
 }
 
 fn tell(out: &mut String, run: &Run, slice: &Slice) {
-    if slice.evidence.is_empty() {
-        let _ =
-            writeln!(out, "nothing is broken, so that there is nothing to explain; `--perfetto` shows the whole run\n");
+    if !run.verdict.failed() {
+        let _ = writeln!(out, "the run passed, so there is nothing to explain; `--perfetto` shows the whole run\n");
         return;
     }
     let (direct, cone) = (slice.count(Near::Direct), slice.count(Near::Before));
     let all = run.events.len();
-    let _ =
-        writeln!(out, "how it came to it: {direct} direct causes, of {cone} events that happened before it, of {all}");
+    let _ = writeln!(out, "causes: {direct} direct ones among {cone} events in the causal cone, of {all} recorded");
     let told: Vec<usize> = (0..all).filter(|index| slice.near[*index] >= Near::Direct).collect();
     let begin = beginning(run, slice, &told);
     if begin > 0 {
-        let _ = writeln!(out, "          {begin} earlier ones, before the first fault or fact of it, are not told");
+        let _ = writeln!(out, "          {begin} earlier ones, before the first fault or evidence, are omitted");
     }
-    for &index in &told[begin..] {
+    let omitted = if run.has_evidence() { 0..0 } else { begin + STALL_ENDS..told.len().saturating_sub(STALL_ENDS) };
+    for (nth, &index) in told.iter().enumerate().skip(begin) {
+        if omitted.contains(&nth) {
+            if nth == omitted.start {
+                let _ = writeln!(out, "          {} more are omitted; the page has them", omitted.len());
+            }
+            continue;
+        }
         let event = &run.events[index];
         let sign = if slice.near[index] == Near::Evidence { "*" } else { " " };
         let _ =
@@ -107,7 +121,10 @@ fn tell(out: &mut String, run: &Run, slice: &Slice) {
             let _ = writeln!(out, "{:22}- {}", "", effect.words(run));
         }
     }
-    let _ = writeln!(out, "(* carried the facts)\n");
+    if run.tail() > 0 {
+        let _ = writeln!(out, "          the run goes on for {} more events without converging", run.tail());
+    }
+    let _ = writeln!(out, "(* {})\n", summary::evidence(run));
 }
 
 /// Where the story begins: a few steps before the first event that a fault affected or that stated a fact of the

@@ -1,8 +1,9 @@
-//! Finds the conditions that decide a failure, by experiment.
+//! Finds the condition that decides a failure, by experiment.
 //!
 //! Each condition that the failing run evaluates is forced to hold, and not to, in a [twin](super::twin). Many of these
 //! changes let that one run pass: they move its timing, or switch off something that the failure needs. So they compete on
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
+//! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
 
 use super::cohort::{Cohort, Runs};
 use super::model::Run;
@@ -12,6 +13,7 @@ use super::twin::{Lab, Trial, Twin, Variant};
 use crate::parallel;
 use contract::Duration;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use trail::{Condition, Line, Program};
@@ -20,16 +22,16 @@ use trail::{Condition, Line, Program};
 const TIME_MAX: Duration = Duration::from_secs(6);
 /// How many suspects get the first of the later rounds, and how many the last ones. Each round has a quarter fewer.
 const FIELD: (usize, usize) = (48, 8);
-/// How many of the changes with which the run only stalls are kept, and what a stall adds to [`Similar::change`].
-const STALLS: (usize, u64) = (100, 200);
+/// How many other failing runs a suspect must cure. Any change of timing can cure one or two.
+const CURES_MIN: u64 = 3;
+/// A suspect is a rival of the best one unless it changes the same runs more than so many times as much.
+const MARGIN: u64 = 2;
 /// What each run adds to the change of a condition in a client or in the framework.
 const OUTSIDE: u64 = 50;
 /// A greater change for each run is [much](Similar::changes_much).
 const MUCH: u64 = 100;
 /// How many failing and passing runs of each kind are rounds.
 const ROUNDS: (usize, usize) = (8, 4);
-/// A change drops out when this many runs have failed. One is not enough, because a bug can be in two places.
-const FAILURES_MAX: u64 = 2;
 /// The most trials in one twin. A forced condition may leave its memory damaged.
 const BATCH: usize = 64;
 
@@ -46,6 +48,8 @@ pub struct Suspect {
     is_outside: bool,
     /// Its place in the order in which the conditions first ran.
     nth: usize,
+    /// What it changed in each run that passed with it, including the handicap.
+    costs: BTreeMap<Variant, u64>,
     condition: Condition,
     holds: bool,
 }
@@ -59,10 +63,24 @@ pub struct Similar {
     pub failed: u64,
     /// Those among them that fail without it.
     pub failed_before: u64,
-    /// Those among them that break no invariant with it, but do not converge: see [`Round::forgives`].
-    stalled: u64,
+    coverage: Coverage,
     /// How much it changes the marks of all of them and of the run itself: see [`change`].
     change: u64,
+}
+
+/// How many ways to force a condition there are, and how many were tried on the run itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Coverage {
+    tried: usize,
+    all: usize,
+}
+
+impl Coverage {
+    /// A sentence to append, if the search is incomplete.
+    fn caveat(self) -> String {
+        let Coverage { tried, all } = self;
+        if tried == all { String::new() } else { format!(" Time ran out after {tried} of {all} trials.") }
+    }
 }
 
 /// A run on which suspects are tried.
@@ -76,33 +94,49 @@ struct Round {
     slice_max: Duration,
 }
 
-/// The suspects, the most likely first.
-pub(super) fn suspects(
+/// The suspect that stands out, or a sentence on why none does.
+pub(super) fn suspect(
     run: &Run,
     twin: &Twin,
     program: &Program,
     cohort: &Cohort,
     sources: &mut Sources,
-) -> Vec<Suspect> {
+) -> Result<Suspect, String> {
+    let failing = cohort.near.failing.len() + cohort.origin.failing.len();
+    if (failing as u64) < CURES_MIN {
+        return Err(format!(
+            "Testing a condition takes {CURES_MIN} other runs that fail like this one; {failing} turned up."
+        ));
+    }
     let (plain, near, origin) =
         (cohort.own.clone(), rounds(&cohort.own, &cohort.near), rounds(&cohort.own, &cohort.origin));
-    let events_max = near.iter().map(|round| round.events_max).fold(allowance(plain.events), u64::max);
-    let own = Round { variant: Variant::Own, events_max, slice_max: patience(plain.took), plain };
+    let events_max =
+        near.iter().map(|round| round.events_max).fold(allowance(run.verdict.events - run.tail()), u64::max);
+    let own = Round { variant: Variant::Own, events_max, slice_max: timeout(plain.took), plain };
     let mut all = Vec::new();
+    let conditions = twin.conditions(program).map_err(|why| format!("The conditions could not be traced: {why}."))?;
     // The latest first: if the budget ends, what remains is what every run does.
-    for (nth, condition) in twin.conditions(program).unwrap_or_default().into_iter().enumerate().rev() {
+    for (nth, condition) in conditions.into_iter().enumerate().rev() {
         let Some(line) = condition.lines.iter().find(|line| sources.is_own(line)).cloned() else { continue };
         let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
         let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));
-        all.push(Suspect { line, event, similar, is_outside, nth, holds: !condition.held, condition });
+        all.push(Suspect {
+            line,
+            event,
+            similar,
+            is_outside,
+            nth,
+            costs: BTreeMap::new(),
+            holds: !condition.held,
+            condition,
+        });
     }
     // To force a condition as it first went changes nothing, unless it goes both ways. So these come last.
     all.extend(all.clone().into_iter().map(|it| Suspect { holds: !it.holds, ..it }));
     own.play(twin, program, all.iter_mut().collect(), &mut Duration::default());
+    let coverage = Coverage { tried: all.iter().filter(|it| it.similar.tried == 1).count(), all: all.len() };
     all.retain(|it| it.similar.tried == 1 && it.similar.failed == 0);
-    all.sort_by_key(|it| (it.similar.stalled, it.rank()));
-    all.truncate(all.partition_point(|it| it.similar.stalled == 0) + STALLS.0);
-    all.iter_mut().for_each(|it| it.similar = Similar { change: it.similar.change, ..Similar::default() });
+    all.iter_mut().for_each(|it| it.similar = Similar { change: it.similar.change, coverage, ..Similar::default() });
     // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system,
     // and show what a change switches off, so the best suspects get as many of them as possible.
     let (first, last) = near.split_at(near.len().min(4));
@@ -111,17 +145,48 @@ pub(super) fn suspects(
         let mut spent = Duration::ZERO;
         for (round, field) in rounds {
             all.sort_by_key(Suspect::rank);
-            let left = all.iter_mut().filter(|it| it.similar.failed < FAILURES_MAX);
-            round.play(twin, program, left.take(field).collect(), &mut spent);
+            let Some(best) = all.first().cloned() else { return };
+            let left = all.iter_mut().enumerate().filter(|(_, it)| it.similar.failed == 0);
+            let left = left.filter(|(nth, it)| *nth < field || it.rivals(&best));
+            round.play(twin, program, left.map(|(_, it)| it).collect(), &mut spent);
         }
     };
     play(&mut first.iter().map(|round| (round, usize::MAX)));
     play(&mut origin.iter().chain(last).zip(fields));
+    standing_out(all, sources).map_err(|why| why + &coverage.caveat())
+}
+
+/// The best suspect, if it acts like a repair and none in another place comes close.
+fn standing_out(mut all: Vec<Suspect>, sources: &mut Sources) -> Result<Suspect, String> {
     all.sort_by_key(Suspect::rank);
-    all
+    let best = all.first().ok_or("No forced condition made this run pass.")?;
+    let places = sources.places(all.iter().filter(|it| it.rivals(best)).map(|it| &it.line));
+    if best.similar.failed > 0 {
+        Err("Each forced condition that made this run pass fails a similar run.".to_owned())
+    } else if best.similar.failed_before < CURES_MIN {
+        Err("Time ran out before any forced condition was confirmed on similar runs.".to_owned())
+    } else if places > 1 {
+        Err(format!("Forced conditions in {places} places remove the failure about equally well."))
+    } else if best.similar.changes_much() {
+        Err("The best forced condition removes the failure, but changes much else.".to_owned())
+    } else {
+        Ok(best.clone())
+    }
 }
 
 impl Similar {
+    /// The evidence for a suspect that stands out.
+    pub(super) fn words(self) -> String {
+        let Similar { tried, failed, failed_before, coverage, .. } = self;
+        format!(
+            "With this condition forced, the run passes, and so do {} of {tried} similar runs, of which {failed_before} fail \
+             otherwise. No condition tried elsewhere does that with so few side effects.{} It may be wrong itself, or only \
+             lead to the wrong code.",
+            tried.saturating_sub(failed),
+            coverage.caveat()
+        )
+    }
+
     /// Whether the forced condition changes so much that it may only switch the faulty code off.
     pub fn changes_much(self) -> bool {
         self.change > MUCH * (self.tried + 1)
@@ -129,11 +194,18 @@ impl Similar {
 }
 
 impl Suspect {
+    /// Whether the runs that both were tried on fail to set `best` apart from this one.
+    fn rivals(&self, best: &Suspect) -> bool {
+        let shared = |one: &Suspect, other: &Suspect| -> u64 {
+            one.costs.iter().filter(|(run, _)| other.costs.contains_key(run)).map(|(_, cost)| cost).sum()
+        };
+        self.similar.failed == 0 && shared(self, best) <= MARGIN * shared(best, self)
+    }
+
     /// Clients have a handicap, because one that asks for less finds nothing wrong. Among equals, the later condition comes
     /// first: an earlier one also switches off what lies between them.
     fn rank(&self) -> impl Ord + use<> {
-        let Similar { tried, failed, change, .. } = self.similar;
-        (failed, Reverse(tried), change + OUTSIDE * (tried + 1) * u64::from(self.is_outside), Reverse(self.nth))
+        (self.similar.failed, Reverse(self.similar.tried), self.costs.values().sum::<u64>(), Reverse(self.nth))
     }
 }
 
@@ -165,13 +237,14 @@ impl Round {
         *spent = spend(Duration::ZERO);
         // A suspect that was tried must not pass a better one for which the time was up.
         let trials = trials.into_iter().map_while(|trial| trial);
-        for (Suspect { similar, .. }, trial) in suspects.iter_mut().zip(trials) {
+        for (Suspect { similar, costs, is_outside, .. }, trial) in suspects.iter_mut().zip(trials) {
             similar.tried += 1;
             similar.failed_before += u64::from(self.plain.signature.is_some());
-            match trial.filter(|trial| trial.signature.is_none() || trial.is_stalled && self.forgives()) {
+            match trial.filter(|trial| trial.signature.is_none()) {
                 Some(trial) => {
-                    similar.stalled += u64::from(trial.is_stalled);
-                    similar.change += change(&self.plain, &trial) + STALLS.1 * u64::from(trial.is_stalled);
+                    let change = change(&self.plain, &trial);
+                    similar.change += change;
+                    costs.insert(self.variant, change + OUTSIDE * u64::from(*is_outside));
                 }
                 None => similar.failed += 1,
             }
@@ -185,12 +258,6 @@ impl Round {
         // A condition that has once mended a run gets a new twin: an earlier trial may have damaged this one.
         trial().or_else(|| (self.variant != Variant::Own).then(trial)?)
     }
-
-    /// Whether a run may stall. Nobody knows how one that breaks an invariant would have gone on: it may need more events
-    /// than we allow, or a client that shrinking has removed.
-    fn forgives(&self) -> bool {
-        self.plain.signature.is_some() && !self.plain.is_stalled
-    }
 }
 
 /// The most events of a run that resembles one with so many.
@@ -199,13 +266,13 @@ fn allowance(events: u64) -> u64 {
 }
 
 /// The most processor time for one slice of a run that resembles one that took so long as a whole.
-fn patience(took: Duration) -> Duration {
+fn timeout(took: Duration) -> Duration {
     Duration::from_millis(10) + 2 * took
 }
 
 /// Runs that fail like `own` and runs that pass, by turns. The short ones come first: they sort out most suspects for little.
 fn rounds(own: &Trial, Runs { failing, passing }: &Runs) -> Vec<Round> {
-    // A failure ends a run early. Only those that pass show how long a mended one takes.
+    // A violation ends a run early, and a stall late. Only those that pass show how long a mended one takes.
     let longest = passing.last().map(|(_, plain)| (plain.events, plain.took));
     let (events, took) = longest.unwrap_or((10 * own.events + 10_000, own.took));
     let failing = failing.iter().take(ROUNDS.0).zip((0..).step_by(2));
@@ -214,8 +281,8 @@ fn rounds(own: &Trial, Runs { failing, passing }: &Runs) -> Vec<Round> {
     let round = |(variant, plain): &(Variant, Trial)| Round {
         variant: *variant,
         plain: plain.clone(),
-        events_max: allowance(events.max(plain.events)),
-        slice_max: patience(took.max(plain.took)),
+        events_max: allowance(if plain.is_stalled { events } else { events.max(plain.events) }),
+        slice_max: timeout(took.max(plain.took)),
     };
     kept.into_iter().map(|(it, _)| round(it)).collect()
 }
@@ -223,10 +290,50 @@ fn rounds(own: &Trial, Runs { failing, passing }: &Runs) -> Vec<Round> {
 /// How many thousandths of the marks of `plain` the `forced` run lacks; each kind of mark has the same weight. If `plain`
 /// passes, those that it lacks count too, and all count twice: a repair also removes what the bug caused in a failing run.
 fn change(plain: &Trial, forced: &Trial) -> u64 {
+    // A stall repeats its marks until the time limit, so their numbers say nothing.
+    let expected = |count: u64| if plain.is_stalled { 1 } else { count };
     let lost = |one: &Trial, other: &Trial| {
-        let lacking =
-            |(kind, count): (_, &u64)| 1000 * count.saturating_sub(*other.marks.get(kind).unwrap_or(&0)) / count;
+        let lacking = |(kind, count): (_, &u64)| {
+            1000 * expected(*count).saturating_sub(*other.marks.get(kind).unwrap_or(&0)) / expected(*count)
+        };
         one.marks.iter().map(lacking).sum::<u64>() / one.marks.len().max(1) as u64
     };
     if plain.signature.is_some() { lost(plain, forced) } else { 2 * (lost(plain, forced) + lost(forced, plain)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A condition that has cured so many runs, and changed each by `cost`.
+    fn curing(line: u32, runs: u64, cost: u64) -> Suspect {
+        Suspect {
+            line: Line { file: String::new(), line, function: String::new() },
+            event: 0,
+            similar: Similar { tried: runs, failed_before: runs, change: runs * cost, ..Similar::default() },
+            is_outside: false,
+            nth: 0,
+            costs: (0..runs).map(|nth| (Variant::Near(nth), cost)).collect(),
+            condition: Condition { at: 0, lines: Vec::new(), after: String::new(), held: false },
+            holds: true,
+        }
+    }
+
+    #[test]
+    fn a_condition_is_named_only_if_it_acts_like_a_repair_and_has_no_rival() {
+        let named = |all: &[Suspect]| standing_out(all.to_vec(), &mut Sources::default()).map(|it| it.line.line);
+        let mut refuted = curing(90, 8, 0);
+        refuted.similar.failed = 1;
+        assert_eq!(named(&[refuted.clone(), curing(50, 8, 30), curing(10, 8, 10), curing(12, 8, 11)]), Ok(10));
+        for (all, why) in [
+            (vec![], "No forced condition"),
+            (vec![refuted], "fails a similar run"),
+            (vec![curing(10, 2, 0)], "Time ran out"),
+            (vec![curing(10, 8, 0), curing(50, 8, 0)], "in 2 places"),
+            (vec![curing(10, 8, 10), curing(50, 1, 15)], "in 2 places"),
+            (vec![curing(10, 8, 500)], "changes much else"),
+        ] {
+            assert!(named(&all).is_err_and(|it| it.contains(why)), "{why}: {:?}", named(&all));
+        }
+    }
 }

@@ -1,9 +1,9 @@
 //! Finds which events a fault affected. Its effects on messages are in the log of decisions. For the rest, the run is
 //! repeated event by event while watching the faults' counters.
 
+use super::course::Course;
 use super::model::{Deed, Run};
 use crate::draw::Drawn;
-use crate::engine::Phase;
 use crate::registry::Registry;
 use crate::run;
 use crate::scenario::Scenario;
@@ -19,13 +19,13 @@ pub struct Touch {
 }
 
 /// The effects of a run's faults on anything but messages, in order.
-pub fn touches(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
+pub(super) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
     let mut engine = run::checked(scenario, registry, drawn);
     let (mut found, mut decided) = (Vec::new(), 0);
     let mut known: Vec<u64> = Vec::new();
-    while !matches!(engine.phase(), Phase::Over(_)) {
+    while course.continues(&engine) {
         let first = engine.world().events() + 1;
-        engine.step();
+        course.step(&mut engine);
         let world = engine.world();
         let (counts, decisions) = (world.slot_counts(), world.decisions());
         known.resize(counts.len(), 0);

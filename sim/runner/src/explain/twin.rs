@@ -2,9 +2,9 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
+use super::course::Course;
 use super::places;
 use crate::draw::{self, Drawn, Draws, below};
-use crate::engine::Phase;
 use crate::exit::Exit;
 use crate::registry::Registry;
 use crate::run::{self, Keep};
@@ -22,10 +22,10 @@ use trail::{Condition, Line, Program, Statement, Traced};
 
 /// Tells a process that it is a twin.
 const ROLE: &str = "STORMPROOF_TWIN";
-/// The moment after which the judges run.
-const JUDGES: &str = "judges";
-/// Shrinking leaves a run only as much time to converge as its failure needs. A repaired run gets at least this.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The moment after which the oracles run.
+const ORACLES: &str = "oracles";
+/// The least time that a trial gets to converge. A file may allow too little for a repaired run.
+const LIVENESS_MIN: Duration = Duration::from_secs(60);
 
 /// How to start the process.
 pub struct Twin {
@@ -37,14 +37,14 @@ pub struct Twin {
 /// What a twin is told to do.
 #[derive(Serialize, Deserialize)]
 enum Order {
-    /// Repeat the run with a moment before each event, and one before each effect or else before the judges.
+    /// Repeat the run with a moment before each event, and one before each effect or else before the oracles.
     Steps { effects: bool },
     /// Answer with the [`Trial`] of a run, which may take that many events, and that long for a slice of its time.
     Try { variant: Variant, events_max: u64, slice_max: Duration },
 }
 
 /// A run that a twin can try.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Variant {
     /// The run that is explained.
     Own,
@@ -113,14 +113,14 @@ impl Twin {
     /// The conditions that handlers evaluate. [`Condition::after`] is the number of the event in which one first does.
     pub fn conditions(&self, program: &Program) -> io::Result<Vec<Condition>> {
         let all = program.start(&mut self.command())?.conditions(&Order::Steps { effects: false }.line())?;
-        // A judge may share its file with the actors, and any run passes if the judge is changed.
-        Ok(all.into_iter().filter(|condition| condition.after != JUDGES).collect())
+        // An oracle may share its file with the actors, and any run passes if the oracle is changed.
+        Ok(all.into_iter().filter(|condition| condition.after != ORACLES).collect())
     }
 
     /// The statements that handlers run.
     pub fn statements(&self, program: &Program) -> io::Result<Vec<Statement>> {
         let all = program.start(&mut self.command())?.statements(&Order::Steps { effects: false }.line())?;
-        Ok(all.into_iter().filter(|statement| statement.after != JUDGES).collect())
+        Ok(all.into_iter().filter(|statement| statement.after != ORACLES).collect())
     }
 
     /// A place for trials on this thread.
@@ -214,19 +214,17 @@ fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool)
         trail::moment("effect");
         kernel::Origin::default()
     });
-    // The failure may be on a copy for a liveness check, which `step` alone would run all at once.
+    let course = Course::abridged(scenario, registry, &drawn);
     let mut engine = run::checked(scenario, registry, &drawn);
-    let mut end = run::checked(scenario, registry, &super::nearest::quiet(&drawn));
-    end.run_out();
     if !effects {
-        engine.around_steps = |event| trail::moment(&event.map_or(JUDGES.to_owned(), |event| event.to_string()));
+        engine.around_steps = |event| trail::moment(&event.map_or(ORACLES.to_owned(), |event| event.to_string()));
     }
-    while !matches!(engine.phase(), Phase::Over(_)) {
+    while course.continues(&engine) {
         let next = engine.world().events() + 1;
         if effects {
             trail::moment(&next.to_string());
         }
-        engine.follow(end.check.as_ref(), next);
+        course.step(&mut engine);
     }
     trail::moment("0");
 }
@@ -250,7 +248,7 @@ fn trial(
     slice_max: Duration,
 ) -> Option<Trial> {
     let begun = trail::processor_time();
-    scenario.limits.liveness = scenario.limits.liveness.max(PATIENCE);
+    scenario.limits.liveness = scenario.limits.liveness.max(LIVENESS_MIN);
     let mut drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).ok()?;
     drawn.settings.events_max = drawn.settings.events_max.min(events_max);
     let mut engine = run::checked(&scenario, registry, &drawn);

@@ -197,7 +197,7 @@ fn where_no_run_passes_the_report_says_why() {
     assert!(report.passing.is_none());
     let why = report.alone.expect("somebody asks why");
     assert!(
-        why.contains("it fails though no fault struck, and so do the next 64 seeds")
+        why.contains("it fails without any fault, and so do the next 64 seeds")
             && why.ends_with("fail in the same way"),
         "{why}"
     );
@@ -283,7 +283,7 @@ fn the_line_that_stated_the_facts_is_named_and_what_changed_there() {
     let line = &site.lines[0];
     assert!(line.file.ends_with("tests/all/fixture.rs") && line.function == "boot", "{line:?}");
     assert!(story::text(&report).contains("/fixture.rs:"));
-    assert_eq!(site.changes, Vec::<String>::new(), "an actor that starts has no state to compare with");
+    assert!(site.changes.iter().any(|it| it == "kept: 3 items -> 2 items"), "the restart lost a number: {site:?}");
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn the_command_writes_what_it_is_asked_for_and_ends_as_the_run() {
     serde_json::from_str::<Value>(&std::fs::read_to_string(&trace).unwrap()).expect("the trace is JSON");
     let told = command(&registry(), &["explain", replay.trim_matches('\''), "--text"]);
     assert!(told.out.contains("power_loss #1 on teller-0") && told.exit == Exit::Violated, "{}", told.out);
-    let nowhere = command(&registry(), &["explain", &file, "--out", "/nowhere/at/all.html"]);
+    let nowhere = command(&registry(), &["explain", &file, "--out", &format!("{file}/all.html")]);
     assert!(nowhere.exit == Exit::Infrastructure && nowhere.err.contains("name another file"), "{}", nowhere.err);
 }
 

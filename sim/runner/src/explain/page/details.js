@@ -2,10 +2,10 @@
 
 const WHY = {
   cause: { message: "sent by", timer: "timer set by" },
-  restart: "restarts after", down: "its receiver was down after", fault: "met the fault", before: "same process, before", file: "file last changed by",
+  restart: "restarts after", down: "its receiver was down after", fault: "affected by the fault", before: "same process, before", file: "file last changed by",
   lie: "lost what a sync had reported as safe in",
 };
-const NEARNESS = ["outside the causal cone", "happened before the evidence", "direct cause of the evidence", "carried the facts"];
+const NEARNESS = ["outside the causal cone", "happened before the evidence", "direct cause of the evidence", DATA.evidence_is];
 
 function element(name, attributes = {}, ...children) {
   const made = document.createElement(name);

@@ -131,32 +131,38 @@ function fillHead() {
   by("sentence").textContent = DATA.sentence;
   by("facts").classList.toggle("calm", !DATA.failed);
   by("facts").replaceChildren(...DATA.facts.map((fact) => element("li", {}, fact)));
-  if (DATA.about) by("about").textContent = "What " + DATA.oracle + " judges: " + DATA.about + ".";
+  if (DATA.about) by("about").textContent = "The oracle " + DATA.oracle + " checks: " + DATA.about + ".";
   by("replay").textContent = DATA.replay;
   const pairs = [
-    ["Scenario", DATA.scenario], ["Seed", DATA.seed], ["Virtual time", seconds(RUNS.failing.end)],
-    ["Events", (RUNS.failing.events.length + RUNS.failing.left_out).toLocaleString("en")], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
+    ["Scenario", DATA.scenario], ["Seed", DATA.seed], ["Virtual time", seconds(DATA.virtual_time)],
+    ["Events", (RUNS.failing.events.length + RUNS.failing.left_out + DATA.tail).toLocaleString("en")],
+    ["Not shown", DATA.tail && "the last " + DATA.tail.toLocaleString("en") + " events of the stall"], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
   ];
   by("meta").replaceChildren(...pairs.filter(([, value]) => value).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
-  by("cards").replaceChildren(...spots(), ...curve(), ...faults(), ...tree(), ...code(), ...comparison());
+  by("cards").replaceChildren(...curve(), ...spots(), ...faults(), ...tree(), ...code(), ...comparison());
 }
 
 /// The places to look at first, with their code; lines that ran are marked with a bar.
 function spots() {
+  if (DATA.no_place) return [element("div", { class: "card" }, element("h2", {}, "No place in the code was found"), element("p", {}, DATA.no_place))];
   if (!DATA.spots.length) return [];
   const line = (spot, from) => ([number, text]) => element("span", { class: (number === spot.line ? "here " : "") + (spot.ran.includes(number) ? "ran" : "") }, String(number).padStart(5) + "  " + text.slice(from) + "\n");
   const indent = (spot) => Math.min(...spot.code.filter(([, text]) => text.trim()).map(([, text]) => text.search(/\S/)));
   const one = (spot) => element("div", { class: "spot" },
     element("p", {}, element("code", {}, spot.file + ":" + spot.line), spot.function ? " in " + spot.function + " " : " ",
       element("button", { class: "link", type: "button", onclick: () => select(RUNS.failing.events[spot.event], "always") }, "event " + RUNS.failing.events[spot.event].n)),
-    element("p", { class: spot === DATA.spots[0] && spot.decides ? "decides" : "why" }, spot.why),
+    element("p", {}, spot.why),
     element("pre", { class: "code" }, ...spot.code.map(line(spot, indent(spot)))));
   return [element("div", { class: "card look" }, element("h2", {}, "Look here first"), element("div", { class: "spots" }, ...DATA.spots.map(one)))];
 }
 
-/// The share of forks that fail after each event, and the event that decides.
+/// The share of forks that fail after each event, the event that decides, and the changes of state.
 function curve() {
-  if (!DATA.curve) return [];
+  if (!DATA.failed) return [];
+  const changes = DATA.state_changes.map((it) => element("div", { class: "state" }, element("p", {}, it.what),
+    element("ul", {}, ...it.changes.map((change) => element("li", {}, change)))));
+  const card = (...parts) => [element("div", { class: "card" }, element("h2", {}, "The deciding event"), ...parts, ...changes)];
+  if (!DATA.curve) return card(element("p", {}, DATA.deciding[0]));
   const { forks, points, words, event } = DATA.curve;
   const deciding = RUNS.failing.events[event];
   const bar = ([number, failed], index) => element("span", {
@@ -167,10 +173,10 @@ function curve() {
   });
   const link = deciding ? [element("button", { class: "link", type: "button", onclick: () => select(deciding, "always") }, "event " + deciding.n)] : [];
   const axis = ["start", "chance to fail if the faults end here, 0 to 100 %", "event " + points.at(-1)[0]];
-  return [element("div", { class: "card" }, element("h2", {}, "The point of no return"),
+  return card(
     element("p", {}, element("b", {}, words[0]), " " + words[1] + " ", ...link),
     element("div", { class: "curve" }, ...points.map(bar)),
-    element("div", { class: "axis" }, ...axis.map((text) => element("span", {}, text))))];
+    element("div", { class: "axis" }, ...axis.map((text) => element("span", {}, text))));
 }
 
 /// The faults that may have mattered, with what each did.
@@ -202,13 +208,13 @@ function code() {
   // Facts are often stated by a small helper, so its caller's code says more.
   const callers = (site) => site.lines.map((line, nth) => element("details", nth === Math.min(1, site.lines.length - 1) ? { open: "" } : {},
     element("summary", {}, nth ? "from " : "at ", element("code", {}, line.file + ":" + line.line), line.function ? " in " + line.function : ""), excerpt(line)));
-  const site = (it, index) => {
+  const site = (it) => {
     const event = RUNS.failing.events[it.event];
     const show = element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, "event " + event.n);
     const changes = it.changes.length ? [element("p", { class: "changes" }, it.changes.join("  ·  "))] : [];
-    return element("details", { class: "site", ...(index || DATA.spots.length ? {} : { open: "" }) }, element("summary", {}, element("b", {}, placeOf(event)), ": " + it.deed + " ", show), ...callers(it), ...changes);
+    return element("details", { class: "site" }, element("summary", {}, element("b", {}, placeOf(event)), ": " + it.deed + " ", show), ...callers(it), ...changes);
   };
-  return [element("div", { class: "card" }, element("h2", {}, "In the code"), ...DATA.sites.map(site))];
+  return [element("div", { class: "card" }, element("h2", {}, "Call stacks of the key events"), ...DATA.sites.map(site))];
 }
 
 function comparison() {
@@ -377,7 +383,8 @@ function listen() {
 
 function start() {
   theme(matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
-  const wanted = recall();
+  // The end of a stall shows only retries.
+  const wanted = recall() || (DATA.verdict === "not_converged" && RUNS.failing.events[DATA.curve?.event]);
   fillHead();
   controls();
   fillLegend();

@@ -1,0 +1,79 @@
+//! The part of a run that a report covers.
+//!
+//! A run may fail in a healed copy, which the engine runs all at once after the run itself has passed. And a stalled run
+//! goes on until its time limit, long after the last thing of interest. Every pass over a run uses this module, so that all
+//! see the same events.
+
+use super::nearest::quiet;
+use crate::draw::Drawn;
+use crate::engine::{End, Engine, Phase};
+use crate::liveness::Check;
+use crate::registry::Registry;
+use crate::run;
+use crate::scenario::Scenario;
+
+/// How many events are kept after a stall has set in, to show what repeats.
+const TAIL: u64 = 500;
+/// For how many events after healing the onset of a stall is looked for.
+const ONSET_MAX: u64 = 20_000;
+
+/// The way from the start of a run to its verdict.
+pub(super) struct Course {
+    /// The run when it is over.
+    pub end: Engine,
+    /// The number of the last event of interest.
+    pub last: u64,
+}
+
+impl Course {
+    /// Covers every event.
+    pub fn whole(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
+        let mut end = run::checked(scenario, registry, &quiet(drawn));
+        end.run_out();
+        Course { last: end.world().events(), end }
+    }
+
+    /// Covers a stall only until shortly after its onset: when the first oracle begins to wait for what the verdict names.
+    pub fn abridged(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
+        let whole = Course::whole(scenario, registry, drawn);
+        let is_stall = *whole.end.phase() == Phase::Over(End::NotConverged);
+        let Some(healed) = whole.end.healed().filter(|_| is_stall).map(|world| world.events()) else { return whole };
+        let mut engine = run::checked(scenario, registry, &quiet(drawn));
+        engine.follow(whole.check(), healed + 1);
+        let awaited = whole.end.judge.panel.pending();
+        let has_set_in = |engine: &Engine| engine.judge.panel.pending().first() == awaited.first();
+        while !is_over(&engine) && !has_set_in(&engine) && engine.world().events() < healed + ONSET_MAX {
+            engine.advance();
+        }
+        Course { last: whole.last.min(engine.world().events() + TAIL), ..whole }
+    }
+
+    /// The liveness check whose copy failed, if one did.
+    pub fn check(&self) -> Option<&Check> {
+        self.end.check.as_ref()
+    }
+
+    /// Whether the run has events after the last one of interest.
+    pub fn is_abridged(&self) -> bool {
+        self.last < self.end.world().events()
+    }
+
+    /// Whether an engine that repeats the run has more to do.
+    pub fn continues(&self, engine: &Engine) -> bool {
+        !is_over(engine) && (!self.is_abridged() || engine.world().events() < self.last)
+    }
+
+    /// Handles the next event.
+    pub fn step(&self, engine: &mut Engine) {
+        engine.follow(self.check(), engine.world().events() + 1);
+    }
+
+    /// Runs a whole slice of time, unless that could miss the copy or pass the last event.
+    pub fn advance(&self, engine: &mut Engine) {
+        if self.is_abridged() || engine.check.as_ref() != self.check() { self.step(engine) } else { engine.advance() }
+    }
+}
+
+pub(super) fn is_over(engine: &Engine) -> bool {
+    matches!(engine.phase(), Phase::Over(_))
+}
