@@ -286,11 +286,11 @@ bench-archive: ## Compares archive layouts (by account, stream order, columnar) 
 bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
 	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
 
-territories: ## Measures recoveries and migrations of territories that run as real processes, and draws the book's plots.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(CURDIR)/book/src/plots
+territories: ## Measures recoveries and migrations of territories that run as real processes, and plots them in the target directory.
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(abspath $(TARGET))
 
 hubs: ## Measures write latency and propagation to all proxies for a supernode with 20,000 edges, on real processes.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(CURDIR)/book/src/plots
+	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(abspath $(TARGET))
 
 observer: ## Measures the accuracy of an observer's view of the graph under message loss.
 	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench observer -- --plots $(CURDIR)/book/src/plots
