@@ -1,4 +1,4 @@
-//! Crash-point certificates: the counts match a calculation by hand, each flaw is found at its boundary, and the number
+//! Crash-point certificates: the counts match an independent calculation, each flaw is found at its boundary, and the number
 //! of threads changes nothing.
 
 use crate::fixture::{Folder, command, registry};
