@@ -16,6 +16,17 @@ pub trait Settings: Send + Sync + Sized + 'static {
     fn read(place: &Place<'_>) -> Result<Self, PlanError>;
 }
 
+/// For a role without configuration.
+impl Settings for () {
+    fn knobs() -> Vec<Knob> {
+        Vec::new()
+    }
+
+    fn read(_: &Place<'_>) -> Result<(), PlanError> {
+        Ok(())
+    }
+}
+
 /// Where a process runs.
 pub struct Place<'s> {
     /// Its site in the plan.

@@ -46,8 +46,11 @@ fn last_unanswered(mut world: World, end: &World, core: &BTreeSet<NodeId>) -> Op
         return None;
     }
     let span = world.now().since(since);
+    if found.is_empty() && world.next_event_at().is_none() {
+        return Some(vec!["nothing more can happen: no message is in flight, and no timer or retry is set".to_owned()]);
+    }
     if found.is_empty() {
-        return Some(vec![format!("no request is unanswered in the last {} s", span.as_secs_f64())]);
+        return Some(vec![format!("no request of the last {} s is unanswered", span.as_secs_f64())]);
     }
     let lines = found.iter().map(|it| sentence(&world, &it.traffic, it.answered, span)).collect();
     Some(capped(lines, "pairs of processes"))

@@ -90,7 +90,15 @@ fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario,
 fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     let Progress { dimension, before, after, runs } = progress;
     let seconds = elapsed.as_secs_f64();
-    console.note(format!("{seconds:>7.1} s  {runs:>7} runs  {dimension:<12} {before:>6} -> {after}"));
+    // These steps are named for what they do, not for what they count.
+    let counted = match dimension {
+        "elsewhere" | "times" | "turned" => "events",
+        "redraw" => "requests",
+        "script" => "drawn faults",
+        "nodes" => "more clients",
+        other => other,
+    };
+    console.note(format!("{seconds:>7.1} s  {runs:>7} runs  {counted:<12} {before:>6} -> {after}"));
 }
 
 fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, shrunk: &Shrunk, elapsed: Duration) {

@@ -63,10 +63,14 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
     for decision in &mine {
         let (at, node) = (seconds(decision.at), &world.plan().nodes[decision.node.0 as usize].name);
         if !decision.message {
-            let lasts = seconds(nanos(world.lasting(decision)));
-            lines.extend(wrapped(&format!("At {at} on {node}, for {lasts}: {}.", kind.about())));
+            let (lasts, healed) = (nanos(world.lasting(decision)), nanos(scenario.limits.safety));
+            let end = match decision.at.saturating_add(lasts) > healed && !scenario.swarm.liveness {
+                true => "until the run is healed".to_owned(),
+                false => format!("for {}", seconds(lasts)),
+            };
+            lines.extend(wrapped(&format!("At {at} on {node}, {end}: {}.", kind.about())));
         } else if scenario.faults[slot as usize].messages.is_some() {
-            lines.push(format!("At {at} it meets message {:016x} from {node}.", decision.key));
+            lines.push(format!("At {at} it affects message {:016x} from {node}.", decision.key));
         }
     }
     lines.push(match fired {
