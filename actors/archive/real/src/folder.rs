@@ -1,21 +1,18 @@
 //! An archive in a folder of this machine.
 
+use crate::deletions::{self, Verdict};
+use crate::opening;
 use archive::message::{Proven, Read as Question, What};
-use archive::planted::Planted;
 use archive::segment::{Message, SegmentError, SegmentId};
-use archive::store::{Config, Stats, Store, StoreError};
+use archive::store::{Stats, Store, StoreError};
 use contract::host::Host;
 use contract::{Blob, Disk};
 use host::Local;
-use host::local::Silent;
 use serde::de::IgnoredAny;
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
-use std::sync::Arc;
 
-/// Files that are open at once: a log, a draft and a segment's.
-const OPEN_FILES_MAX: usize = 64;
 /// Bytes that are read, and messages that become durable, together, at most.
 const PIECE: usize = 1 << 20;
 /// The protocol's longest message.
@@ -48,6 +45,11 @@ impl Error {
             Error::Input(..) => {
                 "Everything before this point is in the archive. Mend the input and repeat the command."
             }
+            Error::Store(StoreError::Segment(SegmentError::Damaged(file) | SegmentError::Missing(file)))
+                if [deletions::LOG, opening::MESSAGES_LOG].contains(&file.as_str()) =>
+            {
+                "Without the whole log, deleted records would be visible. Copy the folder again, with all *.log-* files."
+            }
             Error::Store(StoreError::Segment(SegmentError::Damaged(_) | SegmentError::Missing(_))) => {
                 "Restore the file from a copy of the archive. No other file is concerned."
             }
@@ -70,7 +72,7 @@ impl Error {
 pub struct Folder {
     here: Local,
     store: Store,
-    _lock: File,
+    _locks: Vec<File>,
 }
 
 impl Folder {
@@ -84,19 +86,11 @@ impl Folder {
 
     /// Opens the archive in a folder, or makes one.
     pub fn create(dir: &Path) -> Result<Folder, Error> {
-        let failed = |error: &dyn std::fmt::Display| Error::Input(dir.display().to_string(), error.to_string());
-        let mut here = Local::open(dir, OPEN_FILES_MAX, Box::new(Silent)).map_err(|error| failed(&error))?;
-        let lock = File::create(dir.join("lock")).map_err(|error| failed(&error))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(Error::Busy(dir.display().to_string())),
-            Err(TryLockError::Error(error)) => return Err(failed(&error)),
-        }
-        let config: Config =
-            component::config::defaults().unwrap_or_else(|error| unreachable!("it has only knobs: {error}"));
-        let random = [here.random(), here.random()];
-        let (store, _) = Store::open(&Arc::new(config), random, Planted::default(), &mut Disk::new(here.storage()))?;
-        Ok(Folder { here, store, _lock: lock })
+        let mut here = opening::disk(dir)?;
+        let locks = opening::lock(dir)?;
+        opening::check_logs(dir)?;
+        let store = opening::store(&mut here)?;
+        Ok(Folder { here, store, _locks: locks })
     }
 
     /// Adds the messages of an input. `added` hears how many there were in each piece.
@@ -209,6 +203,15 @@ impl Folder {
     /// Reads all files of a segment.
     pub fn verify(&mut self, index: usize) -> Result<(), Error> {
         Ok(self.store.verify(index, &mut Disk::new(self.here.storage()))?)
+    }
+
+    /// Checks that all records that a later message deletes are hidden, and closes the archive. Reads all segments.
+    pub fn verify_deletions(mut self) -> Result<(), Error> {
+        match deletions::check(&self.store, self.here.random(), &mut Disk::new(self.here.storage()))? {
+            Verdict::Incomplete => Err(opening::outdated_tombstones()),
+            // `verify` reports the segments that cannot be read.
+            Verdict::Complete | Verdict::Undecided => Ok(()),
+        }
     }
 
     /// How much there is.

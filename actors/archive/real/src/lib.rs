@@ -9,10 +9,12 @@
 
 #[cfg(feature = "cli")]
 pub mod cli;
+mod deletions;
 mod epochs;
 pub mod folder;
 mod identities;
 mod mapped;
+mod opening;
 
 pub use epochs::SharedEpochs;
 pub use identities::{IdentityFiles, IdentityReader};

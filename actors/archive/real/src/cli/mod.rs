@@ -224,6 +224,8 @@ fn verify(common: &Common) -> Result<Outcome, Error> {
         progress.show(&format!("segment {} of {count}", index + 1));
         folder.verify(index)?;
     }
+    progress.show("deletions");
+    folder.verify_deletions()?;
     drop(progress);
     Outcome::of(format!("{count} segments are as they were written"), json!({ "segments": count }))
 }

@@ -1,0 +1,128 @@
+//! Checks that `tombstones.log` has the deletions that the segments contain.
+//!
+//! The store creates that log at the first deletion, so its absence alone proves nothing. But the segments keep the
+//! messages that delete, and show what compaction has removed.
+
+use archive::planted::Planted;
+use archive::rules::{self, Effect};
+use archive::segment::{Folder, Found, Segment, SegmentError, Subject};
+use archive::store::{Store, StoreError};
+use archive::tombstones::{Config, PlainEpochs, Tombstones};
+use atproto::wire::frame::Action;
+use atproto::wire::{Cid, Frame};
+use contract::Disk;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) const LOG: &str = "tombstones.log";
+/// Nothing is appended here, so the sizes do not matter.
+const CONFIG: Config = Config { log: LOG, file_bytes: u64::MAX, spare_entries: 0 };
+const EPOCH_WORDS: u64 = 1 << 12;
+/// Messages that are read together: a segment of the default size.
+const PAGE: u64 = 10_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Complete,
+    /// A deleted record is not hidden.
+    Incomplete,
+    /// Complete for the segments that can be read.
+    Undecided,
+}
+
+/// Reads all segments. This rewrites the log's newest file, so the store must be opened again afterwards.
+pub(crate) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<Verdict, StoreError> {
+    let mut tombstones = Tombstones::open(CONFIG, random, PlainEpochs::new(EPOCH_WORDS), disk)?;
+    let (folder, _) = Folder::open("archive", Planted::default(), disk)?;
+    let (mut later, mut verdict) = (Later::default(), Verdict::Complete);
+    for id in store.segments().into_iter().rev() {
+        // A segment that is set aside gets its deletions when it is back.
+        let segment = store.why(id.first_seq).cloned().map_or_else(|| Segment::open(&folder, id, disk), Err);
+        match segment.and_then(|mut segment| later.is_applied_to_segment(&mut segment, &tombstones, disk)) {
+            Ok(true) => {}
+            Ok(false) => return Ok(Verdict::Incomplete),
+            Err(error) if error.is_loss() => {
+                later.syncs.clear();
+                verdict = Verdict::Undecided;
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    if verdict == Verdict::Complete && tombstones.end() == 0 {
+        // Creates an empty log, which saves the next command this check.
+        tombstones.checkpoint(disk)?;
+    }
+    Ok(verdict)
+}
+
+/// What later messages have deleted, on the way from the newest message to the oldest.
+#[derive(Default)]
+struct Later {
+    /// The paths of each account.
+    records: BTreeMap<String, BTreeSet<String>>,
+    accounts: BTreeSet<String>,
+    /// The tree of each `#sync` whose preceding commit is still to come.
+    syncs: BTreeMap<String, Option<Cid>>,
+}
+
+impl Later {
+    fn is_applied_to_segment(
+        &mut self,
+        segment: &mut Segment,
+        tombstones: &Tombstones<PlainEpochs>,
+        disk: &mut Disk<'_>,
+    ) -> Result<bool, SegmentError> {
+        // Compaction removes only hidden records, so each visible one must still be stored.
+        let visible = segment.manifest().records().filter(|record| !tombstones.is_hidden(*record)).count() as u64;
+        if segment.waste(|record| !tombstones.is_hidden(record), disk)? < visible {
+            return Ok(false);
+        }
+        let (first, last) = segment.manifest().seqs;
+        let mut next = last + 1;
+        for start in (0..=(last - first) / PAGE).rev().map(|page| first + page * PAGE) {
+            for found in segment.by_seq(start..=last.min(start + PAGE - 1), disk)?.iter().rev() {
+                self.skip(found.message.seq + 1..next);
+                next = found.message.seq;
+                if !self.is_applied_to(found, tombstones) {
+                    return Ok(false);
+                }
+            }
+        }
+        self.skip(first..next);
+        Ok(true)
+    }
+
+    /// Any message that compaction has removed may be the commit that precedes a `#sync`.
+    fn skip(&mut self, removed: std::ops::Range<u64>) {
+        if !removed.is_empty() {
+            self.syncs.clear();
+        }
+    }
+
+    /// Whether the deleted records of a message are hidden. Also notes what the message itself deletes.
+    fn is_applied_to(&mut self, found: &Found, tombstones: &Tombstones<PlainEpochs>) -> bool {
+        let Ok(frame) = Frame::decode(&found.message.bytes) else { return true };
+        let did = Subject::in_frame(&frame).did;
+        if matches!(frame, Frame::Commit(_) | Frame::Sync(_))
+            && let Some(tree) = self.syncs.remove(did)
+            && rules::head(&frame).is_some_and(|head| Some(head.tree) != tree)
+        {
+            self.accounts.insert(did.to_owned());
+        }
+        let Frame::Commit(commit) = &frame else {
+            match rules::effect(&frame) {
+                Effect::Delete => _ = self.accounts.insert(did.to_owned()),
+                Effect::Restart(tree) => _ = self.syncs.insert(did.to_owned(), tree),
+                Effect::Replace(_) | Effect::SwitchOff | Effect::SwitchOn | Effect::Nothing => {}
+            }
+            return true;
+        };
+        let paths = self.records.get(did);
+        let is_deleted = |path: &str| self.accounts.contains(did) || paths.is_some_and(|it| it.contains(path));
+        let mut records = commit.ops.iter().zip(found.record..);
+        let is_applied = records.all(|(op, record)| tombstones.is_hidden(record) || !is_deleted(op.path));
+        for op in commit.ops.iter().filter(|op| op.action != Action::Create) {
+            self.records.entry(did.to_owned()).or_default().insert(op.path.to_owned());
+        }
+        is_applied
+    }
+}
