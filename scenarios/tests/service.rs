@@ -4,6 +4,7 @@
 // The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
+mod guards;
 mod running;
 
 use host::ReservedPort;

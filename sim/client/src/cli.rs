@@ -15,6 +15,9 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 /// The exit code for wrong usage, and for a cluster file that cannot be used.
 pub const USAGE: u8 = 2;
 
+/// The default of `territories` under `[settings.manager]`.
+const DEFAULT_TERRITORIES: u32 = 2;
+
 /// The time between two pictures.
 const REDRAWN: Duration = Duration::from_secs(1);
 
@@ -83,6 +86,23 @@ impl Common {
         let trace = RandomState::new().hash_one("trace");
         eprintln!("the nodes log this request as {trace:016x}: stormproof cluster logs --grep {trace:016x}");
         Ok(cluster.traced(trace))
+    }
+
+    /// How many territories the graph in the cluster file has; 0 without a graph. Territory N owns log N and the
+    /// snapshots of `territory-N`, which other commands must not write.
+    ///
+    /// # Errors
+    /// If the file cannot be used.
+    pub fn territories(&self) -> Result<u32, ClusterError> {
+        let cluster = Cluster::read(&self.cluster)?;
+        if cluster.role("manager").is_err() && cluster.role("territory").is_err() {
+            return Ok(0);
+        }
+        let setting = || {
+            let file: toml::Table = std::fs::read_to_string(&self.cluster).ok()?.parse().ok()?;
+            u32::try_from(file.get("settings")?.get("manager")?.get("territories")?.as_integer()?).ok()
+        };
+        Ok(setting().unwrap_or(DEFAULT_TERRITORIES))
     }
 
     /// How long a request is tried.

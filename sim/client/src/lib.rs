@@ -34,6 +34,8 @@ pub mod blocking;
 pub mod cli;
 pub mod cluster;
 pub mod error;
+#[cfg(all(feature = "cli", target_os = "linux"))]
+pub mod job;
 mod link;
 mod open;
 #[cfg(feature = "rig")]

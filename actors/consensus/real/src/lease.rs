@@ -76,6 +76,13 @@ impl Lease {
         self.held.borrow().is_some_and(|lease| lease.is_held(now(), NO_DATE))
     }
 
+    /// A function that tells, on any thread, for how much longer it certainly runs.
+    #[cfg(feature = "cli")]
+    pub(crate) fn countdown(&self) -> impl Fn() -> Duration + Send + use<> {
+        let held = self.held.clone();
+        move || held.borrow().map_or(Duration::ZERO, |lease| lease.until().since(now()))
+    }
+
     /// Waits until it may have ended: this program was paused, or cut off from the service, for too long.
     pub async fn lost(&self) {
         let mut held = self.held.clone();

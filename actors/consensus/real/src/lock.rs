@@ -15,7 +15,7 @@ use contract::Duration;
 /// to what the lock protects, and let it refuse tokens lower than the highest that it has seen.
 #[derive(Debug)]
 pub struct Lock {
-    lease: Lease,
+    pub(crate) lease: Lease,
     name: String,
     token: u64,
 }

@@ -1,12 +1,17 @@
 //! `stormproof rcs lock`: a command that runs while a lock is held.
 
-use super::{connect, failure};
+use super::{failure, owners};
+use crate::{Client, Error, Keys};
 use clap::Args;
 use client::cli::{Common, Failure};
-use contract::Duration;
-use std::ffi::OsString;
+use client::job::{self, Job, Watchdog};
+use consensus::rcs::schema::keys;
+use contract::{Blob, Duration};
+use std::io;
 use std::process::ExitCode;
-use tokio::process::Command;
+
+/// The wait before a failed check of the lock's key is repeated.
+const RETRY: Duration = Duration::from_millis(200);
 
 #[derive(Args)]
 pub(super) struct LockArgs {
@@ -20,16 +25,24 @@ pub(super) struct LockArgs {
     /// Seconds to wait for the lock; by default as long as it takes.
     #[arg(long, visible_alias = "timeout", value_name = "SECONDS")]
     patience: Option<u64>,
-    /// The command and its arguments.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
-    command: Vec<OsString>,
+    #[command(flatten)]
+    job: Job,
 }
 
 /// Takes the lock, runs the command and releases the lock. Returns the command's exit code, or 128 plus the number of
 /// the signal that ended it, as shells do.
 pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
-    use std::os::unix::process::ExitStatusExt;
-    let client = connect(&args.common)?;
+    let cannot_run = |error: io::Error| failure(2, format!("{}: it does not run: {error}", args.job.program()), "");
+    if let Some(watchdog) = Watchdog::of_this_process() {
+        return watchdog.run(&args.job).map_err(cannot_run)?.ok_or_else(|| {
+            let error = format!("lock {:?} may be lost, so the command was killed", args.name);
+            failure(3, error, "look at the members: stormproof rcs status")
+        });
+    }
+    let cluster = args.common.read_cluster()?;
+    owners::check_lock(&cluster, &args.name)?;
+    let client = Client::new(&cluster)?.with_deadline(args.common.deadline());
+    let key = keys::election(&args.name).map_err(Error::from)?;
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let holder = format!("process {} on {machine}", std::process::id());
     let taking = client.lock(&args.name, &holder, Duration::from_secs(args.ttl));
@@ -40,23 +53,31 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
             failure(3, format!("lock {:?} was not free within {patience} s", args.name), &remedy)
         })??,
     };
-    let (program, arguments) = args.command.split_first().unzip();
-    let program = program.cloned().unwrap_or_default();
-    let mut command = Command::new(&program);
-    command.args(arguments.into_iter().flatten()).env("STORMPROOF_TOKEN", lock.token().to_string()).kill_on_drop(true);
-    let mut child = command
-        .spawn()
-        .map_err(|error| failure(2, format!("{}: it does not run: {error}", program.to_string_lossy()), ""))?;
-    let ended = tokio::select! {
-        ended = child.wait() => ended,
-        () = lock.lost() => {
-            // If it has just ended by itself, there is nothing to kill.
-            let _ = child.kill().await;
-            let error = format!("lock {:?} may be lost, so the command was killed", args.name);
-            return Err(failure(3, error, "look at the members: stormproof rcs status"));
+    let (token, countdown) = (lock.token(), lock.lease.countdown());
+    let deletion = tokio::spawn(deleted(client, key, token));
+    let held_for = move || if deletion.is_finished() { Duration::ZERO } else { countdown() };
+    let holding = tokio::task::spawn_blocking(move || job::hold(&[("STORMPROOF_TOKEN", token.to_string())], held_for));
+    let ended = holding.await.unwrap_or_else(|error| Err(error.into()));
+    if lock.is_held() {
+        lock.release().await?;
+    }
+    Ok(ended.map_err(cannot_run)?.exit())
+}
+
+/// Waits until somebody has deleted the lock's key, which frees the lock although its lease goes on.
+async fn deleted(client: Client, key: Blob, token: u64) {
+    let is_deleted = async || -> Result<bool, Error> {
+        let found = client.list(Keys::One(key.clone())).await?;
+        if found.rows.iter().all(|row| row.created != token) {
+            return Ok(true);
         }
+        client.watch(Keys::One(key.clone()), found.revision + 1).next().await.map(|_| false)
     };
-    lock.release().await?;
-    let code = ended.ok().and_then(|ended| ended.code().or(ended.signal().map(|signal| 128 + signal))).unwrap_or(1);
-    Ok(ExitCode::from(u8::try_from(code).unwrap_or(1)))
+    loop {
+        match is_deleted().await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(_) => tokio::time::sleep(RETRY).await,
+        }
+    }
 }

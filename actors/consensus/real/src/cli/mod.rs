@@ -1,6 +1,7 @@
 //! `stormproof rcs`: the commands, their flags and their help.
 
 mod lock;
+mod owners;
 mod show;
 
 use crate::{Client, Error, Keys};
@@ -41,7 +42,7 @@ enum Command {
     #[command(
         after_help = "Examples:\n  stormproof rcs delete config/colour\n  stormproof rcs delete config/ --prefix"
     )]
-    Delete(Which),
+    Delete(DeleteArgs),
     /// Prints the changes of a key, or of all keys with a prefix, as they happen.
     #[command(after_help = "Examples:
   stormproof rcs watch config/ --prefix
@@ -52,7 +53,8 @@ Without --from, it begins with the next change.")]
     #[command(after_help = "Examples:
   stormproof rcs lock nightly-report -- ./make-report.sh
 The command finds the fencing token in STORMPROOF_TOKEN: send it along with every write, and refuse lower ones there.
-If the lock may be lost, because the service cannot be reached for too long, the command is killed.")]
+The lock is held until the command and all processes that it started have ended. They are killed if this program is,
+or if the lock may be lost because the service cannot be reached for too long.")]
     Lock(lock::LockArgs),
     /// Shows the members: who leads, in which term, and how far each has come.
     #[command(after_help = "Examples:\n  stormproof rcs status\n  stormproof rcs status --cluster prod.toml --json")]
@@ -71,6 +73,15 @@ struct Which {
 }
 
 #[derive(Args)]
+struct DeleteArgs {
+    #[command(flatten)]
+    which: Which,
+    /// Also deletes held locks and other components' keys, which can destroy their data.
+    #[arg(long)]
+    force: bool,
+}
+
+#[derive(Args)]
 struct PutArgs {
     /// The key.
     key: String,
@@ -79,6 +90,9 @@ struct PutArgs {
     /// Writes only if this revision was the key's last change; 0 if it must not exist.
     #[arg(long, value_name = "REVISION")]
     if_modified: Option<u64>,
+    /// Also writes a held lock or another component's key, which can destroy its data.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -88,7 +102,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
     match parse(args, "stormproof rcs", ABOUT, EXIT_CODES) {
         Ok(Command::Get(args)) => args.common.run(show::get(&args)),
         Ok(Command::Put(args)) => args.common.run(put(&args)),
-        Ok(Command::Delete(args)) => args.common.run(delete(&args)),
+        Ok(Command::Delete(args)) => args.which.common.run(delete(&args)),
         Ok(Command::Watch(args)) => args.which.common.run(show::watch(&args)),
         Ok(Command::Lock(args)) => args.common.run(lock::run(&args)),
         Ok(Command::Status(common)) => common.run(show::status(&common)),
@@ -101,6 +115,16 @@ fn connect(common: &Common) -> Result<Client, Failure> {
     Ok(Client::new(&common.read_cluster()?)?.with_deadline(common.deadline()))
 }
 
+/// The same, if `keys` may be changed.
+async fn connect_to_change(common: &Common, keys: Keys, force: bool) -> Result<Client, Failure> {
+    let cluster = common.read_cluster()?;
+    let client = Client::new(&cluster)?.with_deadline(common.deadline());
+    if !force {
+        owners::check_change(&cluster, &client, keys).await?;
+    }
+    Ok(client)
+}
+
 impl Which {
     fn keys(&self) -> Keys {
         let key = self.key.as_bytes().into();
@@ -109,7 +133,7 @@ impl Which {
 }
 
 async fn put(args: &PutArgs) -> Result<ExitCode, Failure> {
-    let client = connect(&args.common)?;
+    let client = connect_to_change(&args.common, Keys::One(args.key.as_bytes().into()), args.force).await?;
     let mut value = Vec::new();
     match &args.value {
         Some(given) => value.extend(given.as_bytes()),
@@ -129,8 +153,8 @@ async fn put(args: &PutArgs) -> Result<ExitCode, Failure> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn delete(args: &Which) -> Result<ExitCode, Failure> {
-    let deleted = connect(&args.common)?.delete(args.keys()).await?;
+async fn delete(DeleteArgs { which: args, force }: &DeleteArgs) -> Result<ExitCode, Failure> {
+    let deleted = connect_to_change(&args.common, args.keys(), *force).await?.delete(args.keys()).await?;
     let text = if deleted == 1 { "deleted 1 key".to_owned() } else { format!("deleted {deleted} keys") };
     let _ = args.common.print(text.as_bytes(), &json!({ "deleted": deleted }));
     Ok(ExitCode::SUCCESS)

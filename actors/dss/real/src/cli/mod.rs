@@ -77,6 +77,9 @@ struct PutArgs {
     /// The last log entry that the state contains.
     #[arg(long, value_name = "ENTRY")]
     lsn: u64,
+    /// Also replaces the snapshot of a graph's territory. A wrong file or LSN destroys the territory.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     common: Common,
 }

@@ -81,12 +81,25 @@ pub(super) async fn restore(args: &RestoreArgs) -> Result<ExitCode, Failure> {
 }
 
 pub(super) async fn put(args: &PutArgs) -> Result<ExitCode, Failure> {
+    if !args.force {
+        check_unused(args)?;
+    }
     let file = File::open(&args.file).map_err(|error| in_file(&args.file, error))?;
     let mut meter = Meter::new(format!("storing {}", args.file.display()));
     let stored = connect(&args.common)?.put(&args.territory, args.lsn, file, |progress| meter.show(progress)).await?;
     let text = format!("snapshot {}", stored.snapshot_uuid);
     let _ = args.common.print(text.as_bytes(), &object(&stored));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses the name of a graph's territory.
+fn check_unused(PutArgs { territory, common, .. }: &PutArgs) -> Result<(), Failure> {
+    if (0..common.territories()?).all(|number| *territory != format!("territory-{number}")) {
+        return Ok(());
+    }
+    let error =
+        format!("{territory} belongs to the graph, which would recover from this file instead of its own state");
+    Err(Failure { code: 5, error, remedy: "nothing was changed: use another name, or --force for a repair".to_owned() })
 }
 
 fn in_file(path: &Path, error: impl std::fmt::Display) -> Failure {

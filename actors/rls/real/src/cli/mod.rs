@@ -17,7 +17,8 @@ pub const ABOUT: &str = "Appends to territories' logs of a running cluster, read
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 2 usage, or no such cluster · 3 not available: nothing was changed
-  4 it is unknown whether a record was appended · 5 refused: too long, trimmed, or another program has opened the log
+  4 it is unknown whether a record was appended
+  5 refused: too long, trimmed, in use by a graph, or another program has opened the log
   7 standard output could not be written";
 
 #[derive(Subcommand)]
@@ -62,6 +63,9 @@ struct Which {
 struct AppendArgs {
     /// The records.
     records: Vec<String>,
+    /// Also appends to the log of a graph's territory, which can destroy the territory.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     which: Which,
 }
@@ -95,6 +99,9 @@ struct TrimArgs {
     /// Who no longer needs the others; by default nobody does.
     #[arg(long)]
     holder: Option<Reads>,
+    /// Also trims the log of a graph's territory, which can destroy the territory.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     which: Which,
 }
@@ -123,6 +130,19 @@ pub fn main(args: &[OsString]) -> ExitCode {
 }
 
 impl Which {
+    /// Refuses the log of a graph's territory; `harm` says what the command would do to it.
+    fn check_unused(&self, harm: &str) -> Result<(), Failure> {
+        let (log, territories) = (self.log, self.common.territories()?);
+        if log >= territories {
+            return Ok(());
+        }
+        let error = format!("log {log} belongs to territory {log} of the graph: {harm}");
+        let remedy = format!(
+            "nothing was changed: use --log {territories} or higher (see `logs` under [settings.rls]), or --force for a repair"
+        );
+        Err(Failure { code: 5, error, remedy })
+    }
+
     /// The log that the flags name.
     fn connect(&self) -> Result<Log, Failure> {
         Ok(Log::new(&self.common.read_cluster()?, self.log)?.with_deadline(self.common.deadline()))
@@ -130,7 +150,17 @@ impl Which {
 }
 
 async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
-    let log = args.which.connect()?;
+    let cluster = args.which.common.read_cluster()?;
+    let is_needed = match args.holder {
+        None | Some(Reads::Snapshot) => true,
+        Some(Reads::Egress) => cluster.role("egress").is_ok(),
+        // A territory keeps for its proxies exactly what it keeps for its snapshot.
+        Some(Reads::Proxies) => false,
+    };
+    if is_needed && !args.force {
+        args.which.check_unused("the graph trims it, and still needs the remaining records")?;
+    }
+    let log = Log::new(&cluster, args.which.log)?.with_deadline(args.which.common.deadline());
     let holders = match args.holder {
         None => Holder::ALL.to_vec(),
         Some(Reads::Snapshot) => vec![Holder::Snapshot],

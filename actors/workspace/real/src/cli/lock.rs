@@ -3,8 +3,12 @@
 use super::Common;
 use ::workspace::Error;
 use clap::Args;
-use std::ffi::OsString;
-use std::process::{Command, ExitCode};
+use client::job::{self, Job, Watchdog};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
 
 #[derive(Args)]
 pub struct LockArgs {
@@ -12,29 +16,35 @@ pub struct LockArgs {
     domain: String,
     #[command(flatten)]
     pub(super) common: Common,
-    /// The command to run, with its arguments.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
-    command: Vec<OsString>,
+    #[command(flatten)]
+    job: Job,
 }
 
 /// Takes the lock, runs the command and releases the lock. Returns the command's exit code, or 128 plus the number of
 /// the signal that ended it, as shells do.
 pub(super) fn run(args: &LockArgs) -> Result<ExitCode, Error> {
-    use std::os::unix::process::ExitStatusExt;
+    let cannot_run = |error: io::Error| Error::Directory(args.job.program(), format!("it does not run: {error}"));
+    let file = lock_file(args);
+    if let Some(watchdog) = Watchdog::of_this_process() {
+        let ended = watchdog.after_predecessor(file.as_os_str().as_encoded_bytes()).run(&args.job);
+        // The holder reports a lost lock when it tries to release it.
+        return Ok(ended.map_err(cannot_run)?.unwrap_or(ExitCode::FAILURE));
+    }
     let workspace = args.common.open()?;
     let lock = workspace.lock(&args.domain)?;
     if lock.recovered() {
         eprintln!("taken over from a process that died: what it was doing may be half done");
     }
-    let (program, arguments) = args.command.split_first().unzip();
-    let ended = Command::new(program.cloned().unwrap_or_default()).args(arguments.into_iter().flatten()).status();
+    let inode = || file.metadata().map(|found| found.ino());
+    let mine = inode().map_err(|error| Error::Directory(file.display().to_string(), error.to_string()))?;
+    // A live holder loses the lock only if somebody removes its file.
+    let is_lost = || inode().map_or_else(|error| error.kind() == ErrorKind::NotFound, |found| found != mine);
+    let ended = job::hold(&[], || if is_lost() { Duration::ZERO } else { Duration::MAX });
     lock.release()?;
-    let ended = ended.map_err(|error| {
-        Error::Directory(
-            program.cloned().unwrap_or_default().to_string_lossy().into_owned(),
-            format!("it does not run: {error}"),
-        )
-    })?;
-    let code = ended.code().or(ended.signal().map(|signal| 128 + signal)).unwrap_or(1);
-    Ok(ExitCode::from(u8::try_from(code).unwrap_or(1)))
+    Ok(ended.map_err(cannot_run)?.exit())
+}
+
+fn lock_file(args: &LockArgs) -> PathBuf {
+    let dir = &args.common.dir;
+    dir.canonicalize().unwrap_or_else(|_| dir.clone()).join(format!("locks/{}.lock", args.domain))
 }

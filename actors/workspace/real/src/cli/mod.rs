@@ -59,7 +59,7 @@ The lines of one call are appended together, all or none.")]
     #[command(after_help = "Examples:
   stormproof workspace lock report accounts -- ./make-report.sh
   stormproof workspace lock events accounts --patience 300 -- cp accounts/events.jsonl backup/
-The lock is given back when the command ends, and is free when it is killed.")]
+The lock is held until the command and all processes that it started have ended. If this program is killed, so are they.")]
     Lock(lock::LockArgs),
     /// Checks every event, saved file and snapshot against its checksum; repairs nothing.
     #[command(after_help = "Examples:\n  stormproof workspace verify accounts")]

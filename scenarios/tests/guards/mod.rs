@@ -1,0 +1,5 @@
+//! What protects data from an operator's commands.
+
+mod archives;
+mod locks;
+mod writes;
