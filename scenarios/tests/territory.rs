@@ -14,6 +14,8 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use territories::{Edge, table};
+use territory::decay::Rounding;
+use territory::entry::Entry;
 use territory::event::{Event, Outage};
 use territory::workload::client::{Client, Source};
 
@@ -96,7 +98,9 @@ fn entries(log: &Log) -> Vec<Event> {
         if page.is_empty() {
             return events;
         }
-        events.extend(page.iter().map(|entry| contract::codec::decode::<Event>(&entry.payload).unwrap()));
+        for record in page {
+            events.push(Entry::decode(events.len() as u64 + 1, &record.payload).unwrap().event);
+        }
     }
 }
 
@@ -137,7 +141,9 @@ fn apply(territory: u32, event: Event, subgraphs: &mut BTreeMap<u32, Reference>,
 
 fn decay<'a>(outage: &Outage, subgraphs: impl Iterator<Item = &'a mut Reference>) {
     for subgraph in subgraphs {
-        subgraph.edges.values_mut().for_each(|weight| *weight = outage.decayed(*weight));
+        for (&(from, to), weight) in &mut subgraph.edges {
+            *weight = Rounding::Stochastic.decayed(Edge { from, to, weight: *weight }, outage);
+        }
         subgraph.edges.retain(|_, weight| *weight > 0);
     }
 }

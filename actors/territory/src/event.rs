@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 /// The most edits of a change, so that it fits into an entry.
 pub const EDITS_MAX: usize = 1_000;
 
-/// An entry.
+/// What an [entry](crate::entry::Entry) says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
     /// A new, empty subgraph.
@@ -55,7 +55,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Its bytes in the log.
+    /// Its bytes in the log, as an entry of version 1.
     pub fn encode(&self) -> Vec<u8> {
         // Numbers have an encoding, and an entry is far below the limit.
         codec::encode(self).unwrap_or_else(|why| unreachable!("an entry is encoded: {why}"))
@@ -134,7 +134,8 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// What is left of a weight: half of it after a minute, a third after two.
+    /// What is left of a weight: half of it after a minute, a third after two. Rounds down, as entries of version 1 do;
+    /// [`Rounding::decayed`](crate::decay::Rounding::decayed) covers all versions.
     pub fn decayed(&self, weight: u32) -> u32 {
         let lasted = u64::try_from(self.back_ms.saturating_sub(self.lost_ms)).unwrap_or(0).min(1 << 30);
         (u64::from(weight) * 60_000 / (60_000 + lasted)) as u32

@@ -1,11 +1,14 @@
 //! A territory for those who do not serve it: they read its newest snapshot, and then its log.
 
+use crate::decay::Rounding;
+use crate::entry::Entry;
 use crate::event::Event;
 use crate::loading::{Loaded, Loading};
+use crate::planted::Planted;
 use crate::state::State;
 use component::{Answer, Ctx};
 use consensus::rcs::message::Ask;
-use contract::{Halt, codec};
+use contract::Halt;
 use dss::access::{self, Access, Reply, Transfer, User};
 use dss::objects;
 use rls::client::{self, Owner};
@@ -100,11 +103,11 @@ impl Follower {
     ///
     /// # Errors
     /// If an entry is not one of a territory.
-    pub fn hear_log<S: Follows>(
+    pub fn hear_entries<S: Follows>(
         &mut self,
         answer: Answer<Request>,
         ctx: &mut Ctx<'_, S>,
-    ) -> Result<Vec<(u64, Event)>, Halt> {
+    ) -> Result<Vec<(u64, Entry)>, Halt> {
         let Phase::Following(tail) = &mut self.phase else { return Ok(Vec::new()) };
         if !tail.asked(answer.id) {
             return Ok(Vec::new());
@@ -113,7 +116,33 @@ impl Follower {
             self.start(ctx);
             return Ok(Vec::new());
         };
-        records.into_iter().map(|(lsn, payload)| Ok((lsn, entry(lsn, &payload)?))).collect()
+        records.into_iter().map(|(lsn, payload)| Ok((lsn, Entry::decode(lsn, &payload)?))).collect()
+    }
+
+    /// Like [`Follower::hear_entries`], for callers of [`State::apply`]. An event cannot say how it rounds, so an outage of
+    /// version 2 is already part of [`Follower::state`] when it is returned; applying it then only advances the LSN.
+    ///
+    /// # Errors
+    /// If an entry is not one of a territory.
+    pub fn hear_log<S: Follows>(
+        &mut self,
+        answer: Answer<Request>,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Result<Vec<(u64, Event)>, Halt> {
+        let mut events = Vec::new();
+        for (lsn, entry) in self.hear_entries(answer, ctx)? {
+            if entry.rounding != Rounding::Down {
+                if let (Phase::Following(tail), false) = (&mut self.phase, events.is_empty()) {
+                    // The caller must apply the earlier events first, so this one is read again.
+                    tail.close(ctx);
+                    *tail = Tail::follow(&self.config.log, self.territory, lsn, ctx);
+                    break;
+                }
+                apply_early(&mut self.state, lsn, &entry);
+            }
+            events.push((lsn, entry.event));
+        }
+        Ok(events)
     }
 
     /// Says that the egress no longer needs the entries before this one.
@@ -124,10 +153,17 @@ impl Follower {
     }
 }
 
-/// Decodes an entry of a territory's log.
+/// Applies an entry without advancing the LSN.
+pub(crate) fn apply_early(state: &mut State, lsn: u64, entry: &Entry) {
+    let before = state.lsn;
+    state.apply_entry(lsn, entry.clone(), Planted::default());
+    state.lsn = before;
+}
+
+/// Decodes an entry of a territory's log, and drops its version. To apply it to a state, use [`Entry::decode`].
 ///
 /// # Errors
 /// If it is another one's.
 pub fn entry(lsn: u64, payload: &[u8]) -> Result<Event, Halt> {
-    codec::decode(payload).map_err(|why| Halt::new(format!("entry {lsn} of the log is not one of a territory: {why}")))
+    Entry::decode(lsn, payload).map(|entry| entry.event)
 }

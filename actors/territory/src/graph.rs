@@ -167,11 +167,16 @@ impl Graph {
 
     /// Changes all weights; edges whose weight becomes 0 are removed.
     pub fn change_all(&mut self, weight: impl Fn(u32) -> u32) {
+        self.reweigh(|edge| weight(edge.weight));
+    }
+
+    /// Like [`Graph::change_all`], for weights that depend on the whole edge.
+    pub(crate) fn reweigh(&mut self, weight: impl Fn(Edge) -> u32) {
         self.digest = 0;
         self.pages.retain(|_, page| {
             let edges = Arc::make_mut(page);
             edges.retain_mut(|edge| {
-                edge.weight = weight(edge.weight);
+                edge.weight = weight(*edge);
                 edge.weight > 0
             });
             self.digest = edges.iter().fold(self.digest, |sum, edge| sum.wrapping_add(edge.digest()));

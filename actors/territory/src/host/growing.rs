@@ -2,6 +2,7 @@
 //! own log. Another host goes on where this one was.
 
 use super::{Config, Host, Seat};
+use crate::entry::Entry;
 use crate::event::{Change, Edit, Event, Head, Weight};
 use crate::fact::Fact;
 use crate::growth::{Growth, Reason, Step};
@@ -165,10 +166,10 @@ impl Seat {
 
     /// Applies an entry that is no client's change. Steps that came with a subgraph are stated here too: the host that has taken them
     /// may never say so, or only after later ones.
-    pub(super) fn apply_other(&mut self, lsn: u64, event: Event, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn apply_other(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
         let mut steps = Vec::new();
         let mut tell = |subgraph, head: &Head, id, step: &Step| steps.push(taken(subgraph, head, id, step));
-        self.state.apply_and_tell(lsn, event, self.config.planted, &mut tell);
+        self.state.fold(lsn, entry, self.config.planted, &mut tell);
         steps.into_iter().for_each(|step| ctx.state(step));
     }
 

@@ -12,9 +12,9 @@ mod moving;
 mod reading;
 mod storing;
 
+use crate::entry::Entry;
 use crate::event::{Change, Event, Outage};
 use crate::fact::Fact;
-use crate::follower::entry;
 use crate::growth::Step;
 use crate::hubs::message::Barrier;
 use crate::loading::Loading;
@@ -374,7 +374,7 @@ impl Seat {
             return;
         }
         if let Some(outage) = self.duty.outage.filter(|outage| outage.epoch > self.state.outage) {
-            self.append(&Event::Recovered(outage), ctx);
+            self.log.append(Entry::recovered(outage).encode(), ctx);
         }
         let is_known = |state: &State, subgraph: &u32| {
             state.subgraphs.contains_key(subgraph)
@@ -457,9 +457,7 @@ impl Seat {
                     self.load(ctx);
                 }
                 client::Event::Record { lsn, .. } if self.skips(lsn) => self.state.lsn = lsn,
-                client::Event::Record { lsn, payload } => {
-                    self.apply(lsn, entry(lsn, &payload)?, ctx);
-                }
+                client::Event::Record { lsn, payload } => self.apply(lsn, Entry::decode(lsn, &payload)?, ctx),
                 client::Event::Ready => {
                     if let Phase::Replaying(mut loading) = std::mem::replace(&mut self.phase, Phase::Complete) {
                         loading.release(&mut self.access, ctx);
@@ -507,8 +505,9 @@ impl Seat {
         self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
     }
 
-    fn apply(&mut self, lsn: u64, event: Event, ctx: &mut Ctx<'_, Host>) {
-        ctx.state(Fact::of(self.duty.territory, lsn, &event));
+    fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
+        ctx.mark(entry.mark(self.duty.territory, lsn));
+        let Entry { event, rounding } = entry;
         let is_outage = matches!(event, Event::Recovered(_));
         let arrived = if let Event::Arrived { subgraph, epoch, .. } = event { Some((subgraph, epoch)) } else { None };
         let (mut changed, mut is_here) = (None, false);
@@ -530,7 +529,7 @@ impl Seat {
                 if let Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) = event {
                     (changed, is_here) = (Some(subgraph), true);
                 }
-                self.apply_other(lsn, event, ctx);
+                self.apply_other(lsn, Entry { event, rounding }, ctx);
             }
         }
         if !self.is_up {

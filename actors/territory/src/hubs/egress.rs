@@ -8,6 +8,8 @@
 //! The stream itself says how far it is: its last record names the entry. If the egress is lost, the next one reads the newest
 //! snapshot and goes on after that entry. If the snapshot is newer, the readers are told which versions they have missed.
 
+use crate::decay::Rounding;
+use crate::entry::Entry;
 use crate::event::Event;
 use crate::fact::Fact;
 use crate::follower::{self, Follower};
@@ -143,8 +145,8 @@ impl Service for Egress {
             }
             Heard::Passed(answer) => self.on_passed(answer, ctx),
             Heard::Log(answer) => {
-                for (lsn, event) in self.follower.hear_log(answer, ctx)? {
-                    self.apply(lsn, event, ctx);
+                for (lsn, entry) in self.follower.hear_entries(answer, ctx)? {
+                    self.apply(lsn, entry, ctx);
                 }
                 self.publish(ctx);
                 self.answer_due(ctx);
@@ -188,9 +190,9 @@ impl Egress {
         }
     }
 
-    fn apply(&mut self, lsn: u64, event: Event, ctx: &mut Ctx<'_, Self>) {
-        ctx.state(Fact::of(self.config.territory, lsn, &event));
-        let news = follow(&mut self.follower.state, lsn, event, self.config.planted);
+    fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Self>) {
+        ctx.mark(entry.mark(self.config.territory, lsn));
+        let news = follow(&mut self.follower.state, lsn, entry, self.config.planted);
         if !news.is_empty() && lsn > self.told {
             self.tell(&Record { lsn, news });
         }
@@ -295,9 +297,9 @@ impl Egress {
 }
 
 /// Applies an entry, and returns what it has changed.
-fn follow(state: &mut State, lsn: u64, event: Event, planted: Planted) -> Vec<(u32, u64, What)> {
+fn follow(state: &mut State, lsn: u64, entry: Entry, planted: Planted) -> Vec<(u32, u64, What)> {
     let version = |state: &State, subgraph: u32| state.subgraphs.get(&subgraph).map(|it| it.head.version);
-    match event {
+    match entry.event {
         Event::Changed(subgraph, change) => {
             let ends: BTreeSet<(u32, u32)> = change.edits.iter().map(|edit| (edit.from, edit.to)).collect();
             let before = version(state, subgraph);
@@ -311,18 +313,20 @@ fn follow(state: &mut State, lsn: u64, event: Event, planted: Planted) -> Vec<(u
         }
         Event::Recovered(outage) => {
             let before = state.outage;
-            state.apply(lsn, Event::Recovered(outage), planted);
-            let decayed = |(subgraph, it): (&u32, &Subgraph)| (*subgraph, it.head.version, What::Decayed(outage));
+            // Consumers round `Decayed` down. For any other rule they must fetch the weights.
+            let what = if entry.rounding == Rounding::Down { What::Decayed(outage) } else { What::Stands };
+            state.apply_entry(lsn, entry, planted);
+            let decayed = |(subgraph, it): (&u32, &Subgraph)| (*subgraph, it.head.version, what.clone());
             if before == state.outage { Vec::new() } else { state.subgraphs.iter().map(decayed).collect() }
         }
         Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) => {
             let before = version(state, subgraph);
-            state.apply(lsn, event, planted);
+            state.apply_entry(lsn, entry, planted);
             let after = version(state, subgraph).filter(|_| before.is_none());
             after.map(|version| (subgraph, version, What::Stands)).into_iter().collect()
         }
-        event => {
-            state.apply(lsn, event, planted);
+        _ => {
+            state.apply_entry(lsn, entry, planted);
             Vec::new()
         }
     }
@@ -331,10 +335,10 @@ fn follow(state: &mut State, lsn: u64, event: Event, planted: Planted) -> Vec<(u
 #[cfg(test)]
 mod tests {
     use super::follow;
+    use crate::entry::Entry;
     use crate::event::{Change, Edit, Event, Outage, Weight};
     use crate::graph::Edge;
     use crate::hubs::message::What;
-    use crate::locator::HOST_TIMEOUT_MAX;
     use crate::planted::Planted;
     use crate::state::State;
 
@@ -342,9 +346,9 @@ mod tests {
     fn each_version_is_told_once() {
         let mut state = State::default();
         let mut lsn = 0;
-        let mut next = |event| {
+        let mut next = |event: Event| {
             lsn += 1;
-            follow(&mut state, lsn, event, Planted::default())
+            follow(&mut state, lsn, event.into(), Planted::default())
         };
         assert_eq!(next(Event::Founded { subgraph: 7, window: 9 }), [(7, 0, What::Stands)]);
         let edits = [2, 3].map(|weight| Edit { from: 1, to: 2, weight: Weight::Add(weight) }).to_vec();
@@ -356,5 +360,13 @@ mod tests {
         assert_eq!(next(Event::Recovered(outage)), []);
         assert_eq!(next(Event::Founded { subgraph: 7, window: 9 }), []);
         assert_eq!(next(Event::Left(7, 1)), []);
+    }
+
+    #[test]
+    fn consumers_refetch_after_stochastic_decay() {
+        let mut state = State::default();
+        state.apply(1, Event::Founded { subgraph: 7, window: 9 }, Planted::default());
+        let entry = Entry::recovered(Outage { epoch: 2, lost_ms: 0, back_ms: 3_000 });
+        assert_eq!(follow(&mut state, 2, entry, Planted::default()), [(7, 1, What::Stands)]);
     }
 }

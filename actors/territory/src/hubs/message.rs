@@ -19,7 +19,7 @@ pub struct Record {
 pub enum What {
     /// These edges have new weights; 0 if there is no edge any more.
     Changed(Vec<Edge>),
-    /// All weights have decayed.
+    /// All weights have decayed by [`Outage::decayed`]. Outages of [version 2](crate::entry) are published as [`What::Stands`].
     Decayed(Outage),
     /// The subgraph has this version. What led to it is published elsewhere, or was not.
     Stands,

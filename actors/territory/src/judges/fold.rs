@@ -1,8 +1,10 @@
 //! Folds the logs of all territories once more, in the simplest way.
 
-use crate::event::{Change, Edit, Outage};
+use super::decay::Decay;
+use crate::event::{Change, Edit, Weight};
 use crate::fact::Fact;
 use crate::graph::Edge;
+use contract::{Observed, Value};
 use std::collections::BTreeMap;
 
 /// What the logs say that hosts have stated.
@@ -64,7 +66,11 @@ impl Line {
         }
         for Edit { from, to, weight } in edits {
             let before = self.edges.get(&(from, to)).copied().unwrap_or(0);
-            self.set((from, to), weight.after(before));
+            let after = match weight {
+                Weight::Add(more) => before.saturating_add(more),
+                Weight::Set(weight) => weight,
+            };
+            self.set((from, to), after);
         }
         self.version += 1;
         self.done.insert(id, self.version);
@@ -82,7 +88,19 @@ impl Logs {
     ///
     /// # Errors
     /// If no log can say that.
+    pub fn observe(&mut self, fact: &Fact, seen: &Observed) -> Result<(), Fault> {
+        self.fold(fact, matches!(seen.mark.get("stochastic"), Some(Value::Flag(true))))
+    }
+
+    /// Like [`Logs::observe`], for logs whose outages all have the current [version](crate::entry), as in any simulated run.
+    ///
+    /// # Errors
+    /// If no log can say that.
     pub fn see(&mut self, fact: &Fact) -> Result<(), Fault> {
+        self.fold(fact, true)
+    }
+
+    fn fold(&mut self, fact: &Fact, is_stochastic: bool) -> Result<(), Fault> {
         let Some((territory, lsn)) = fact.entry() else { return Ok(()) };
         if !self.is_next(territory, lsn)? {
             return Ok(());
@@ -100,7 +118,9 @@ impl Logs {
                     line.change(at, Change { id, since, edits: edits.clone(), step: None });
                 }
             }
-            Fact::Recovered { epoch, lasted, .. } => self.recover(at, epoch, lasted),
+            Fact::Recovered { epoch, lasted, .. } => {
+                self.recover(at, Decay { epoch, lasted_ms: lasted, is_stochastic })
+            }
             Fact::Left { subgraph, epoch, .. } => {
                 let line = self.lines.get_mut(&subgraph).filter(|line| line.owner == Some(territory));
                 if let Some(line) = line.filter(|line| line.moved < epoch) {
@@ -124,16 +144,15 @@ impl Logs {
     }
 
     /// Lets the weights of a territory decay, once for each outage.
-    fn recover(&mut self, at: (u32, u64), epoch: u64, lasted: u64) {
+    fn recover(&mut self, at: (u32, u64), decay: Decay) {
         let known = self.lasts.entry(at.0).or_default();
-        if known.1 >= epoch {
+        if known.1 >= decay.epoch {
             return;
         }
-        known.1 = epoch;
-        let outage = Outage { epoch, lost_ms: 0, back_ms: i64::try_from(lasted).unwrap_or(i64::MAX) };
+        known.1 = decay.epoch;
         for line in self.lines.values_mut().filter(|line| line.owner == Some(at.0)) {
             for (ends, weight) in line.edges.clone() {
-                line.set(ends, outage.decayed(weight));
+                line.set(ends, decay.weight(ends, weight));
             }
             line.version += 1;
             line.note(at, "R2");

@@ -89,7 +89,7 @@ impl Judge for Hubs {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         // The judge `territories` says what is wrong with the logs themselves.
-        _ = self.logs.see(&fact);
+        _ = self.logs.observe(&fact, seen);
         match fact {
             Fact::Told { subgraph, id } => {
                 let version = self.logs.lines.get(&subgraph).and_then(|line| line.done.get(&id)).copied();

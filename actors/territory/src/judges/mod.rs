@@ -3,6 +3,7 @@
 use component::judge;
 use component::oracle::OracleKind;
 
+mod decay;
 pub mod fold;
 pub mod growths;
 pub mod hubs;

@@ -23,9 +23,9 @@ impl Judge for Shadows {
         matches!(fact, Fact::Shadowed { .. } | Fact::Appraised { .. })
     }
 
-    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         // The judge `territories` says what is wrong with the logs themselves.
-        _ = self.0.see(&fact);
+        _ = self.0.observe(&fact, seen);
         match fact {
             Fact::Shadowed { territory, lsn, subgraph, version, digest } => {
                 let states = self.0.lines.get(&subgraph).map(|line| &line.states);

@@ -49,8 +49,8 @@ impl Judge for Territories {
         matches!(fact, Fact::Holds { .. } | Fact::Told { .. } | Fact::Seen { .. })
     }
 
-    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
-        self.logs.see(&fact).map_err(|(invariant, shape, facts)| Self::broken(invariant, shape, facts))?;
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        self.logs.observe(&fact, seen).map_err(|(invariant, shape, facts)| Self::broken(invariant, shape, facts))?;
         match fact {
             Fact::Holds { territory, lsn, subgraph, version, digest } => {
                 self.compare((territory, lsn), subgraph, version, digest)?;

@@ -88,7 +88,7 @@ impl Judge for Topology {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         // The judge `territories` says what is wrong with the logs themselves.
-        _ = self.logs.see(&fact);
+        _ = self.logs.observe(&fact, seen);
         if let Some((territory, lsn)) = fact.entry() {
             let last = self.lasts.entry(territory).or_default();
             *last = lsn.max(*last);

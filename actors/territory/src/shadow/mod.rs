@@ -263,10 +263,10 @@ impl Shadow {
                 self.on_event(lane, event, ctx)?;
             }
         } else {
-            for (lsn, event) in self.follower.hear_log(answer, ctx)? {
-                ctx.state(Fact::of(self.config.territory, lsn, &event));
-                let changed = if let Event::Changed(subgraph, _) = event { Some(subgraph) } else { None };
-                self.follower.state.apply(lsn, event, self.config.planted);
+            for (lsn, entry) in self.follower.hear_entries(answer, ctx)? {
+                ctx.mark(entry.mark(self.config.territory, lsn));
+                let changed = if let Event::Changed(subgraph, _) = entry.event { Some(subgraph) } else { None };
+                self.follower.state.apply_entry(lsn, entry, self.config.planted);
                 changed.into_iter().for_each(|subgraph| self.tell_state(subgraph, ctx));
             }
         }

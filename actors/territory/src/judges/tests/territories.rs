@@ -59,6 +59,17 @@ fn an_outage_counts_once() {
 }
 
 #[test]
+fn only_an_old_entry_lets_a_millisecond_cost_a_whole_unit_of_weight() {
+    let outage = "host0 territory.recovered territory=0 lsn=3 epoch=2 lasted=1";
+    let holds =
+        |weight| format!("host0 territory.holds territory=0 lsn=3 subgraph=7 version=2 digest={}", one_edge(weight));
+    territories(&format!("{outage} stochastic=true\n{}", holds(60)));
+    territories(&format!("{outage} stochastic=true\n{}    <- R2", holds(59)));
+    territories(&format!("{outage}\n{}", holds(59)));
+    territories(&format!("{outage}\n{}    <- R2", holds(60)));
+}
+
+#[test]
 fn a_host_reads_the_log_before_it_serves() {
     territories(
         "

@@ -1,0 +1,30 @@
+//! The specification of decay. It shares no code with the hosts, so that a mistake in their rule shows as a difference.
+
+/// An outage, as a host has reported it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Decay {
+    pub epoch: u64,
+    pub lasted_ms: u64,
+    /// False for entries of version 1, which round down.
+    pub is_stochastic: bool,
+}
+
+impl Decay {
+    /// The weight times `1 min / (1 min + outage)`. A fraction of `n / d` rounds up for `n` of the `d` possible draws.
+    pub fn weight(self, (from, to): (u32, u32), before: u32) -> u32 {
+        let lasted = self.lasted_ms.min(1 << 30);
+        let (numerator, denominator) = (u64::from(before) * 60_000, 60_000 + lasted);
+        let inputs = [self.epoch, lasted, (u64::from(from) << 32) + u64::from(to)];
+        let draw = inputs.iter().fold(0, |hash, input| splitmix64(hash ^ input)) % denominator;
+        let rounds_up = self.is_stochastic && denominator - draw <= numerator % denominator;
+        (numerator / denominator) as u32 + u32::from(rounds_up)
+    }
+}
+
+fn splitmix64(seed: u64) -> u64 {
+    let mut bits = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    for (shift, factor) in [(30, 0xbf58_476d_1ce4_e5b9), (27, 0x94d0_49bb_1331_11eb), (31, 1)] {
+        bits = (bits ^ (bits >> shift)).wrapping_mul(factor);
+    }
+    bits
+}
