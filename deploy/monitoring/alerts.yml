@@ -43,6 +43,10 @@ groups:
         expr: increase(bookie_damaged_total[1h]) > 0 or increase(dss_objects_damaged_total[1h]) > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has found damaged data. Replace its disk." }
+      - alert: SnapshotsLost
+        expr: increase(territory_snapshots_lost_total[1h]) > 0
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} found a snapshot lost. Keep it running until `snapshot verify` passes." }
       - alert: RecordsPileUp
         expr: min_over_time(edge_records[10m]) > 0 and increase(edge_deliveries_total[10m]) == 0
         for: 1m

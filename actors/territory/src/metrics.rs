@@ -16,6 +16,11 @@ pub const METRICS: &[Role] = &[
                 &[("territory.recovery", "replay_ms")],
             ),
             count("territory_gone", "times that it has lost one to another host", &["territory.gone"]),
+            count(
+                "territory_snapshots_lost",
+                "audits that found a snapshot missing or damaged",
+                &["dss.snapshot_lost"],
+            ),
         ],
     },
     Role {

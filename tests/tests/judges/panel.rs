@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 37] = [
+const NAMES: [&str; 38] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -20,6 +20,7 @@ const NAMES: [&str; 37] = [
     "policies",
     "shadows",
     "topology",
+    "recoverable",
     "intakes",
     "locks",
     "files",

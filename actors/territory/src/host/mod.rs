@@ -7,6 +7,7 @@
 //!      +------- another order, or another host has the log now -----------------------------+
 //! ```
 
+mod auditing;
 mod growing;
 mod moving;
 mod reading;
@@ -126,6 +127,7 @@ struct Seat {
     upload: Option<Box<Upload<Capture>>>,
     covered: [u64; 2],
     saved: u64,
+    auditor: auditing::Auditor,
     /// When the steps of its recovery ended; the first one is its start.
     steps: Vec<Time>,
     /// The LSN and the outage epoch when the host began to serve.
@@ -170,7 +172,7 @@ enum Phase {
 impl Service for Host {
     type Config = Config;
     type Heard = Heard;
-    /// The end of a pause.
+    /// The end of a pause, or time for an audit.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -245,8 +247,7 @@ impl Service for Host {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(seat) = &mut self.seat {
-            seat.load(ctx);
-            seat.save(ctx);
+            seat.on_timer(ctx);
         }
         Ok(())
     }
@@ -350,6 +351,7 @@ impl Seat {
             upload: None,
             covered: [0; 2],
             saved: 0,
+            auditor: auditing::Auditor::default(),
             steps: vec![ctx.now()],
             began: (0, 0),
             calls: BTreeMap::new(),
@@ -467,6 +469,7 @@ impl Seat {
                     }
                     self.rise(ctx);
                     self.obey(ctx);
+                    self.audit(ctx);
                 }
                 client::Event::Replaced | client::Event::Trimmed(_) => return Ok(false),
                 client::Event::TooLong(entry) => self.give_up(&entry, ctx)?,

@@ -5,7 +5,7 @@ use crate::loading::{Loaded, Loading};
 use crate::planted::Defect;
 use crate::state::State;
 use component::Ctx;
-use contract::Halt;
+use contract::{Halt, mark};
 use dss::access::Reply;
 use dss::upload::{self, Source, Upload};
 use rls::message::Holder;
@@ -70,25 +70,30 @@ impl Seat {
                 Some(upload::Ended::Committed(lsn)) => {
                     self.upload = None;
                     self.covered = [self.covered[1], lsn];
-                    self.release(ctx);
+                    (self.auditor.replace_after, self.auditor.owes_release) = (None, true);
+                    self.audit(ctx);
                 }
                 Some(upload::Ended::GivenUp) => {
                     (self.upload, self.saved) = (None, self.covered[1]);
+                    self.auditor.is_backing_off = true;
                     ctx.set_timer_about((), self.config.again_after);
                 }
             }
+        } else {
+            self.on_audit(reply, ctx);
         }
         Ok(())
     }
 
     /// Frees the log up to the snapshot before the last one, which a recovery uses if the last one is damaged, and up to what
     /// the destinations of subgraphs still need.
-    fn release(&mut self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn release(&mut self, fallback: u64, ctx: &mut Ctx<'_, Host>) {
         let mine = self.duty.moves.iter().filter(|it| it.from == self.duty.territory);
         let copies = self.copies.values().map(|copy| copy.lsn);
         let others = mine.map(|it| it.acknowledged).chain(copies).min();
         let others = others.filter(|_| !self.config.planted.has(Defect::P38)).unwrap_or(u64::MAX);
-        let needed = others.min(self.covered[0]);
+        let needed = others.min(self.covered[0]).min(fallback);
+        ctx.mark(mark!("territory.log_released", territory = name(self.duty.territory), lsn = needed));
         let egress = if self.config.published { &[][..] } else { &[Holder::Egress] };
         let holders = [&[Holder::Snapshot, Holder::Proxies], egress].concat();
         self.log.release(&holders, needed + 1, ctx);
@@ -100,9 +105,11 @@ impl Seat {
         // The manager's entry about the outage comes first.
         let is_recovered = self.duty.epoch == 1 || self.duty.epoch <= self.state.outage;
         let is_first = self.saved < self.began.0.max(1);
-        let is_due = is_first || self.state.lsn >= self.saved + self.config.snapshot_entries;
+        let is_replacement = self.auditor.replace_after.is_some_and(|lost| self.state.lsn > lost);
+        let is_due = is_first || is_replacement || self.state.lsn >= self.saved + self.config.snapshot_entries;
         if self.upload.is_some()
-            || ctx.timer_is_set(())
+            || self.auditor.running.is_some()
+            || self.auditor.is_backing_off
             || !is_complete
             || !is_recovered
             || !is_due

@@ -9,6 +9,7 @@ pub mod growths;
 pub mod hubs;
 pub mod managers;
 pub mod policies;
+mod recoverable;
 pub mod shadows;
 pub mod territories;
 #[cfg(test)]
@@ -25,5 +26,6 @@ pub fn judges() -> Vec<OracleKind> {
         judge::<policies::Policies>(),
         judge::<shadows::Shadows>(),
         judge::<topology::Topology>(),
+        judge::<recoverable::Recoverable>(),
     ]
 }

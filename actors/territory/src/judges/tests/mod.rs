@@ -3,6 +3,7 @@
 mod growths;
 mod hubs;
 mod managers;
+mod recoverable;
 mod shadows;
 mod territories;
 mod topology;
