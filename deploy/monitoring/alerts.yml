@@ -47,6 +47,11 @@ groups:
         expr: increase(territory_snapshots_lost_total[1h]) > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} found a snapshot lost. Keep it running until `snapshot verify` passes." }
+      - alert: LogUnderReplicated
+        expr: rls_under_replicated_logs > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} sees records with too few copies. Take no bookie away; run `stormproof log copies`." }
       - alert: RecordsPileUp
         expr: min_over_time(edge_records[10m]) > 0 and increase(edge_deliveries_total[10m]) == 0
         for: 1m

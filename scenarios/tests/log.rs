@@ -58,6 +58,30 @@ fn commands_append_read_trim_and_show_a_log() {
     assert!(error.0 == Some(5) && error.1.contains(&format!("begins with LSN {first}")), "{error:?}");
 }
 
+#[test]
+fn an_idle_log_survives_the_replacement_of_every_bookie() {
+    let bookies = &STRUCK[..3];
+    let settings = "[settings.rls]\nledger_records = 100\npatience = \"300ms\"\nlook_every = \"50ms\"\n";
+    let setup = Running::start("log-replace", &[&["rcs-0", "rls-0"], bookies].concat(), settings);
+    // A closed ledger, and an open one that is too long to be carried over.
+    setup.feed(&["log", "append"], &"closed\n".repeat(100), 0);
+    setup.feed(&["log", "append"], &"open\n".repeat(90), 0);
+    let records = setup.check(&["log", "read"], 0);
+    for bookie in bookies {
+        let verdict = setup.check(&["log", "copies", "--wait", "--deadline", "60"], 0);
+        assert_eq!(verdict, "every record has 3 copies: one bookie may be replaced now\n");
+        setup.check(&["cluster", "kill", "rls-0", bookie], 0);
+        std::fs::remove_dir_all(setup.folder.join("data").join(bookie)).unwrap();
+        setup.check(&["cluster", "up", bookie], 0);
+        let report: serde_json::Value = serde_json::from_str(&setup.check(&["log", "copies", "--json"], 1)).unwrap();
+        let (shortfall, others) = (&report["under_replicated"][0], bookies.iter().filter(|other| *other != bookie));
+        assert_eq!(shortfall["first"], 1, "{report}");
+        assert_eq!(shortfall["bookies"], serde_json::json!(others.collect::<Vec<_>>()));
+        setup.check(&["cluster", "up", "rls-0"], 0);
+    }
+    assert_eq!(setup.check(&["log", "read"], 0), records);
+}
+
 fn log(setup: &Running) -> Log {
     Log::new(&logbook::Cluster::read(setup.folder.join("cluster.toml")).unwrap(), 0, PATIENCE).unwrap()
 }

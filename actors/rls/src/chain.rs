@@ -105,6 +105,16 @@ impl Ledger {
 }
 
 impl Chain {
+    /// The key of a log's list in the routing service.
+    pub(crate) fn key(log: u32) -> Blob {
+        format!("logs/{log}").into_bytes().into()
+    }
+
+    /// Reads a value of the routing service; `None` if it is no valid list.
+    pub fn decode(value: &[u8]) -> Option<Chain> {
+        codec::decode(value).ok().filter(Chain::is_sound)
+    }
+
     /// Whether ledgers have fragments, and fragments enough bookies.
     fn is_sound(&self) -> bool {
         let enough = |ledger: &Ledger| ledger.fragments.iter().all(|part| part.ensemble.len() >= ledger.quorum.max(1));
@@ -166,7 +176,7 @@ impl Chain {
     /// The transaction that writes this list, if the one of `revision` is still there; 0 for none. `None` if the list is
     /// too long.
     pub fn replace(&self, log: u32, revision: u64) -> Option<Transaction> {
-        let key: Blob = format!("logs/{log}").into_bytes().into();
+        let key = Chain::key(log);
         let value = codec::encode(self).ok()?.into();
         let (target, relation) = (Target::Modified(revision), Relation::Equal);
         Some(Transaction {
@@ -193,10 +203,7 @@ impl Swap {
         match &steps[..] {
             [StepDone::Put] if *held => Some(Swap::Made(*revision)),
             [StepDone::Range(range)] => match range.rows.first() {
-                Some(row) => {
-                    let chain: Chain = codec::decode(&row.value).ok()?;
-                    chain.is_sound().then_some(Swap::Lost(chain, row.modified))
-                }
+                Some(row) => Some(Swap::Lost(Chain::decode(&row.value)?, row.modified)),
                 None => Some(Swap::Lost(Chain::default(), 0)),
             },
             _ => None,

@@ -296,8 +296,8 @@ impl Client {
         self.send(epoch, ctx);
     }
 
-    /// Sends what is waiting. If there is nothing, looks after the log from time to time: records with too few copies are
-    /// only copied while a process has the log.
+    /// Sends what is waiting. If there is nothing, looks after the log from time to time, so that it is open for
+    /// the next append.
     fn send<S: Owner>(&mut self, epoch: u64, ctx: &mut Ctx<'_, S>) {
         if self.queue.is_empty() {
             self.state = State::Ready { epoch };

@@ -1,6 +1,7 @@
 //! The metrics of running bookies and logs.
 
-use component::metrics::{Role, count, last, spread};
+use component::metrics::{Level, Role, count, last, level, spread};
+use std::collections::BTreeSet;
 
 /// The metrics, by role.
 pub const METRICS: &[Role] = &[
@@ -26,7 +27,35 @@ pub const METRICS: &[Role] = &[
             ),
             count("rls_ensembles", "times that new records went to other bookies", &["rls.ensemble_changed"]),
             count("rls_copied", "batches of records that were copied again", &["rls.copied"]),
+            level("rls_under_replicated_logs", "logs with records on too few working bookies", || {
+                logs_between("rls.redundancy_lost", "rls.redundancy_restored")
+            }),
             count("rls_trimmed", "times that a log was trimmed", &["rls.trimmed"]),
         ],
     },
 ];
+
+/// Counts the logs that have had a mark of the kind `on`, and none of the kind `off` since.
+fn logs_between(on: &'static str, off: &'static str) -> Level {
+    let mut logs = BTreeSet::new();
+    Box::new(move |mark| {
+        if mark.kind == on {
+            logs.insert(mark.number("log")?);
+        } else if mark.kind == off {
+            logs.remove(&mark.number("log")?);
+        }
+        Some(logs.len() as u64)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use contract::mark;
+
+    #[test]
+    fn a_log_that_recovers_does_not_hide_another() {
+        let mut level = super::logs_between("on", "off");
+        let (on, off) = (|log: u32| mark!("on", log = log), |log: u32| mark!("off", log = log));
+        assert_eq!([on(0), on(1), on(1), off(0), off(1)].map(|mark| level(&mark)), [1, 2, 2, 1, 0].map(Some));
+    }
+}

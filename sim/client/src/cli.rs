@@ -98,11 +98,13 @@ impl Common {
         if cluster.role("manager").is_err() && cluster.role("territory").is_err() {
             return Ok(0);
         }
-        let setting = || {
-            let file: toml::Table = std::fs::read_to_string(&self.cluster).ok()?.parse().ok()?;
-            u32::try_from(file.get("settings")?.get("manager")?.get("territories")?.as_integer()?).ok()
-        };
-        Ok(setting().unwrap_or(DEFAULT_TERRITORIES))
+        Ok(self.count_setting("manager", "territories").unwrap_or(DEFAULT_TERRITORIES))
+    }
+
+    /// A role's setting, if the cluster file gives a number for it.
+    pub fn count_setting(&self, role: &str, name: &str) -> Option<u32> {
+        let file: toml::Table = std::fs::read_to_string(&self.cluster).ok()?.parse().ok()?;
+        u32::try_from(file.get("settings")?.get(role)?.get(name)?.as_integer()?).ok()
     }
 
     /// How long a request is tried.

@@ -2,7 +2,8 @@
 //!
 //! - **Q1** A disk has everything that it had before, unless the log no longer needs it. A bookie that lost data must
 //!   say so, by a new disk id: otherwise "it was never here" would be a lie, and a recovery would believe it.
-//! - Once healed, all records of the log's list have enough copies, or as many as there are bookies that work.
+//! - Once healed, all records of the log's list have enough copies, or as many as there are bookies that work. The last
+//!   fragment may hold uncommitted records, so there this covers those that had all their copies when a disk was lost.
 //!
 //! Bookies report what they have written, and their next start reports what it found. The list of ledgers is reported by
 //! whoever changed it.
@@ -65,6 +66,8 @@ pub struct Copies {
     /// the log counts them too if it works.
     excused: BTreeSet<ProcessId>,
     lists: BTreeMap<u32, List>,
+    /// Records that were fully replicated until a disk was lost.
+    degraded: BTreeSet<(LedgerId, u64)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,6 +90,12 @@ fn records(has: &[Stretch]) -> impl Iterator<Item = (LedgerId, u64)> + '_ {
     has.iter().flat_map(|part| (part.from..part.until).map(|lsn| (part.ledger, lsn)))
 }
 
+impl Copies {
+    fn count(&self, record: &(LedgerId, u64)) -> usize {
+        self.bookies.values().filter(|bookie| bookie.records.contains(record)).count()
+    }
+}
+
 impl Judge for Copies {
     type Fact = Fact;
     const NAME: &'static str = "copies";
@@ -99,6 +108,11 @@ impl Judge for Copies {
             Fact::Found { disk, has } => {
                 let found = Bookie { disk, records: records(&has).collect() };
                 let before = self.bookies.insert(seen.process, found.clone()).unwrap_or_default();
+                for lost @ (ledger, _) in before.records.difference(&found.records) {
+                    if self.lists.get(&ledger.log).is_some_and(|list| self.count(lost) + 1 >= list.copies) {
+                        self.degraded.insert(*lost);
+                    }
+                }
                 let missing = before.records.difference(&found.records).next().filter(|_| before.disk == disk);
                 let Some((ledger, lsn)) = missing else { return Ok(()) };
                 let facts = format!("disk {disk} had LSN {lsn} of ledger {ledger:?}, and its bookie starts without it");
@@ -115,7 +129,9 @@ impl Judge for Copies {
             }
             Fact::Dropped { start } => {
                 let bookie = self.bookies.entry(seen.process).or_default();
-                bookie.records.retain(|(ledger, _)| ledger.log != start.log || *ledger >= start);
+                let is_needed = |(ledger, _): &(LedgerId, u64)| ledger.log != start.log || *ledger >= start;
+                bookie.records.retain(is_needed);
+                self.degraded.retain(is_needed);
                 Ok(())
             }
             Fact::Listed { log, revision, copies, parts } => {
@@ -132,10 +148,10 @@ impl Judge for Copies {
             let working = self.bookies.keys().filter(|process| !self.excused.contains(process));
             let copies = list.copies.min(working.count());
             let ended = list.parts.iter().filter(|part| part.until < u64::MAX);
-            let few = |record: &(LedgerId, u64)| {
-                self.bookies.values().filter(|bookie| bookie.records.contains(record)).count() < copies
-            };
-            let (ledger, lsn) = ended.flat_map(|part| records(std::slice::from_ref(part))).find(few)?;
+            let last = list.parts.last()?;
+            let degraded = self.degraded.range((last.ledger, last.from)..=(last.ledger, u64::MAX)).copied();
+            let mut due = ended.flat_map(|part| records(std::slice::from_ref(part))).chain(degraded);
+            let (ledger, lsn) = due.find(|record| self.count(record) < copies)?;
             Some(format!("LSN {lsn} of ledger {ledger:?} has less than {copies} copies"))
         })
     }

@@ -1,13 +1,13 @@
 //! Looks for records with too few copies, and copies them again.
 //!
 //! A record is committed with [`crate::chain::Ledger::quorum`] copies, and a bookie may lose its disk or never come
-//! back. So the owner of a log checks each fragment that has ended, bookie by bookie, and copies what one lacks. If a
+//! back. So a log's process checks each fragment that has ended, bookie by bookie, and copies what one lacks. If a
 //! bookie is lost, another one gets all records of the fragment first, and only then takes its place in the list.
 //!
 //! A bookie never forgets a record without drawing a new disk id, so each member of a fragment is checked once.
 
-use super::TerritoryLog;
 use super::reading::{Fetch, Target};
+use super::{Phase, TerritoryLog};
 use crate::chain::{Member, Stretch};
 use crate::message::{BookieReply, BookieRequest, Record};
 use component::Ctx;
@@ -21,6 +21,8 @@ pub struct Audit {
     whole: BTreeSet<(Stretch, Member)>,
     /// The bookie that is being checked, or gets records, and the question to it.
     job: Option<Job>,
+    /// Fragments that no bookie could supply in this pass. They must not hold up the repair of later ones.
+    skipped: BTreeSet<Stretch>,
     /// Something may have changed since everything was found in order.
     pub is_due: bool,
 }
@@ -38,10 +40,10 @@ impl Audit {
         self.whole.retain(|(part, _)| part.until > start);
     }
 
-    /// Ends the job if its records cannot be fetched. The next look at the bookies starts it again.
+    /// Ends the job if its records cannot be fetched. The next pass over the fragments starts it again.
     pub fn stop_if(&mut self, target: Target) {
         if matches!(target, Target::Copy(_)) {
-            (self.job, self.is_due) = (None, false);
+            self.skipped.extend(self.job.take().map(|job| job.part));
         }
     }
 }
@@ -53,6 +55,9 @@ impl TerritoryLog {
             return;
         }
         for (part, ensemble) in self.chain.stretches().into_iter().filter(|(part, _)| part.until < u64::MAX) {
+            if self.audit.skipped.contains(&part) {
+                continue;
+            }
             let keeps = |member| !self.bookies.is_lost(member, ctx.now(), self.config.lost_after);
             let size = (ensemble.len(), self.config.quorums().1.max(ensemble.len()));
             let better = self.bookies.choose(ensemble, keeps, size, part.from);
@@ -62,13 +67,32 @@ impl TerritoryLog {
                 return self.check(part, member, ctx);
             }
             if let Some(better) = better.filter(|better| !better.iter().any(|member| lacking(&member))) {
+                if matches!(self.phase, Phase::Closed) {
+                    self.standby.must_change_list = true;
+                    break;
+                }
                 ctx.mark(mark!("rls.bookie_replaced"));
                 let mut chain = self.chain.clone();
                 chain.move_to(part, &better);
                 return self.change_list(chain, ctx);
             }
         }
+        self.audit.skipped.clear();
         self.audit.is_due = false;
+    }
+
+    /// Tells the operator when the number of fragments with too few working bookies has changed.
+    pub(super) fn report_redundancy(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let (log, wanted) = (self.territory, self.config.quorums().1);
+        let working = |ensemble: &[Member]| ensemble.iter().filter(|member| self.bookies.is_up(**member)).count();
+        let all = self.chain.ledgers.iter().flat_map(|ledger| &ledger.fragments);
+        let fragments = all.filter(|fragment| working(&fragment.ensemble) < wanted).count();
+        if std::mem::replace(&mut self.under_replicated, fragments) != fragments {
+            ctx.mark(match fragments {
+                0 => mark!("rls.redundancy_restored", log = log),
+                _ => mark!("rls.redundancy_lost", log = log, fragments = fragments),
+            });
+        }
     }
 
     fn check(&mut self, part: Stretch, member: Member, ctx: &mut Ctx<'_, Self>) {

@@ -42,7 +42,8 @@ impl Service for Lists {
     }
 
     fn hear(&mut self, Ask { call, question }: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let rcs::message::Ask::Do { id, operation } = question else { panic!("a log only writes") };
+        // A standby's read gets no reply: its rounds would multiply the states.
+        let rcs::message::Ask::Do { id, operation } = question else { return Ok(()) };
         let applied = self.store.apply(self.store.applied() + 1, &Command::Client { id, operation });
         call.answer(applied.answer.unwrap(), ctx);
         Ok(())

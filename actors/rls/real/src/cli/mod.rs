@@ -1,6 +1,7 @@
 //! `stormproof log`: the commands, their flags and their help.
 
 mod append;
+mod copies;
 mod show;
 
 use crate::{Error, Holder, Log};
@@ -16,7 +17,8 @@ pub const NAME: &str = "log";
 pub const ABOUT: &str = "Appends to territories' logs of a running cluster, reads them and trims them.";
 
 const EXIT_CODES: &str = "Exit codes:
-  0 done · 2 usage, or no such cluster · 3 not available: nothing was changed
+  0 done · 1 `copies`: no bookie may be replaced now
+  2 usage, or no such cluster · 3 not available: nothing was changed
   4 it is unknown whether a record was appended
   5 refused: too long, trimmed, in use by a graph, or another program has opened the log
   7 standard output could not be written";
@@ -48,6 +50,21 @@ Records are removed when none of the holders needs them, a whole ledger at a tim
     /// Shows for each log who serves it, which records it has, and which bookies get new ones.
     #[command(after_help = "Examples:\n  stormproof log status\n  stormproof log status --cluster prod.toml --json")]
     Status(Common),
+    /// Lists under-replicated records, and says whether a bookie may be replaced now.
+    #[command(after_help = "Examples:
+  stormproof log copies
+  stormproof log copies --wait --deadline 600 && stormproof cluster kill bookie-1
+It asks the bookies about all logs, and changes nothing. The exit code is 0 if any one bookie may be replaced, and 1 if not.")]
+    Copies(CopiesArgs),
+}
+
+#[derive(Args)]
+struct CopiesArgs {
+    /// Waits until every record has all its copies, at most until the deadline.
+    #[arg(long)]
+    wait: bool,
+    #[command(flatten)]
+    common: Common,
 }
 
 #[derive(Args)]
@@ -125,6 +142,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Ok(Command::Tail(args)) => args.which.common.run(show::tail(&args)),
         Ok(Command::Trim(args)) => args.which.common.run(trim(&args)),
         Ok(Command::Status(common)) => common.run(show::status(&common)),
+        Ok(Command::Copies(args)) => args.common.run(copies::run(&args)),
         Err(code) => code,
     }
 }

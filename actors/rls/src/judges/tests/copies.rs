@@ -57,3 +57,21 @@ fn ended_ledgers_get_all_their_copies_on_bookies_that_work() {
         finish",
     );
 }
+
+#[test]
+fn the_last_fragment_gets_back_the_copies_of_a_lost_disk() {
+    copies(
+        "
+        bookie1 rls.found disk=1 has=[[0 1 0 1 3]]
+        bookie2 rls.found disk=2 has=[[0 1 0 1 3]]
+        # LSN 3 was never committed.
+        bookie3 rls.found disk=3 has=[[0 1 0 1 4]]
+        log rls.listed log=0 revision=5 copies=3 parts=[[0 1 0 1 18446744073709551615]]
+        pending nothing
+        bookie3#2 rls.found disk=4 has=[]
+        pending LSN 1
+        bookie3#2 rls.kept disk=4 has=[[0 1 0 1 3]]
+        pending nothing
+        finish",
+    );
+}
