@@ -2,4 +2,5 @@
 
 mod archives;
 mod locks;
+mod settings;
 mod writes;

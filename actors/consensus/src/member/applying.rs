@@ -1,11 +1,12 @@
 //! Applies committed entries to the store, and passes the results to waiting clients, watchers and oracles.
 
+use super::logged::{self, Logged};
 use super::serving::Serving;
 use super::{Member, Timer};
 use crate::raft::{Entry, Payload, Snapshot};
 use crate::rcs::message::Answer;
 use crate::rcs::store::{Applied, LeaseEvent, digest};
-use crate::rcs::{Command, Store};
+use crate::rcs::{Command, Limits, Store};
 use component::Ctx;
 use contract::{Halt, mark};
 use std::fmt::{Display, Write};
@@ -22,17 +23,17 @@ impl Serving {
 
     fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let (at, digest) = (entry.at, summary(entry));
-        let command =
+        let logged =
             match &entry.payload {
-                Payload::Command(bytes) => Some(Command::decode(bytes).map_err(|error| {
+                Payload::Command(bytes) => Some(logged::decode(bytes).map_err(|error| {
                     Halt::new(format!("entry {} is not a command of this version: {error}", at.index))
                 })?),
                 Payload::Noop | Payload::Configure(_) => None,
             };
         assert!(at.index == self.applied + 1, "entries are applied in order, each once");
         self.applied = at.index;
-        let what: &dyn Display = match (&command, &entry.payload) {
-            (Some(command), _) => command,
+        let what: &dyn Display = match (&logged, &entry.payload) {
+            (Some(logged), _) => &logged.command,
             (None, Payload::Configure(_)) => &"Configure",
             (None, _) => &"Noop",
         };
@@ -41,7 +42,11 @@ impl Serving {
         let _ = write!(name, "{what} (term {})", at.term);
         ctx.mark(mark!("log.committed", log = "rcs", index = at.index, digest = digest, entry = name));
         let waiting = self.proposals.remove(&at.index);
-        let Some(command) = command else { return Ok(()) };
+        let Some(Logged { limits, command }) = logged else { return Ok(()) };
+        match limits {
+            Some(limits) => self.set_limits(limits, ctx),
+            None => self.limits_unrecorded |= self.store.applied() == 0,
+        }
         let applied = self.store.apply(at.index, &command);
         self.state(&command, &applied, ctx);
         self.note_lease(&applied, ctx);
@@ -51,6 +56,14 @@ impl Serving {
             proposal.calls.into_iter().for_each(|call| call.answer(answer.clone(), ctx));
         }
         Ok(())
+    }
+
+    fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, Member>) {
+        if self.store.applied() > 0 && limits != *self.store.limits() {
+            let Limits { answer_bytes, history, sessions, .. } = limits;
+            ctx.mark(mark!("rcs.reconfigured", answer_bytes = answer_bytes, history = history, sessions = sessions));
+        }
+        self.store.set_limits(limits);
     }
 
     /// Reports to the oracles what the command did.
@@ -82,7 +95,7 @@ impl Serving {
 
     /// Replaces the store with the snapshot's state.
     pub(super) fn install(&mut self, snapshot: &Snapshot, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
-        let store = Store::from_pages(self.config.limits(), self.config.planted, &snapshot.pages)
+        let store = Store::restore(self.config.planted, &snapshot.pages)
             .map_err(|error| Halt::new(format!("a snapshot cannot be read: {error}")))?;
         assert!(store.revision() >= self.store.revision(), "a snapshot does not lead back");
         self.store = store;
@@ -93,7 +106,9 @@ impl Serving {
     }
 
     fn take_snapshot(&mut self) {
-        if self.applied >= self.core.snapshot_index() + self.config.snapshot_entries {
+        // A snapshot contains the limits, so the settings can be changed once there is one.
+        let unrecorded = std::mem::take(&mut self.limits_unrecorded);
+        if unrecorded || self.applied >= self.core.snapshot_index() + self.config.snapshot_entries {
             let pages = self.store.pages(self.config.tuning.page_bytes);
             self.core.snapshot_taken(self.applied, pages);
         }

@@ -15,6 +15,7 @@ pub mod founding;
 
 mod applying;
 mod disk;
+mod logged;
 mod serving;
 mod waiting;
 
@@ -52,7 +53,7 @@ component::config! {
 }
 
 impl Config {
-    /// Limits of the store; the same at all members of a cluster.
+    /// The limits that this member gives the store when it leads; see [`logged`].
     pub(super) fn limits(&self) -> Limits {
         let &Config { history, sessions, answer_bytes, .. } = self;
         let value_bytes = answer_bytes / 2;

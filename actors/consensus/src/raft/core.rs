@@ -4,7 +4,7 @@ use super::durable::Durable;
 use super::effect::{Effect, Io, Tuning};
 use super::leading::Leadership;
 use super::log::Log;
-use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Position, Snapshot};
+use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
 use crate::planted::Planted;
 use contract::{Blob, Duration, Time, mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -296,6 +296,11 @@ impl Raft {
     /// The last index that the newest snapshot covers.
     pub fn snapshot_index(&self) -> u64 {
         self.log.snapshot.meta.at.index
+    }
+
+    /// Whether any entry that it keeps is a command, committed or not.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.log.from(self.log.first()).any(|entry| matches!(entry.payload, Payload::Command(_)))
     }
 
     /// The configuration in force, committed or not.

@@ -1,7 +1,7 @@
 //! Limits on the size of requests, answers and stored data.
 //!
-//! Limits decide what the store answers and forgets, so they are part of its state: all replicas of a cluster use those
-//! that it was founded with. Sizes follow from the data alone: the bytes of keys and values, plus [`ITEM_BYTES`] for
+//! Limits decide what the store answers and forgets, so they are part of its state: snapshots contain them, and
+//! only log entries change them. Sizes follow from the data alone: the bytes of keys and values, plus [`ITEM_BYTES`] for
 //! each row, step or comparison, which covers its other fields.
 
 use super::message::{Compare, Keys, Operation, Refusal, Step, Target, Transaction};
@@ -59,7 +59,8 @@ impl Limits {
     /// Whether the limits are consistent: each row fits into an answer, and each request into an entry.
     pub fn are_sound(&self) -> bool {
         self.key_bytes > 0
-            && self.key_bytes + self.value_bytes + ITEM_BYTES <= self.answer_bytes.min(self.request_bytes)
+            && self.key_bytes.saturating_add(self.value_bytes).saturating_add(ITEM_BYTES)
+                <= self.answer_bytes.min(self.request_bytes)
             && self.answer_bytes.max(self.request_bytes) <= BYTES_MAX
             && (1..=1_024).contains(&self.steps)
             && self.history > 0

@@ -103,6 +103,9 @@ impl Service for Log {
         let logs = names.find(LOG, &mut ctx.disk())?;
         let snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
+        if let Some(snapshot) = &recovered.kept.snapshot {
+            check_pages(snapshot.pages.len(), config)?;
+        }
         state_what_was_found(&recovered.verdict, &recovered.kept, ctx);
         recovery::keep_evidence(&logs, &snapshots, &recovered, &mut ctx.disk())?;
         let kept = recovered.kept;
@@ -149,6 +152,9 @@ impl Service for Log {
             }
             Ask::Save { seq, .. } if seq <= session.done() => call.answer(Answer::Saved, ctx),
             Ask::Save { seq, task } if session.awaits(seq, self.config.window) => {
+                if let Task::Write(Write { snapshot: Some((_, pages)), .. }) = &task {
+                    check_pages(*pages as usize, &self.config)?;
+                }
                 session.add(seq, task, call);
                 return self.advance(ctx);
             }
@@ -164,6 +170,15 @@ impl Service for Log {
             Timer::Seal => self.seal(ctx),
         }
     }
+}
+
+/// Pages beyond the limit are dropped, so such a snapshot would block all later writes.
+fn check_pages(pages: usize, config: &Config) -> Result<(), Halt> {
+    let most = config.pages;
+    if pages <= most as usize {
+        return Ok(());
+    }
+    Err(Halt::new(format!("`wal_pages` is {most}, but the snapshot has {pages} pages: raise it to at least {pages}")))
 }
 
 /// The supervisor restarts the process, which then tries again.

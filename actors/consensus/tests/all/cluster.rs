@@ -1,6 +1,7 @@
 //! Whole clusters in the simulator, judged by the oracles: quiet, under random faults, and with planted defects.
 
 use contract::NodeId;
+use contract::plan::Site;
 use kit::Rig;
 
 fn rig(members: usize) -> Rig {
@@ -48,6 +49,20 @@ fn stormy_runs_break_nothing_and_converge_when_healed() {
 #[test]
 fn stormy_runs_of_five_members_break_nothing_and_converge_when_healed() {
     rig(5).storms(60, &[], &["wal.rot", "wal.disk_forgotten"]);
+}
+
+#[test]
+fn members_with_different_limits_stay_consistent() {
+    let mut rig = rig(3);
+    rig.roles[0].build = |site| {
+        let role = consensus::roles().remove(0);
+        let mut knobs = site.knobs.clone();
+        for knob in role.knobs.iter().filter(|knob| ["history", "sessions", "answer_bytes"].contains(&knob.name)) {
+            knobs.set(knob, [knob.least, knob.default, knob.most][site.index]);
+        }
+        (role.build)(&Site { knobs: &knobs, ..*site })
+    };
+    rig.storms(30, &["rcs.reconfigured", "raft.snapshot_installed"], &[]);
 }
 
 #[test]

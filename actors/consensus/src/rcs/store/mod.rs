@@ -123,6 +123,13 @@ impl Store {
         applied
     }
 
+    /// Changes the limits. Must be followed by [`Store::apply`], which compacts the history to its new length.
+    pub(crate) fn set_limits(&mut self, limits: Limits) {
+        assert!(limits.are_sound(), "limits are checked when they are decoded: {limits:?}");
+        self.limits = limits;
+        self.sessions.evict(limits.sessions);
+    }
+
     /// The current revision.
     pub fn revision(&self) -> u64 {
         self.revision

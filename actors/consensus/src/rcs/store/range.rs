@@ -6,17 +6,22 @@ use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Change, Keys, Range, Read, Refusal, Row, Watch};
 
 /// The bytes that are left in an answer.
-pub(super) struct Budget(usize);
+pub(super) struct Budget {
+    left: usize,
+    unused: bool,
+}
 
 impl Budget {
     pub(super) fn new(bytes: usize) -> Self {
-        Budget(bytes)
+        Budget { left: bytes, unused: true }
     }
 
-    /// Takes `bytes` if that many are left.
+    /// Takes `bytes` if that many are left. The first row always fits, since it may have been stored under a higher limit.
     fn take(&mut self, bytes: usize) -> bool {
-        let fits = bytes <= self.0;
-        self.0 -= if fits { bytes } else { 0 };
+        let fits = std::mem::take(&mut self.unused) || bytes <= self.left;
+        if fits {
+            self.left = self.left.saturating_sub(bytes);
+        }
         fits
     }
 }

@@ -40,6 +40,11 @@ impl Sessions {
     /// Opens a session; if there are more than `most`, drops the least recently used one.
     pub fn open(&mut self, number: u64, most: usize) {
         self.restore(number, Session { number: 0, answer: None, used: number });
+        self.evict(most);
+    }
+
+    /// Drops the least recently used sessions until at most `most` are left.
+    pub fn evict(&mut self, most: usize) {
         while self.sessions.len() > most {
             let Some((_, oldest)) = self.by_use.pop_first() else { unreachable!("every session has its place") };
             self.sessions.remove(&oldest);

@@ -43,3 +43,14 @@ fn p35_ends_a_lease_that_was_renewed_since() {
     assert_eq!(store(&[]).apply(9, &late), Applied::default());
     assert_eq!(store(&[Defect::P35]).apply(9, &late) != Applied::default(), cfg!(feature = "planted"));
 }
+
+#[test]
+fn a_store_shrinks_to_lower_limits_and_its_snapshot_keeps_them() {
+    let mut store = store(&[]);
+    let id = OperationId { session: 0, number: 1, traced: 0 };
+    store.apply(6, &Command::Client { id, operation: Operation::OpenSession });
+    store.set_limits(Limits { history: 1, sessions: 1, ..Limits::default() });
+    assert_eq!(store.apply(7, &Command::Expire { lease: 9, renewals: 0 }).compacted, Some(2));
+    assert_eq!(store.sessions.iter().map(|(number, _)| number).collect::<Vec<_>>(), [6]);
+    assert_eq!(Store::restore(Planted::default(), &store.pages(64)), Ok(store));
+}

@@ -219,6 +219,15 @@ fn a_snapshot_waits_for_its_pages() {
 }
 
 #[test]
+fn a_snapshot_with_too_many_pages_halts_and_names_the_setting() {
+    let mut rig = Rig::with(Config { pages: 1, ..Config::default() });
+    rig.write(1, append(1, 1..=2));
+    let write = Write { hard: hard(1), snapshot: Some((meta(1, 2), 2)), keep_from: 3, ..Write::default() };
+    let halt = rig.ask(Ask::Save { seq: 2, task: Task::Write(write) }).unwrap_err();
+    assert!(format!("{halt:?}").contains("`wal_pages` is 1"), "{halt:?}");
+}
+
+#[test]
 fn what_cannot_be_ends_the_session_and_changes_nothing() {
     let write = |entries| Write { hard: hard(1), entries, ..Write::default() };
     let cases = [
