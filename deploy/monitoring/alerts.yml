@@ -40,7 +40,12 @@ groups:
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} cannot write. Its disk is full or broken." }
       - alert: DataDamaged
-        expr: increase(bookie_damaged_total[1h]) > 0 or increase(dss_objects_damaged_total[1h]) > 0
+        # Edges and the primary find damage at start, before the first scrape, so `increase` would miss it.
+        expr: >-
+          increase(bookie_damaged_total[1h]) > 0
+          or increase(dss_objects_damaged_total[1h]) > 0
+          or edge_damaged_total > 0
+          or primary_damaged_total > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has found damaged data. Replace its disk." }
       - alert: SnapshotsLost

@@ -24,6 +24,9 @@ pub const METRICS: &[Role] = &[
                 &["worker.committed"],
             ),
             count("edge_write_errors", "writes that the disk refused", &["edge.write_failed"]),
+            count("edge_drain_errors", "deliveries that could not start because of the disk", &["edge.drain_refused"]),
+            count("edge_damaged", "damaged files, whose unreadable records are lost", &["edge.rot"]),
+            count("edge_torn_tails", "files whose last write was incomplete or damaged", &["edge.tail_repaired"]),
             count("edge_uplink_lost", "times that the uplink went down", &["uplink.down"]),
             spread(
                 "edge_batch",
@@ -38,6 +41,12 @@ pub const METRICS: &[Role] = &[
         metrics: &[
             count("primary_records", "records that were added to the ledger", &["edge.ledger_applied"]),
             count("primary_duplicates", "records that were already in the ledger", &["edge.ledger_duplicate"]),
+            count("primary_damaged", "starts that found the ledger damaged", &["edge.ledger_rot"]),
+            count(
+                "primary_torn_tails",
+                "starts that found the last write incomplete or damaged",
+                &["edge.ledger_tail_repaired"],
+            ),
             count("primary_write_errors", "writes that the disk refused", &["edge.ledger_write_failed"]),
         ],
     },

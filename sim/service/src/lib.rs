@@ -27,6 +27,7 @@ pub mod recordings;
 mod series;
 mod settings;
 mod supervisor;
+mod trouble;
 
 pub use cluster::{Cluster, FileError};
 pub use embedded::Embedded;

@@ -2,11 +2,12 @@
 
 use crate::folder::Status;
 use crate::series::{self, Series};
+use crate::trouble::{Throttle, Trouble};
 use component::metrics::{self, Meter, Metric, Reading};
 use contract::Observed;
 use host::{MarkSink, Node, Syncs};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 /// Collects what the processes of one node report. Shared by them, the supervisor and the metrics endpoint.
 pub struct Monitor {
@@ -126,6 +127,7 @@ pub(crate) struct Witness {
     pub(crate) process: usize,
     /// The names of all processes of the cluster.
     pub(crate) names: Arc<[String]>,
+    pub(crate) throttle: Throttle,
 }
 
 impl MarkSink for Witness {
@@ -150,8 +152,17 @@ impl MarkSink for Witness {
                 tracing::warn!(target: "mark", process, "{mark}");
             }
             "system.boot" => tracing::info!(target: "mark", process, "{mark}"),
-            _ if turned => tracing::info!(target: "mark", process, "{mark}"),
-            _ => tracing::debug!(target: "mark", process, "{mark}"),
+            kind => match Trouble::of(kind) {
+                Some(Trouble::Damage) => tracing::error!(target: "mark", process, "stored data is damaged: {mark}"),
+                Some(Trouble::TornTail) => {
+                    tracing::warn!(target: "mark", process, "dropped an incomplete or damaged last write: {mark}");
+                }
+                Some(Trouble::BackPressure) if self.throttle.admits(kind, Instant::now()) => {
+                    tracing::warn!(target: "mark", process, "requests are turned away: {mark}");
+                }
+                _ if turned || kind.ends_with(".reconfigured") => tracing::info!(target: "mark", process, "{mark}"),
+                _ => tracing::debug!(target: "mark", process, "{mark}"),
+            },
         }
     }
 }

@@ -5,6 +5,7 @@
 use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::monitor::{Monitor, Witness};
+use crate::trouble::Throttle;
 use crate::{Catalog, endpoint, otlp, recordings};
 use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
@@ -189,7 +190,7 @@ impl Supervisor<'_> {
                 ),
             };
             let (monitor, names) = (Arc::clone(&self.monitor), Arc::clone(&names));
-            let marks = Box::new(Witness { monitor, process: id.0 as usize, names });
+            let marks = Box::new(Witness { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
             Ok(LocalProcess { id, incarnation, blueprint, data_dir: self.folder.disk(), seed: None, marks, door })
         };
         let processes: Result<Vec<_>, String> =

@@ -20,6 +20,7 @@ pub mod blocking;
 pub mod cli;
 #[cfg(feature = "outbound")]
 pub mod outbound;
+mod probe;
 pub mod status;
 
 pub use client::{Cluster, ClusterError};
@@ -29,20 +30,26 @@ pub use status::Status;
 use contract::calls::Retry;
 use contract::{Blob, Duration, Wall};
 use edge::message::{Ingest, Ingested, Record};
+use probe::Finding;
 use std::fmt;
-use std::sync::Arc;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// The role of edge nodes in a cluster file.
 pub const ROLE: &str = "edge";
 /// How long a record is offered to edges, unless [`Client::with_deadline`] says otherwise.
 const DEADLINE: Duration = Duration::from_secs(10);
+/// How long before the deadline the edges are asked why they are silent; at most half of the deadline.
+const PROBE: Duration = Duration::from_secs(2);
 
 /// Hands records in. Clones share connections; any number of records can be on their way at a time.
 #[derive(Clone, Debug)]
 pub struct Client {
     cluster: Cluster,
     edges: client::Client,
+    /// A client for each edge alone, shared by all probes.
+    each_edge: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
     next_id: Arc<AtomicU64>,
     deadline: Duration,
 }
@@ -55,7 +62,7 @@ pub enum Error {
     Unconfirmed {
         /// The record's id.
         id: u64,
-        /// What was tried.
+        /// Which edges are full or cannot write, or else what was tried.
         why: String,
     },
     /// It is longer than the edges accept (the knob `record_bytes_max`). Split it.
@@ -85,7 +92,7 @@ impl Client {
         let edges = client::Client::new(&cluster.role(ROLE)?);
         // Ids count up from a random number, so the ids of two clients practically never meet.
         let next_id = Arc::new(AtomicU64::new(edges.random()));
-        Ok(Client { cluster: cluster.clone(), edges, next_id, deadline: DEADLINE })
+        Ok(Client { cluster: cluster.clone(), edges, each_edge: Arc::default(), next_id, deadline: DEADLINE })
     }
 
     /// The same client, which gives up a record after `deadline`.
@@ -117,10 +124,32 @@ impl Client {
         let (first, longest) = (Duration::from_millis(500), Duration::from_secs(2));
         let retry = Retry { first, longest, deadline: Some(self.deadline) };
         // An edge whose files are full or refuse to be written does not answer, so the next one is asked.
-        match self.edges.ask(Ingest(Record { id, taken_at: Wall(0), payload }), retry).await {
+        let ingest = Ingest(Record { id, taken_at: Wall(0), payload });
+        let mut asking = pin!(self.edges.ask(ingest.clone(), retry));
+        let probe = async {
+            let within = PROBE.min(self.deadline / 2);
+            tokio::time::sleep(self.deadline.saturating_sub(within)).await;
+            self.probe(&ingest, within).await
+        };
+        let mut causes = Vec::new();
+        let reply = tokio::select! {
+            reply = &mut asking => reply,
+            findings = probe => {
+                for finding in findings {
+                    match finding {
+                        Finding::Stored => return Ok(()),
+                        Finding::Refused(cause) => causes.push(cause),
+                    }
+                }
+                asking.await
+            }
+        };
+        causes.sort();
+        match reply {
             Ok(Ingested::Accepted) => Ok(()),
             Ok(Ingested::TooLong) | Err(client::AskError::Unsendable(_)) => Err(Error::TooLong { bytes }),
-            Err(error) => Err(Error::Unconfirmed { id, why: error.to_string() }),
+            Err(error) if causes.is_empty() => Err(Error::Unconfirmed { id, why: error.to_string() }),
+            Err(_) => Err(Error::Unconfirmed { id, why: causes.join("; ") }),
         }
     }
 }

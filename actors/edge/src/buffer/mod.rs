@@ -99,14 +99,17 @@ impl Buffer {
     /// Answers once the record is durable. Otherwise it stays silent, and the client retries.
     fn on_ingest(&mut self, call: Call<Ingest>, mut record: Record, ctx: &mut Ctx<'_, Self>) {
         let id = record.id;
-        if record.payload.len() > self.config.record_bytes_max {
+        // A retry may be for a record that was stored under a higher limit.
+        if record.payload.len() > self.config.record_bytes_max && !self.is_durable(id) {
             ctx.mark(mark!("edge.record_too_long", id = id, bytes = record.payload.len()));
             return call.answer(Ingested::TooLong, ctx);
         }
         if self.is_durable(id) {
             ctx.mark(mark!("edge.asked_again", id = id));
-        } else if !self.volatile.contains_key(&id) && self.is_full() {
-            ctx.mark(mark!("edge.full"));
+        } else if !self.volatile.contains_key(&id)
+            && let Some(limit) = self.limit_reached()
+        {
+            ctx.mark(mark!("edge.full", limit = limit));
             return self.nudge(ctx);
         } else {
             record.taken_at = ctx.wall();
@@ -125,12 +128,15 @@ impl Buffer {
         asker.answer(Ingested::Accepted, ctx);
     }
 
-    /// Whether new records must wait for a drain.
-    fn is_full(&self) -> bool {
+    /// The setting that makes new records wait for a drain, if any.
+    fn limit_reached(&self) -> Option<&'static str> {
         let stores = [&self.active, &self.quarantine, &self.staging];
         // A record in two stores counts twice.
         let records = self.volatile.len() + stores.iter().map(|store| store.ids().len()).sum::<usize>();
-        self.active.bytes() + self.quarantine.bytes() >= self.config.segment_bytes || records >= self.config.records_max
+        if records >= self.config.records_max {
+            return Some("records_max");
+        }
+        (self.active.bytes() + self.quarantine.bytes() >= self.config.segment_bytes).then_some("segment_bytes")
     }
 
     /// Keeps a record that no file took in memory, if there is room.

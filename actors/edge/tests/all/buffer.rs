@@ -457,6 +457,18 @@ fn a_torn_tail_is_repaired_and_rot_is_kept_aside() {
     assert!(rig.broken().is_some(), "and the loss of record 1 is stated, not hidden");
 }
 
+#[test]
+fn damage_to_the_only_batch_of_a_file_is_not_taken_for_a_torn_tail() {
+    let mut rig = rig();
+    rig.ingest(1);
+    let file = rig.world.disk.file("active.log");
+    rig.world.disk.change(&file, |bytes| bytes[20] ^= 1);
+    rig.kill();
+    rig.boot().unwrap();
+    assert_eq!((rig.count("edge.rot"), rig.count("edge.tail_repaired")), (1, 0));
+    assert_eq!(rig.world.disk.paths(), [format!("{file}-damaged")]);
+}
+
 /// Runs into every kind of failure; returns early once the process is cut off.
 fn life(rig: &mut Rig, told: &mut BTreeSet<u64>) {
     let accept = |rig: &mut Rig, id: u64, told: &mut BTreeSet<u64>| {

@@ -29,7 +29,9 @@ Without arguments, each line of the standard input is a record.")]
     /// Shows how many records the edges and the primary hold, and where the given ones are.
     #[command(after_help = "Examples:
   stormproof edge status
-  stormproof edge status $(stormproof edge put hello)")]
+  stormproof edge status $(stormproof edge put hello)
+If all nodes reply and a confirmed record is not found, a disk has lost it:
+  stormproof cluster logs --grep damaged")]
     Status(StatusArgs),
 }
 

@@ -1,0 +1,27 @@
+//! An edge reports back-pressure and loss.
+
+use crate::running::Running;
+
+#[test]
+fn a_full_edge_and_a_damaged_file_are_reported() {
+    let setup = Running::prepare("full-edge", &["edge-0", "primary-0"], "[settings.edge]\nrecords_max = 64\n");
+    let log = || setup.check(&["cluster", "logs", "edge-0", "-n", "1000"], 0);
+    setup.check(&["cluster", "up", "edge-0"], 0);
+    setup.feed(&["edge", "put", "--deadline", "60"], &"reading\n".repeat(64), 0);
+    // A busy machine may need a longer deadline.
+    let mut errors = ["1", "4", "16"].iter().map(|it| setup.check(&["edge", "put", "more", "--deadline", it], 3));
+    assert!(errors.any(|error| error.contains("edge-0 is full, with 64 undelivered records")));
+    assert!(log().lines().any(|line| line.contains("edge.full") && line.contains("records_max")));
+
+    setup.check(&["cluster", "down"], 0);
+    for file in std::fs::read_dir(setup.folder.join("data/edge-0/disk")).unwrap() {
+        let path = file.unwrap().path();
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[20] ^= 1;
+        std::fs::write(path, bytes).unwrap();
+    }
+    setup.check(&["cluster", "up", "edge-0"], 0);
+    // A reply shows that recovery is complete.
+    setup.check(&["edge", "put", "more", "--deadline", "60"], 0);
+    assert!(log().contains("stored data is damaged: edge.rot"));
+}
