@@ -119,7 +119,7 @@ impl Logs {
                 }
             }
             Fact::Recovered { epoch, lasted, .. } => {
-                self.recover(at, Decay { epoch, lasted_ms: lasted, is_stochastic })
+                self.recover(at, Decay { epoch, lasted_ms: lasted, is_stochastic });
             }
             Fact::Left { subgraph, epoch, .. } => {
                 let line = self.lines.get_mut(&subgraph).filter(|line| line.owner == Some(territory));
