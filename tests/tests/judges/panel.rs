@@ -158,6 +158,11 @@ fn a_snapshot(id: u64) -> Vec<Mark> {
     let mut marks = ["Uploading", "Verifying", "Committed"].map(|state| record(id, state)).to_vec();
     marks.extend((id > 1).then(|| record(id - 1, "Superseded")));
     marks.extend((id > 2).then(|| of("dss.dropped", id - 2)));
+    let key = |id: u64| format!("t/s{id}.{id}/0");
+    marks.push(Mark::new("objects.stored").with("key", key(id)));
+    marks.push(of("dss.checked", id).with("lsn", id));
+    marks.push(Mark::new("territory.log_released").with("territory", "t").with("lsn", id - 1));
+    marks.extend((id > 2).then(|| Mark::new("objects.deleted").with("keys", list_of(key(id - 2)))));
     marks.push(Mark::new("dss.told").with("revision", id));
     marks
 }
@@ -282,7 +287,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(8, complete(id * 3 + 2, micros(seen)));
     }
     (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
-    assert_eq!(facts, 488_005);
+    assert_eq!(facts, 520_003);
     let of_records = ["custody", "exactly_once", "outbound", "bounded_growth"];
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle, of_records, "no limit was stated and no record kept");

@@ -33,6 +33,8 @@ pub struct Recoverable {
     boot: u64,
     /// By id.
     snapshots: BTreeMap<String, Snapshot>,
+    /// The ids of the complete ones, by territory and LSN.
+    complete: BTreeMap<String, BTreeMap<u64, Vec<String>>>,
     /// The last released entry of each territory.
     released: BTreeMap<String, u64>,
 }
@@ -59,7 +61,8 @@ impl Recoverable {
 
     /// The complete snapshots that contain this entry.
     fn covering(&self, territory: &str, lsn: u64) -> impl Iterator<Item = &Snapshot> {
-        self.snapshots.values().filter(move |it| it.lsn >= Some(lsn) && it.territory == territory)
+        let from_there = self.complete.get(territory).into_iter().flat_map(move |by_lsn| by_lsn.range(lsn..));
+        from_there.flat_map(|(_, ids)| ids).map(|id| &self.snapshots[id])
     }
 
     fn release(&mut self, territory: String, lsn: u64) -> Result<(), Violation> {
@@ -102,12 +105,13 @@ impl Judge for Recoverable {
                     }
                 }
             }
-            Fact::Checked { snapshot, lsn } => {
-                if let Some(snapshot) = snapshot.and_then(|id| self.snapshots.get_mut(&id)) {
-                    snapshot.lsn = lsn;
+            Fact::Checked { snapshot: Some(id), lsn: Some(lsn) } => {
+                if let Some(snapshot) = self.snapshots.get_mut(&id) {
+                    snapshot.lsn = Some(lsn);
+                    self.complete.entry(snapshot.territory.clone()).or_default().entry(lsn).or_default().push(id);
                 }
             }
-            Fact::Released { lsn: 0, .. } => {}
+            Fact::Checked { .. } | Fact::Released { lsn: 0, .. } => {}
             Fact::Released { territory, lsn } => return self.release(territory, lsn),
         }
         Ok(())
