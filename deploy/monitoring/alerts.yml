@@ -52,6 +52,11 @@ groups:
         expr: increase(territory_snapshots_lost_total[1h]) > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} found a snapshot lost. Keep it running until `snapshot verify` passes." }
+      - alert: LogFull
+        expr: rls_full_logs > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} has a log whose list of ledgers is full. Trim the log." }
       - alert: LogUnderReplicated
         expr: rls_under_replicated_logs > 0
         for: 5m

@@ -9,6 +9,8 @@ mod running;
 use logbook::blocking::{Log, Owner};
 use running::Running;
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -80,6 +82,33 @@ fn an_idle_log_survives_the_replacement_of_every_bookie() {
         setup.check(&["cluster", "up", "rls-0"], 0);
     }
     assert_eq!(setup.check(&["log", "read"], 0), records);
+}
+
+#[test]
+fn a_full_list_of_ledgers_is_reported_and_can_be_trimmed_after_a_restart() {
+    let settings = "[settings.rls]\nledger_records = 4\nwindow = 1\n[settings.rcs]\nanswer_bytes = 16384\n";
+    let setup = Running::start("log-full", &[&["rcs-0"], &STRUCK[..]].concat(), settings);
+    let is_reported = || {
+        let text = |node| std::fs::read_to_string(setup.folder.join("data").join(node).join("node.log")).unwrap();
+        ["rls-0", "rls-1"].map(text).concat().contains("the list of ledgers is full")
+    };
+    let mut command = setup.command(&["log", "append", "--json", "--deadline", "60"]);
+    let acks = setup.folder.join("acks");
+    let mut writer = command.stdin(Stdio::piped()).stdout(std::fs::File::create(&acks).unwrap()).spawn().unwrap();
+    let began = Instant::now();
+    while !is_reported() {
+        assert!(began.elapsed() < PATIENCE, "the list fills up");
+        writer.stdin.as_mut().unwrap().write_all(b"a\nb\nc\nd\n").unwrap();
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    writer.kill().unwrap();
+    writer.wait().unwrap();
+    let last_d = (std::fs::read_to_string(acks).unwrap().lines().count() / 4 * 4).to_string();
+    setup.check(&["cluster", "restart", "rls-0", "rls-1"], 0);
+    setup.check(&["log", "trim", &last_d, "--deadline", "60"], 0);
+    setup.check(&["log", "append", "more", "--deadline", "60"], 0);
+    let read = setup.check(&["log", "read", "--from", &last_d], 0);
+    assert!(read.starts_with(&format!("{last_d}\td\n")) && read.ends_with("\tmore\n"), "{read}");
 }
 
 fn log(setup: &Running) -> Log {

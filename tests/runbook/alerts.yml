@@ -10,6 +10,7 @@ tests:
       - { series: 'bookie_write_errors_total', values: 0+0x20 1+1x20 }
       - { series: 'bookie_damaged_total', values: 0+0x20 1+0x20 }
       - { series: 'territory_snapshots_lost_total', values: 0+0x20 1+0x20 }
+      - { series: 'rls_full_logs', values: 0+0x20 1+0x20 }
       - { series: 'rls_under_replicated_logs', values: 0+0x20 1+0x20 }
       - { series: 'host_mailbox', values: 5+0x20 2000+0x20 }
       - { series: 'net_events_total{kind="end_tls"}', values: 0+0x20 9+9x20 }
@@ -33,6 +34,7 @@ tests:
           - { labels: '{alertname="WritesFail"}', value: 1 }
           - { labels: '{alertname="DataDamaged"}', value: 1 }
           - { labels: '{alertname="SnapshotsLost"}', value: 1 }
+          - { labels: '{alertname="LogFull"}', value: 1 }
           - { labels: '{alertname="LogUnderReplicated"}', value: 1 }
           - { labels: '{alertname="RecordsPileUp"}', value: 1 }
           - { labels: '{alertname="Overloaded"}', value: 1 }

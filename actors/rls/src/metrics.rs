@@ -30,6 +30,9 @@ pub const METRICS: &[Role] = &[
             level("rls_under_replicated_logs", "logs with records on too few working bookies", || {
                 logs_between("rls.redundancy_lost", "rls.redundancy_restored")
             }),
+            level("rls_full_logs", "logs whose list of ledgers is full", || {
+                logs_between("rls.list_refused", "rls.list_accepted")
+            }),
             count("rls_trimmed", "times that a log was trimmed", &["rls.trimmed"]),
         ],
     },

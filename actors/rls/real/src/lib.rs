@@ -125,7 +125,8 @@ impl Log {
     /// # Errors
     /// See [`Error`].
     pub async fn release(&self, holder: Holder, below: u64) -> Result<(), Error> {
-        let epoch = Some(self.status().await?.epoch);
+        // A log whose list of ledgers is full may not open until it is trimmed.
+        let epoch = self.newest().await.map(|status| status.epoch);
         match self.request(Action::Release { holder, below, epoch }, PATIENCE, Some(self.deadline)).await? {
             Reply::Released => Ok(()),
             reply => Err(Error::of(reply)),

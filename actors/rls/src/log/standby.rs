@@ -68,7 +68,7 @@ impl TerritoryLog {
         let Outcome::Answered(Answer::Range(range)) = &ended.outcome else { return };
         let Some(row) = range.rows.first() else { return };
         let Some(chain) = Chain::decode(&row.value) else { return };
-        (self.chain, self.revision) = (chain, row.modified);
+        self.set_list(chain, row.modified, ctx);
         self.audit.forget(self.chain.start());
 
         let previous = self.standby.revision.replace(self.revision);
@@ -101,7 +101,8 @@ impl TerritoryLog {
         let can_seal = up().count() + ledger.quorum > ensemble.len();
         let kept = ensemble.iter().filter(|member| !self.bookies.is_lost(**member, ctx.now(), self.config.lost_after));
         let ends: BTreeSet<_> = up().filter_map(|member| self.standby.ends.get(member)).collect();
-        can_seal && (kept.count() < usable.len() || ends.len() > 1 || self.standby.must_change_list)
+        let must_change_list = self.standby.must_change_list || (self.is_full && self.can_trim());
+        can_seal && (kept.count() < usable.len() || ends.len() > 1 || must_change_list)
     }
 
     /// Takes the log over without a client's request. Its owner stays the same.

@@ -196,8 +196,13 @@ async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let (code, remedy) = match &error {
-            Error::Unavailable(_) => (3, "look at the nodes: stormproof log status"),
-            Error::Unknown(_) => (4, "read the end of the log before you append the record again"),
+            Error::Unavailable(_) => {
+                (3, "look at the nodes: stormproof log status; if they log rls.list_refused, trim the log")
+            }
+            Error::Unknown(_) => (
+                4,
+                "read the end of the log before you append the record again; if the nodes log rls.list_refused, trim the log",
+            ),
             Error::Replaced => (5, "one program at a time appends to a log: let the others send their records to it"),
             Error::TooLong(_) => (5, "split it, or raise `record_bytes` under [settings.rls]"),
             Error::Trimmed(_) => (5, "read from there on"),

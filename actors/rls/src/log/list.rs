@@ -1,0 +1,146 @@
+//! Changes the list of ledgers, one change at a time.
+//!
+//! The list is *full* when the routing service refuses it as too long. The process then keeps the log, as if the change
+//! were slow: it serves reads and accepts releases, so that holders can catch up. It retries after each release and each
+//! look, and trims the list in the same change.
+
+use super::{Phase, TerritoryLog};
+use crate::chain::{Chain, Swap};
+use crate::judges::copies::Fact;
+use crate::message::{Holder, Reply};
+use component::Ctx;
+use consensus::rcs::client::{Ended, Outcome};
+use consensus::rcs::message::{Answer, Operation, Refusal};
+use contract::mark;
+
+impl TerritoryLog {
+    pub(super) fn on_release(&mut self, holder: Holder, below: u64, epoch: Option<u64>) -> Reply {
+        let has_log = self.opened && epoch.is_none_or(|epoch| epoch == self.chain.epoch);
+        if has_log || self.is_full {
+            let known = self.released.entry(holder).or_default();
+            *known = below.max(*known);
+        }
+        // A client that names an epoch is looking for the process that has the log.
+        if has_log || (self.is_full && epoch.is_none()) { Reply::Released } else { Reply::NotOpen }
+    }
+
+    /// The first LSN that some holder still needs.
+    fn needed_from(&self) -> u64 {
+        let released = |holder| self.released.get(holder).copied().unwrap_or_default();
+        Holder::ALL.iter().map(released).min().unwrap_or_default()
+    }
+
+    pub(super) fn can_trim(&self) -> bool {
+        self.chain.ledgers.get(1).is_some_and(|next| next.first() <= self.needed_from())
+    }
+
+    /// Whether the list is full, and it is too early for another attempt.
+    pub(super) fn waits_for_room(&self) -> bool {
+        self.is_full && self.attempted_from == Some(self.needed_from())
+    }
+
+    /// Removes ledgers that nobody needs any more; returns whether there are any.
+    pub(super) fn trim(&mut self, ctx: &mut Ctx<'_, Self>) -> bool {
+        if !self.can_trim() {
+            return false;
+        }
+        let mut chain = self.chain.clone();
+        self.drop_released(&mut chain, ctx);
+        self.change_list(chain, ctx);
+        true
+    }
+
+    fn drop_released(&mut self, chain: &mut Chain, ctx: &mut Ctx<'_, Self>) {
+        if chain.trim(self.needed_from()) {
+            ctx.mark(mark!("rls.trimmed", start = chain.start()));
+            self.audit.forget(chain.start());
+        }
+    }
+
+    pub(super) fn list_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let Phase::Writing(writer) = &self.phase else { return };
+        let mut chain = self.chain.clone();
+        chain.list(writer.id, writer.quorum, writer.fragment.clone());
+        chain.producers.clone_from(&self.producers);
+        self.attempted_from = self.is_full.then(|| self.needed_from());
+        self.change_list(chain, ctx);
+    }
+
+    /// Writes the list, unless somebody else has changed it.
+    pub(super) fn change_list(&mut self, mut chain: Chain, ctx: &mut Ctx<'_, Self>) {
+        assert!(self.change.is_none(), "changes are made one after the other");
+        if self.is_full {
+            self.drop_released(&mut chain, ctx);
+        }
+        match chain.replace(self.territory, self.revision) {
+            Some(write) => self.change = Some((self.service.write(Operation::Transact(write), 0, ctx), chain)),
+            None => self.step_down(ctx),
+        }
+    }
+
+    pub(super) fn on_changed(&mut self, ended: &Ended, ctx: &mut Ctx<'_, Self>) {
+        // Other answers are for changes that were no longer wanted.
+        let Some((_, chain)) = self.change.take_if(|(ticket, _)| *ticket == ended.ticket) else { return };
+        let swap = match &ended.outcome {
+            Outcome::Answered(Answer::Refused(Refusal::Invalid(why))) => return self.on_full(why, ctx),
+            Outcome::Answered(answer) => Swap::read(answer),
+            Outcome::Unknown | Outcome::Unsent => None,
+        };
+        match swap {
+            Some(Swap::Made(revision)) => {
+                self.set_list(chain, revision, ctx);
+                ctx.state(Fact::listed(self.territory, revision, self.config.quorums().1, &self.chain));
+                if matches!(self.phase, Phase::Claiming(_)) {
+                    self.seal(ctx);
+                } else {
+                    self.on_room(ctx);
+                }
+            }
+            Some(Swap::Lost(chain, revision)) => {
+                self.set_list(chain, revision, ctx);
+                match &mut self.phase {
+                    // Whoever changed the list looks after the log.
+                    Phase::Claiming(_) if self.opener.is_none() => self.step_down(ctx),
+                    // Of several processes that claim the log at once, one gets it, and the others leave it alone.
+                    Phase::Claiming(read) if read.is_none_or(|epoch| epoch == self.chain.epoch) => {
+                        *read = Some(self.chain.epoch);
+                    }
+                    _ => self.step_down(ctx),
+                }
+            }
+            None => {
+                let unknown = matches!(ended.outcome, Outcome::Unknown | Outcome::Unsent);
+                ctx.mark(if unknown {
+                    mark!("rls.list_unknown")
+                } else {
+                    mark!("rls.list_failed", log = self.territory)
+                });
+                self.step_down(ctx);
+            }
+        }
+    }
+
+    /// Notes what the routing service holds.
+    pub(super) fn set_list(&mut self, chain: Chain, revision: u64, ctx: &mut Ctx<'_, Self>) {
+        if self.is_full && chain.ledgers != self.chain.ledgers {
+            self.on_room(ctx);
+        }
+        (self.chain, self.revision) = (chain, revision);
+    }
+
+    fn on_room(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if std::mem::take(&mut self.is_full) {
+            ctx.mark(mark!("rls.list_accepted", log = self.territory));
+        }
+    }
+
+    fn on_full(&mut self, why: &str, ctx: &mut Ctx<'_, Self>) {
+        if !std::mem::replace(&mut self.is_full, true) {
+            let why = format!("the list of ledgers is full ({why}): trim the log");
+            ctx.mark(mark!("rls.list_refused", log = self.territory, why = why));
+        }
+        if !matches!(self.phase, Phase::Writing(_)) {
+            self.step_down(ctx);
+        }
+    }
+}
