@@ -340,10 +340,14 @@ fn visit(browser: &str, folder: &Folder, page: &str, view: &str, picture: &str) 
         let profile = format!("--user-data-dir={}", folder.path("profile"));
         let quiet = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"];
         let offline = ["--disable-background-networking", "--disable-component-update", "--disable-sync"];
-        let mut command = Command::new(browser);
+        let mut command = Command::new("timeout");
+        command.args(["--signal=KILL", "120", browser]);
         command.args(quiet).args(offline).arg(profile).args(["--hide-scrollbars", "--window-size=1600,1100"]);
         command.args(["--enable-logging=stderr", "--v=0", "--virtual-time-budget=1500"]).args(more);
-        command.arg(format!("file://{page}#{view}")).output().expect("the browser starts")
+        command.arg(format!("file://{page}#{view}"));
+        // On an overloaded machine, a headless browser sometimes sits idle for ever.
+        let mut attempts = (0..3).map(|_| command.output().expect("the browser starts"));
+        attempts.find(|output| output.status.success()).expect("the browser finishes")
     };
     let shot = run(&[&format!("--screenshot={picture}")]);
     let dom = run(&["--dump-dom"]);
