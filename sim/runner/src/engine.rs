@@ -398,13 +398,12 @@ impl Engine {
         self.world.reseed(seed);
     }
 
-    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made.
+    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
     pub(crate) fn follow(&mut self, check: Option<&Check>, events: u64) {
+        self.follows = check.cloned();
         while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
             self.step();
-            if let Some(copy) = self.copies.pop().filter(|copy| copy.check.as_ref() == check) {
-                *self = copy;
-            }
+            self.copies.clear();
         }
     }
 
