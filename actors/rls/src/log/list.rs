@@ -46,6 +46,7 @@ impl TerritoryLog {
         }
         let mut chain = self.chain.clone();
         self.drop_released(&mut chain, ctx);
+        assert!(chain.ledgers.len() < self.chain.ledgers.len(), "the first ledger can go");
         self.change_list(chain, ctx);
         true
     }

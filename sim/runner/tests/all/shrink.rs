@@ -9,9 +9,6 @@ use serde_json::Value as Json;
 use std::time::Duration;
 use toml::{Table, Value};
 
-/// The fixture's scenario heals no run before its first fault may occur.
-const EARLIEST_HEALING: Duration = Duration::from_millis(200);
-
 /// The first seed of a file that fails.
 fn failing_seed(file: &str) -> String {
     let fails = |seed: &String| command(&registry(), &["run", file, "--seed", seed]).exit != Exit::Passed;
@@ -300,7 +297,7 @@ fn removals(whole: &Table) -> Vec<(String, Table)> {
         without("one request".into(), &|table| lower(part(table, "limits"), "requests"));
     }
     let storm = units::duration(whole["limits"]["safety"].as_str().unwrap()).unwrap();
-    if let Some(shorter) = storm.checked_sub(Duration::from_millis(100)).filter(|time| *time >= EARLIEST_HEALING) {
+    if let Some(shorter) = storm.checked_sub(Duration::from_millis(100)).filter(|time| !time.is_zero()) {
         let shorter = units::show_nanos(shorter.as_nanos() as u64);
         without("100ms of the storm".into(), &|table| {
             part(table, "limits").insert("safety".into(), Value::String(shorter.clone()));
