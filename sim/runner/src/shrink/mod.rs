@@ -98,7 +98,7 @@ pub struct Shrunk {
     pub after: Size,
     /// Runs so far, not counting those that only another thread had started.
     pub runs: u64,
-    /// Whether every single removal was tried on the result and none still fails the same way.
+    /// Whether every allowed single removal was tried on the result and none still fails the same way.
     pub minimal: bool,
 }
 
