@@ -13,6 +13,7 @@
 //! Each record comes back exactly once and in order, those of earlier runs first. Those that this actor appends come when
 //! they are durable. So an actor changes its state in one place only, and its next start finds the same state.
 
+use crate::limits::{fitting, record_bytes_max};
 use crate::message::{Action, BATCH_MAX, Batch, Claim, Holder, Reply, Request};
 use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
@@ -204,6 +205,10 @@ impl Client {
         match (answer.question.action, answer.answer, self.state) {
             // The end of a pause.
             (Action::Status, None, State::Opening) => self.claim(ctx),
+            (Action::Status, None, State::Sending { epoch }) => {
+                events = self.give_back(record_bytes_max(ctx.message_bytes_max()));
+                self.send(epoch, ctx);
+            }
             (Action::Status, None, State::Ready { epoch }) => {
                 self.state = State::Looking { epoch };
                 self.ask(Action::Status, ctx);
@@ -212,14 +217,7 @@ impl Client {
                 if status.open && status.epoch == epoch { self.send(epoch, ctx) } else { self.claim(ctx) }
             }
             (Action::Open(_), Some(Reply::Opened { epoch, next: until }), State::Opening) => {
-                (self.last, self.failures) = (Some(epoch), 0);
-                if self.next == 0 {
-                    self.state = State::Held { epoch, until };
-                    events.push(Event::Held { next: until });
-                } else {
-                    self.state = State::Reading { epoch, until };
-                    self.read_on(&mut events, ctx);
-                }
+                self.on_opened(epoch, until, &mut events, ctx);
             }
             (Action::Read { .. }, Some(Reply::Rows { from, records }), State::Reading { .. }) if from == self.next => {
                 for record in records {
@@ -267,6 +265,17 @@ impl Client {
         events
     }
 
+    fn on_opened<S: Owner>(&mut self, epoch: u64, until: u64, events: &mut Vec<Event>, ctx: &mut Ctx<'_, S>) {
+        (self.last, self.failures) = (Some(epoch), 0);
+        if self.next == 0 {
+            self.state = State::Held { epoch, until };
+            events.push(Event::Held { next: until });
+        } else {
+            self.state = State::Reading { epoch, until };
+            self.read_on(events, ctx);
+        }
+    }
+
     /// Records are too long. None of their batch was appended, and nothing after them ever was, so the others move up.
     fn give_back(&mut self, most: usize) -> Vec<Event> {
         let (rest, long) = self.queue.drain(..).partition(|payload| payload.len() <= most);
@@ -304,7 +313,13 @@ impl Client {
             return self.pause(self.config.look_every, ctx);
         }
         self.state = State::Sending { epoch };
-        let payloads = self.queue.iter().take(BATCH_MAX).cloned().collect();
+        if self.queue[0].len() > record_bytes_max(ctx.message_bytes_max()) {
+            // It may not even reach the log. Only `hear` returns events, so the refusal follows an empty pause.
+            ctx.forget::<Request>(self.question);
+            return self.pause(Duration::ZERO, ctx);
+        }
+        let count = fitting(ctx.message_bytes_max(), self.queue.iter().take(BATCH_MAX).map(|payload| payload.len()));
+        let payloads = self.queue.iter().take(count).cloned().collect();
         self.ask(Action::Append { epoch, batch: Batch { producer: self.id, first: self.number, payloads } }, ctx);
     }
 

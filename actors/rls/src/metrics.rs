@@ -33,6 +33,11 @@ pub const METRICS: &[Role] = &[
             level("rls_full_logs", "logs whose list of ledgers is full", || {
                 logs_between("rls.list_refused", "rls.list_accepted")
             }),
+            count(
+                "rls_window_full",
+                "appends that were put off because too many records were uncommitted",
+                &["rls.window_full"],
+            ),
             count("rls_trimmed", "times that a log was trimmed", &["rls.trimmed"]),
         ],
     },

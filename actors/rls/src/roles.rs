@@ -3,6 +3,8 @@
 use crate::bookie::Bookie;
 use crate::log::TerritoryLog;
 use crate::single::Single;
+use crate::workload::admin::Admin;
+use crate::workload::copies::Copies;
 use crate::workload::host::Host;
 use crate::workload::reader::Reader;
 
@@ -23,5 +25,11 @@ component::roles! {
     client "rls_client": "clients of the replicated log: hosts of territories, which append, and readers" {
         "host"[hosts = count(2, 0..=16, "processes that append")] => Host,
         "reader"[readers = count(3, 0..=16, "processes that read")] => Reader,
+    }
+    client "log_copies": "an operator's command: `log copies --wait`, which ends when a bookie may be replaced" {
+        "command" => Copies,
+    }
+    client "log_admin": "an operator's command: `log append`, `trim`, `read` or `status`, on any log" {
+        "command" => Admin,
     }
 }

@@ -3,9 +3,11 @@
 //!
 //! One process serves all logs and keeps one copy of them, so a lost disk loses them. Everything that it keeps is in memory too.
 
+use crate::limits::{OVERHEAD, fitting, record_bytes_max};
 use crate::message::{Action, Batch, Claim, Holder, Record, Reply, Request, Status};
 use crate::producers::{PRODUCERS_MAX, Producers};
 use component::{Ask, Call, Ctx, Service};
+use contract::codec::BODY_MAX;
 use contract::{Duration, Halt, Time, mark};
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
@@ -108,8 +110,11 @@ impl Service for Single {
         match action {
             Action::Open(claim) => self.open(call, log, claim, ctx),
             Action::Append { epoch, batch } => {
+                let most = record_bytes_max(ctx.message_bytes_max());
                 if batch.last().is_none() {
                     ctx.mark(mark!("rls.invalid"));
+                } else if batch.payloads.iter().any(|payload| payload.len() > most) {
+                    call.answer(Reply::TooLong { most }, ctx);
                 } else if self.appends.iter().all(|it| (it.call.from, it.call.id) != (call.from, call.id)) {
                     self.appends.push_back(Append { call, log, epoch, batch, due: None });
                     self.begin(ctx);
@@ -191,7 +196,10 @@ impl Single {
     /// Ends the commits that are due, with one sync.
     fn commit(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let now = ctx.now();
-        let due = self.appends.iter().take_while(|it| it.due.is_some_and(|due| due <= now)).count();
+        let due = self.appends.iter().take_while(|it| it.due.is_some_and(|due| due <= now));
+        // They share one write of the journal, whose size is limited. The others follow at once.
+        let sizes = due.clone().map(|it| it.batch.bytes() + OVERHEAD * it.batch.payloads.len());
+        let due = due.count().min(fitting(BODY_MAX, sizes));
         let (mut entries, mut answers) = (Vec::new(), Vec::new());
         let (mut ends, mut producers) = (BTreeMap::new(), BTreeSet::new());
         for Append { call, log, epoch, batch, .. } in self.appends.drain(..due) {
@@ -248,7 +256,9 @@ impl Single {
         if from < start {
             call.answer(Reply::Trimmed { start }, ctx);
         } else if from < kept.next() {
-            let records = kept.records.iter().skip((from - start) as usize).take(limit as usize).cloned().collect();
+            let wanted = kept.records.iter().skip((from - start) as usize).take(limit as usize);
+            let count = fitting(ctx.message_bytes_max(), wanted.clone().map(|record| record.payload.len()));
+            let records = wanted.take(count).cloned().collect();
             call.answer(Reply::Rows { from, records }, ctx);
         } else {
             self.readers.push((call, question));

@@ -35,12 +35,17 @@ pub mod gateway;
 pub mod owner;
 #[cfg(feature = "s2")]
 pub mod streams;
+#[cfg(feature = "cli")]
+mod survey;
 pub mod tail;
 
 pub use client::{Cluster, ClusterError, Node};
 pub use error::Error;
 pub use owner::{Owner, Submitted};
+pub use rls::admin::Shortfall;
 pub use rls::message::{Holder, Status};
+#[cfg(feature = "cli")]
+pub use survey::copies;
 pub use tail::Tail;
 
 use client::AskError;

@@ -11,6 +11,7 @@ pub mod store;
 
 use crate::chain::Stretch;
 use crate::judges::copies::Fact;
+use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};
 use component::{Ask, Call, Ctx, Service};
@@ -92,7 +93,7 @@ impl Service for Bookie {
             }
             BookieRequest::Seal { ledger, disk, epoch, from } => self.on_seal(call, (ledger, from), disk, epoch, ctx),
             BookieRequest::Fetch { ledger, from, until } => {
-                let bytes = self.config.page_bytes;
+                let bytes = self.config.page_bytes.min(record_bytes_max(ctx.message_bytes_max()));
                 let records = self.store.read(Stretch { ledger, from, until }, bytes, &mut ctx.disk())?;
                 call.answer(BookieReply::Fetched(records), ctx);
                 Ok(())
@@ -221,7 +222,10 @@ impl Bookie {
         if sure && !self.store.is_sealed(last) && !self.write(&[Item::Sealed(last)], ctx)? {
             return Ok(());
         }
-        let known = self.store.sealed(ledger, from, sure, &mut ctx.disk())?;
+        let mut known = self.store.sealed(ledger, from, sure, &mut ctx.disk())?;
+        let count = fitting(ctx.message_bytes_max(), known.tail.iter().map(|(_, record)| record.payload.len()));
+        known.more |= count < known.tail.len();
+        known.tail.truncate(count);
         call.answer(BookieReply::Sealed(known), ctx);
         Ok(())
     }

@@ -13,6 +13,7 @@
 //! This ends with the next write, which comes after [`super::Config::seal_after`] at the latest.
 
 use crate::chain::Stretch;
+use crate::limits::OVERHEAD;
 use crate::message::{LedgerId, Record, Sealed};
 use crate::producers::{Last, PRODUCERS_MAX, Producers};
 use contract::{Disk, DiskError};
@@ -32,9 +33,6 @@ const COMPACT_MOST: u64 = 20_000;
 /// Entries that are written together have at least this many bytes, if there are so many, and at most this much more
 /// than one request holds.
 pub const BATCH_BYTES: usize = 384 << 10;
-
-/// What a record takes besides its payload, in bytes, at most.
-const OVERHEAD: usize = 64;
 
 /// An entry of the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -308,11 +306,11 @@ impl Store {
                         bytes += item.bytes();
                         again.push(item);
                     }
+                    if bytes >= BATCH_BYTES {
+                        self.write(&std::mem::take(&mut again), disk)?;
+                        bytes = 0;
+                    }
                 }
-            }
-            if bytes >= BATCH_BYTES {
-                self.write(&std::mem::take(&mut again), disk)?;
-                bytes = 0;
             }
         }
         if !again.is_empty() {

@@ -3,11 +3,13 @@
 //! - **Q1** A disk has everything that it had before, unless the log no longer needs it. A bookie that lost data must
 //!   say so, by a new disk id: otherwise "it was never here" would be a lie, and a recovery would believe it.
 //! - Once healed, all records of the log's list have enough copies, or as many as there are bookies that work. The last
-//!   fragment may hold uncommitted records, so there this covers those that had all their copies when a disk was lost.
+//!   fragment may hold uncommitted records, so there this covers those that were acknowledged, or had all their
+//!   copies when a disk was lost.
 //!
 //! Bookies report what they have written, and their next start reports what it found. The list of ledgers is reported by
-//! whoever changed it.
+//! whoever changed or read it. The oracle works out the ranges and the number of copies without the log's own functions.
 
+use super::operator::{Epochs, Event, Follows};
 use crate::chain::{Chain, Stretch};
 use crate::message::LedgerId;
 use component::Judge;
@@ -25,7 +27,7 @@ component::facts! {
         Kept { disk: u64, has: Vec<Stretch> } = "rls.kept",
         /// The bookie is about to remove the ledgers of the log before this one.
         Dropped { start: LedgerId } = "rls.dropped",
-        /// An owner changed the list of ledgers. Each record should have this many copies.
+        /// This is the list of ledgers. Each record should have this many copies, if there are that many bookies.
         Listed { log: u32, revision: u64, copies: usize, parts: Vec<Stretch> } = "rls.listed",
     }
 }
@@ -33,7 +35,16 @@ component::facts! {
 impl Fact {
     /// The fact that this is the list now.
     pub fn listed(log: u32, revision: u64, copies: usize, chain: &Chain) -> Fact {
-        Fact::Listed { log, revision, copies, parts: chain.stretches().into_iter().map(|(part, _)| part).collect() }
+        let mut parts: Vec<Stretch> = Vec::new();
+        for ledger in &chain.ledgers {
+            for fragment in &ledger.fragments {
+                if let Some(before) = parts.last_mut() {
+                    before.until = fragment.first;
+                }
+                parts.push(Stretch { ledger: ledger.id, from: fragment.first, until: u64::MAX });
+            }
+        }
+        Fact::Listed { log, revision, copies, parts }
     }
 }
 
@@ -68,6 +79,10 @@ pub struct Copies {
     lists: BTreeMap<u32, List>,
     /// Records that were fully replicated until a disk was lost.
     degraded: BTreeSet<(LedgerId, u64)>,
+    /// The highest LSN that a client was told, by log.
+    acked: BTreeMap<u32, u64>,
+    epochs: BTreeMap<u32, Epochs>,
+    backup: Option<Box<Copies>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -96,6 +111,33 @@ impl Copies {
     }
 }
 
+impl Follows for Copies {
+    fn follow(&mut self, event: Event, _: &Observed) -> Result<(), Violation> {
+        match event {
+            Event::BackedUp {} => {
+                self.backup = None;
+                self.backup = Some(Box::new(self.clone()));
+            }
+            Event::Restored {} => {
+                let Copies { bookies, lists, degraded, acked, .. } = *self.backup.clone().unwrap_or_default();
+                (self.bookies, self.lists, self.degraded, self.acked) = (bookies, lists, degraded, acked);
+                self.epochs.values_mut().for_each(Epochs::restore);
+            }
+            Event::Elected { group, epoch } => {
+                if let Some(log) = Epochs::log_of(group.as_deref()) {
+                    self.epochs.entry(log).or_default().begin(epoch);
+                }
+            }
+            Event::Acked { log, epoch, lsn } if !self.epochs.entry(log).or_default().is_undone(epoch) => {
+                let highest = self.acked.entry(log).or_default();
+                *highest = lsn.max(*highest);
+            }
+            Event::Acked { .. } | Event::TrimAsked { .. } => {}
+        }
+        Ok(())
+    }
+}
+
 impl Judge for Copies {
     type Fact = Fact;
     const NAME: &'static str = "copies";
@@ -109,7 +151,11 @@ impl Judge for Copies {
                 let found = Bookie { disk, records: records(&has).collect() };
                 let before = self.bookies.insert(seen.process, found.clone()).unwrap_or_default();
                 for lost @ (ledger, _) in before.records.difference(&found.records) {
-                    if self.lists.get(&ledger.log).is_some_and(|list| self.count(lost) + 1 >= list.copies) {
+                    if self
+                        .lists
+                        .get(&ledger.log)
+                        .is_some_and(|list| self.count(lost) + 1 >= list.copies.min(self.bookies.len()))
+                    {
                         self.degraded.insert(*lost);
                     }
                 }
@@ -135,8 +181,10 @@ impl Judge for Copies {
                 Ok(())
             }
             Fact::Listed { log, revision, copies, parts } => {
-                if self.lists.get(&log).is_none_or(|list| list.revision < revision) {
-                    self.lists.insert(log, List { revision, owner: seen.process, copies, parts });
+                match self.lists.get_mut(&log) {
+                    // The setting may have changed.
+                    Some(list) if list.revision >= revision => list.copies = copies,
+                    _ => _ = self.lists.insert(log, List { revision, owner: seen.process, copies, parts }),
                 }
                 Ok(())
             }
@@ -150,9 +198,11 @@ impl Judge for Copies {
             let ended = list.parts.iter().filter(|part| part.until < u64::MAX);
             let last = list.parts.last()?;
             let degraded = self.degraded.range((last.ledger, last.from)..=(last.ledger, u64::MAX)).copied();
-            let mut due = ended.flat_map(|part| records(std::slice::from_ref(part))).chain(degraded);
+            let acked = last.from..=self.acked.get(&last.ledger.log).copied().unwrap_or_default();
+            let open = degraded.chain(acked.map(|lsn| (last.ledger, lsn)));
+            let mut due = ended.flat_map(|part| records(std::slice::from_ref(part))).chain(open);
             let (ledger, lsn) = due.find(|record| self.count(record) < copies)?;
-            Some(format!("LSN {lsn} of ledger {ledger:?} has less than {copies} copies"))
+            Some(format!("LSN {lsn} of ledger {ledger:?} has {} of {copies} copies", self.count(&(ledger, lsn))))
         })
     }
 

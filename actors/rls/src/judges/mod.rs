@@ -2,13 +2,15 @@
 
 use component::judge;
 use component::oracle::OracleKind;
+use operator::Operated;
 
 pub mod copies;
+pub(crate) mod operator;
 pub mod territory_log;
 #[cfg(test)]
 mod tests;
 
 /// The judges that scenario files can name.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<territory_log::TerritoryLog>(), judge::<copies::Copies>()]
+    vec![judge::<Operated<territory_log::TerritoryLog>>(), judge::<Operated<copies::Copies>>()]
 }

@@ -7,14 +7,18 @@
 //! - **Q3** A record is in the log once, or never if it was refused, and each reader gets all records in order, without
 //!   gaps.
 //!
+//! A restore takes the logs back to their backup. No epoch may repeat after it, and no owner may carry on (Q2). Readers
+//! that keep running are no longer checked: they must be restarted.
+//!
 //! All facts are replies that clients received, so nobody who is judged reports about itself. A record is identified by
 //! a number that its client made up. Each fact takes logarithmic time in the number of records; an `Opened` also looks
 //! at the records behind the one that it names.
 
+use super::operator::{Epochs, Event, Follows};
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
     /// What clients are told.
@@ -43,6 +47,14 @@ pub struct TerritoryLog {
     logs: BTreeMap<u32, Log>,
     /// The log, the next LSN and the last event of each reader.
     readers: BTreeMap<ProcessId, (u32, u64, u64)>,
+    /// The operator has given up the records before this LSN, by log.
+    given_up: BTreeMap<u32, u64>,
+    backup: BTreeMap<u32, Log>,
+    epochs: BTreeMap<u32, Epochs>,
+    /// The last epoch in which each owner had its log.
+    owners: BTreeMap<ProcessId, u64>,
+    /// Readers that started before the last restore.
+    outdated: BTreeSet<ProcessId>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -139,7 +151,49 @@ fn broken(invariant: &'static str, shape: &str, facts: String) -> Violation {
     TerritoryLog::broken(invariant, shape, facts)
 }
 
+impl Follows for TerritoryLog {
+    fn follow(&mut self, event: Event, _: &Observed) -> Result<(), Violation> {
+        match event {
+            Event::BackedUp {} => self.backup.clone_from(&self.logs),
+            Event::Restored {} => {
+                self.logs.clone_from(&self.backup);
+                self.epochs.values_mut().for_each(Epochs::restore);
+                self.outdated.extend(std::mem::take(&mut self.readers).into_keys());
+            }
+            Event::TrimAsked { log, below } => {
+                let known = self.given_up.entry(log).or_default();
+                *known = below.max(*known);
+            }
+            Event::Elected { group, epoch } => {
+                let Some(log) = Epochs::log_of(group.as_deref()) else { return Ok(()) };
+                if self.is_undone(log, epoch) {
+                    let facts = format!("log {log} begins epoch {epoch}, which it had reached before the restore");
+                    return Err(broken("Q2", "epoch repeats after a restore", facts));
+                }
+                self.epochs.entry(log).or_default().begin(epoch);
+            }
+            Event::Acked { .. } => {}
+        }
+        Ok(())
+    }
+}
+
 impl TerritoryLog {
+    fn is_undone(&self, log: u32, epoch: u64) -> bool {
+        self.epochs.get(&log).is_some_and(|epochs| epochs.is_undone(epoch))
+    }
+
+    /// An owner from before a restore must not get the log back as if nothing had happened.
+    fn check_owner(&mut self, log: u32, epoch: u64, again: bool, seen: &Observed) -> Result<(), Violation> {
+        match self.owners.insert(seen.process, epoch) {
+            Some(before) if again && self.is_undone(log, before) && !self.is_undone(log, epoch) => {
+                let facts = format!("the owner of log {log} in epoch {before} goes on in epoch {epoch}");
+                Err(broken("Q2", "owner is not told of a restore", facts))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn shown(&mut self, log: u32, lsn: u64, seen: &Observed) -> Result<(), Violation> {
         let Some((_, next, event)) = self.readers.get_mut(&seen.process).filter(|(reads, ..)| *reads == log) else {
             return Err(Self::senseless(seen, "the reader has not started"));
@@ -162,7 +216,16 @@ impl Judge for TerritoryLog {
     const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        if let Fact::Opened { log, epoch, again, .. } = fact {
+            self.check_owner(log, epoch, again, seen)?;
+        }
         match fact {
+            Fact::Opened { log, epoch, .. } | Fact::Served { log, epoch, .. } | Fact::Acked { log, epoch, .. }
+                if self.is_undone(log, epoch) =>
+            {
+                Ok(())
+            }
+            Fact::Shown { .. } | Fact::Skipped { .. } if self.outdated.contains(&seen.process) => Ok(()),
             Fact::Opened { log, epoch, next, again } => {
                 self.logs.entry(log).or_default().opened(epoch, next, Some(again), seen)
             }
@@ -175,6 +238,7 @@ impl Judge for TerritoryLog {
                 Ok(())
             }
             Fact::Reading { log } => {
+                self.outdated.remove(&seen.process);
                 self.readers.insert(seen.process, (log, 1, seen.event));
                 Ok(())
             }
@@ -188,7 +252,7 @@ impl Judge for TerritoryLog {
                 };
                 let (lacks, before) = (*next, std::mem::replace(event, seen.event));
                 *next = start.max(*next);
-                if !holds || start <= lacks {
+                if !holds || start <= lacks || self.given_up.get(&log).is_some_and(|below| start <= *below) {
                     return Ok(());
                 }
                 let facts = format!("log {log} now begins at LSN {start}, and its reader still needs LSN {lacks}");

@@ -3,6 +3,7 @@
 use super::writer::Open;
 use super::{Phase, TerritoryLog};
 use crate::chain::Member;
+use crate::limits::record_bytes_max;
 use crate::message::{Batch, BookieRequest, Reply, Request};
 use crate::planted::Defect;
 use component::{Call, Ctx};
@@ -18,10 +19,6 @@ impl TerritoryLog {
             _ => return call.answer(Reply::NotOpen, ctx),
         };
         let Some(end) = batch.last() else { return ctx.mark(mark!("rls.invalid")) };
-        let most = self.config.record_bytes;
-        if batch.payloads.iter().any(|payload| payload.len() > most) {
-            return call.answer(Reply::TooLong { most }, ctx);
-        }
         let is_own = |open: &&mut Open| open.record.producer == batch.producer;
         let (open, known) = (writer.open.iter_mut().rev().find(is_own), self.producers.last(batch.producer));
         let last = open.map(|open| open.record.number).or(known.map(|last| last.number)).unwrap_or_default();
@@ -33,6 +30,11 @@ impl TerritoryLog {
                 (None, Some(last)) => call.answer(Reply::Appended { number: last.number, lsn: last.lsn }, ctx),
                 (None, None) => unreachable!("a number is known from a record"),
             };
+        }
+        // Only new records are refused: `record_bytes` may have been lowered since the others were appended.
+        let most = self.config.record_bytes.min(record_bytes_max(ctx.message_bytes_max()));
+        if batch.payloads.iter().any(|payload| payload.len() > most) {
+            return call.answer(Reply::TooLong { most }, ctx);
         }
         // The client sends these again.
         if batch.first > last + 1 {
@@ -54,7 +56,7 @@ impl TerritoryLog {
         let Phase::Writing(writer) = &self.phase else { return };
         let (ledger, confirmed) = (writer.id, writer.confirmed);
         let mut first = confirmed + skip as u64;
-        for records in writer.batches(skip, self.config.window_bytes.min(ADD_BYTES)) {
+        for records in writer.batches(skip, self.config.window_bytes.min(ADD_BYTES), ctx.message_bytes_max()) {
             for &Member { slot, disk } in members {
                 let add = BookieRequest::Add { ledger, disk, first, records: records.clone(), confirmed, copy: false };
                 self.ask(slot as usize, add, ctx);

@@ -5,18 +5,25 @@
 //! look, and trims the list in the same change.
 
 use super::{Phase, TerritoryLog};
-use crate::chain::{Chain, Swap};
+use crate::chain::{Chain, Ledger, Swap};
 use crate::judges::copies::Fact;
+use crate::limits::ENVELOPE;
 use crate::message::{Holder, Reply};
 use component::Ctx;
 use consensus::rcs::client::{Ended, Outcome};
-use consensus::rcs::message::{Answer, Operation, Refusal};
-use contract::mark;
+use consensus::rcs::message::{Answer, Operation, Refusal, Transaction};
+use contract::{codec, mark};
 
 impl TerritoryLog {
     pub(super) fn on_release(&mut self, holder: Holder, below: u64, epoch: Option<u64>) -> Reply {
         let has_log = self.opened && epoch.is_none_or(|epoch| epoch == self.chain.epoch);
         if has_log || self.is_full {
+            // No snapshot contains future records. An LSN that is too high must not release them as they arrive.
+            let below = match (&self.phase, holder) {
+                (Phase::Writing(writer), Holder::Snapshot) => below.min(writer.confirmed),
+                (_, Holder::Snapshot) => below.min(self.chain.ledgers.last().map_or(1, Ledger::first)),
+                _ => below,
+            };
             let known = self.released.entry(holder).or_default();
             *known = below.max(*known);
         }
@@ -73,9 +80,11 @@ impl TerritoryLog {
         if self.is_full {
             self.drop_released(&mut chain, ctx);
         }
-        match chain.replace(self.territory, self.revision) {
+        let room = ctx.message_bytes_max().saturating_sub(ENVELOPE);
+        let fits = |write: &Transaction| codec::encode(write).is_ok_and(|bytes| bytes.len() <= room);
+        match chain.replace(self.territory, self.revision).filter(fits) {
             Some(write) => self.change = Some((self.service.write(Operation::Transact(write), 0, ctx), chain)),
-            None => self.step_down(ctx),
+            None => self.on_full("it does not fit into a message", ctx),
         }
     }
 
@@ -90,7 +99,7 @@ impl TerritoryLog {
         match swap {
             Some(Swap::Made(revision)) => {
                 self.set_list(chain, revision, ctx);
-                ctx.state(Fact::listed(self.territory, revision, self.config.quorums().1, &self.chain));
+                ctx.state(Fact::listed(self.territory, revision, self.config.write_quorum, &self.chain));
                 if matches!(self.phase, Phase::Claiming(_)) {
                     self.seal(ctx);
                 } else {

@@ -7,6 +7,7 @@
 
 use super::{Config, Phase, TerritoryLog};
 use crate::chain::{Chain, Member};
+use crate::judges::copies::Fact;
 use crate::message::{BookieRequest, LSN_MAX};
 use component::Ctx;
 use consensus::rcs::client::{Ended, Outcome};
@@ -66,9 +67,20 @@ impl TerritoryLog {
         }
         ctx.set_timer((), self.config.round());
         let Outcome::Answered(Answer::Range(range)) = &ended.outcome else { return };
-        let Some(row) = range.rows.first() else { return };
-        let Some(chain) = Chain::decode(&row.value) else { return };
-        self.set_list(chain, row.modified, ctx);
+        if let Some(row) = range.rows.first() {
+            let Some(chain) = Chain::decode(&row.value) else { return };
+            if row.modified != self.revision {
+                ctx.state(Fact::listed(self.territory, row.modified, self.config.write_quorum, &chain));
+            }
+            self.set_list(chain, row.modified, ctx);
+        }
+        if self.chain.epoch < self.epoch_floor && !self.is_full {
+            // Only this node's disk records the restore, and the operator may replace that before a client comes.
+            return self.adopt(ctx);
+        }
+        if range.rows.is_empty() {
+            return;
+        }
         self.audit.forget(self.chain.start());
 
         let previous = self.standby.revision.replace(self.revision);
@@ -102,7 +114,9 @@ impl TerritoryLog {
         let kept = ensemble.iter().filter(|member| !self.bookies.is_lost(**member, ctx.now(), self.config.lost_after));
         let ends: BTreeSet<_> = up().filter_map(|member| self.standby.ends.get(member)).collect();
         let must_change_list = self.standby.must_change_list || (self.is_full && self.can_trim());
-        can_seal && (kept.count() < usable.len() || ends.len() > 1 || must_change_list)
+        // If `write_quorum` was lowered, enough copies may be left, but another loss would leave too few members to seal.
+        let wanted = if usable.len() == quorums.1 { usable.len().max(ensemble.len()) } else { usable.len() };
+        can_seal && (kept.count() < wanted || ends.len() > 1 || must_change_list)
     }
 
     /// Takes the log over without a client's request. Its owner stays the same.

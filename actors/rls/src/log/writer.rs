@@ -1,6 +1,7 @@
 //! The ledger that is being written, as plain data: which records are not committed yet, and who has them.
 
 use crate::chain::{Fragment, Member};
+use crate::limits::fitting;
 use crate::message::{LedgerId, Record, Request};
 use component::Call;
 use std::collections::VecDeque;
@@ -61,15 +62,20 @@ impl Writer {
     }
 
     /// The open records from the `skip`-th on, in groups of about `bytes` of payload, so that many of them share a sync.
-    pub fn batches(&self, skip: usize, bytes: usize) -> Vec<Vec<Record>> {
-        let (mut batches, mut size) = (Vec::new(), bytes);
-        for open in self.open.iter().skip(skip) {
-            if size >= bytes {
-                batches.push(Vec::new());
-                size = 0;
-            }
-            size += open.record.payload.len();
-            batches.last_mut().into_iter().for_each(|batch| batch.push(open.record.clone()));
+    /// Each group fits into a message.
+    pub fn batches(&self, mut skip: usize, bytes: usize, message_bytes: usize) -> Vec<Vec<Record>> {
+        let mut batches = Vec::new();
+        while skip < self.open.len() {
+            let rest = self.open.range(skip..).map(|open| &open.record);
+            let mut size = 0;
+            let lengths = rest.clone().map(|record| record.payload.len()).take_while(|length| {
+                let has_room = size < bytes;
+                size += length;
+                has_room
+            });
+            let count = fitting(message_bytes, lengths);
+            batches.push(rest.take(count).cloned().collect());
+            skip += count;
         }
         batches
     }

@@ -12,12 +12,16 @@
 
 use super::{Servers, payload};
 use crate::judges::territory_log::Fact;
+use crate::limits::{ENVELOPE, OVERHEAD};
 use crate::message::{Action, Batch, Claim, Reply, Request};
 use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Blob, Duration, Halt, Value, mark};
 use std::sync::Arc;
+
+/// Epochs jump by more than this at a restore, and no run has that many takeovers.
+const RESTORE_JUMP: u64 = 10_000;
 
 component::config! {
     /// Configuration of a host.
@@ -59,6 +63,8 @@ pub struct Host {
     last: Option<u64>,
     /// The last epoch that it knows of.
     known: u64,
+    /// The last epoch in which it had the log, whoever came after.
+    sent_in: Option<u64>,
     lanes: Vec<Lane>,
     issued: u32,
     /// How often in a row it did not get the log. Each time it waits for longer, as others may want the log too.
@@ -94,6 +100,7 @@ impl Service for Host {
             open: None,
             last: None,
             known: 0,
+            sent_in: None,
             lanes,
             issued: 0,
             losses: 0,
@@ -112,6 +119,9 @@ impl Service for Host {
                 let again = matches!(claim, Claim::Again { .. });
                 ctx.state(Fact::Opened { log: self.log, epoch, next, again });
                 (self.open, self.last, self.losses) = (Some((to, epoch)), Some(epoch), 0);
+                if self.sent_in.replace(epoch).is_some_and(|before| epoch > before + RESTORE_JUMP) {
+                    self.start_afresh(ctx);
+                }
                 (0..self.lanes.len()).for_each(|lane| self.append(lane, ctx));
                 self.open_later(self.config.move_every, ctx);
             }
@@ -184,13 +194,31 @@ impl Host {
         ctx.set_timer_about(Timer::Open, pause);
     }
 
+    /// A restored log does not know the latest numbers of the producers, so their records cannot be sent again.
+    fn start_afresh(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let had_work = self.has_work();
+        for lane in &mut self.lanes {
+            (lane.producer, lane.number) = (ctx.random(), 1);
+            for (id, _) in lane.records.drain(..) {
+                ctx.complete(Done { id, outcome: Outcome::Unknown, output: Value::from("restored") });
+            }
+        }
+        if had_work {
+            self.go_on(ctx);
+        }
+    }
+
     /// Makes up the next records of a lane.
     fn take(&mut self, lane: usize, ctx: &mut Ctx<'_, Self>) {
         let left = u64::from(self.config.records - self.issued);
+        // Records may be too long for the log, but the request must reach it.
+        let mut room = ctx.message_bytes_max().saturating_sub(ENVELOPE);
         for _ in 0..=ctx.random_below(self.config.batch.min(left)) {
+            let Some(most) = room.checked_sub(OVERHEAD) else { break };
             self.issued += 1;
             let id = (u64::from(self.config.index) << 32) | u64::from(self.issued);
-            let bytes = 1 + ctx.random_below(self.config.record_bytes as u64) as usize;
+            let bytes = most.min(1 + ctx.random_below(self.config.record_bytes as u64) as usize);
+            room = most - bytes;
             ctx.invoke(Op { id, action: "append", input: Value::from(id) });
             self.lanes[lane].records.push((id, payload(id, bytes)));
         }
@@ -242,6 +270,8 @@ impl Host {
             }
             // An answer to an earlier question about records that are now acknowledged.
             (_, None) => {}
+            // They were sent again since, perhaps to a process with a higher limit.
+            (Some(Reply::TooLong { .. }), _) if self.sent_in != Some(epoch) => {}
             (Some(Reply::TooLong { .. }), Some(lane)) => {
                 let refused = std::mem::take(&mut self.lanes[lane].records);
                 // Their numbers may come back in an answer to an earlier question.

@@ -7,14 +7,24 @@
 //!
 //! Several of each share a log. A log's owner is therefore often replaced while it still writes.
 
+pub(crate) mod admin;
+pub(crate) mod copies;
 pub mod host;
 pub mod reader;
 
 use crate::message::{Record, Request};
 use component::To;
 use component::config::{Given, Place, Source};
-use contract::Blob;
+use contract::calls::Retry;
 use contract::plan::PlanError;
+use contract::{Blob, Duration};
+
+/// How the operator's commands repeat a request.
+const COMMAND_RETRY: Retry = Retry {
+    first: Duration::from_millis(200),
+    longest: Duration::from_millis(400),
+    deadline: Some(Duration::from_secs(2)),
+};
 
 /// The nodes of the role `rls`. As programs outside the cluster do, the clients ask the first log process of a node, which
 /// passes their requests on.

@@ -17,10 +17,8 @@ const LINE_MAX: usize = 262_144;
 const PROGRESS_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(args: &AppendArgs) -> Result<ExitCode, Failure> {
-    if !args.force {
-        args.which.check_unused("a foreign record would keep the territory from ever loading again")?;
-    }
-    let owner = args.which.connect()?.open().await?;
+    let log = args.which.connect_if(|guard| if args.force { Ok(()) } else { guard.append(args.which.log) })?;
+    let owner = log.open().await?;
     let mut records = client::cli::records(&args.records, WINDOW, LINE_MAX);
     let mut on_their_way: VecDeque<Submitted> = VecDeque::new();
     let mut appended = Appended::new();

@@ -7,6 +7,7 @@ mod show;
 use crate::{Error, Holder, Log};
 use clap::{Args, Subcommand, ValueEnum};
 use client::cli::{Common, Failure, parse};
+use rls::admin::{Guard, Protected};
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -148,17 +149,17 @@ pub fn main(args: &[OsString]) -> ExitCode {
 }
 
 impl Which {
-    /// Refuses the log of a graph's territory; `harm` says what the command would do to it.
-    fn check_unused(&self, harm: &str) -> Result<(), Failure> {
-        let (log, territories) = (self.log, self.common.territories()?);
-        if log >= territories {
-            return Ok(());
-        }
-        let error = format!("log {log} belongs to territory {log} of the graph: {harm}");
-        let remedy = format!(
-            "nothing was changed: use --log {territories} or higher (see `logs` under [settings.rls]), or --force for a repair"
-        );
-        Err(Failure { code: 5, error, remedy })
+    /// The log that the flags name, unless `check` refuses it.
+    fn connect_if(&self, check: impl FnOnce(Guard) -> Result<(), Protected>) -> Result<Log, Failure> {
+        let cluster = self.common.read_cluster()?;
+        check(Guard::new(self.common.territories()?, cluster.role("egress").is_ok())).map_err(|protected| {
+            let free = protected.first_free_log();
+            let remedy = format!(
+                "nothing was changed: use --log {free} or higher (see `logs` under [settings.rls]), or --force for a repair"
+            );
+            Failure { code: 5, error: protected.to_string(), remedy }
+        })?;
+        Ok(Log::new(&cluster, self.log)?.with_deadline(self.common.deadline()))
     }
 
     /// The log that the flags name.
@@ -168,23 +169,13 @@ impl Which {
 }
 
 async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
-    let cluster = args.which.common.read_cluster()?;
-    let is_needed = match args.holder {
-        None | Some(Reads::Snapshot) => true,
-        Some(Reads::Egress) => cluster.role("egress").is_ok(),
-        // A territory keeps for its proxies exactly what it keeps for its snapshot.
-        Some(Reads::Proxies) => false,
-    };
-    if is_needed && !args.force {
-        args.which.check_unused("the graph trims it, and still needs the remaining records")?;
-    }
-    let log = Log::new(&cluster, args.which.log)?.with_deadline(args.which.common.deadline());
     let holders = match args.holder {
         None => Holder::ALL.to_vec(),
         Some(Reads::Snapshot) => vec![Holder::Snapshot],
         Some(Reads::Egress) => vec![Holder::Egress],
         Some(Reads::Proxies) => vec![Holder::Proxies],
     };
+    let log = args.which.connect_if(|guard| if args.force { Ok(()) } else { guard.trim(args.which.log, &holders) })?;
     for holder in holders {
         log.release(holder, args.below).await?;
     }

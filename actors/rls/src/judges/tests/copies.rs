@@ -1,11 +1,12 @@
 //! Histories of bookies.
 
 use crate::judges::copies::Copies;
+use crate::judges::operator::Operated;
 use component::judge;
 use component::trial::check;
 
 fn copies(story: &str) {
-    check(judge::<Copies>(), story);
+    check(judge::<Operated<Copies>>(), story);
 }
 
 #[test]
@@ -73,5 +74,23 @@ fn the_last_fragment_gets_back_the_copies_of_a_lost_disk() {
         bookie3#2 rls.kept disk=4 has=[[0 1 0 1 3]]
         pending nothing
         finish",
+    );
+}
+
+#[test]
+fn acknowledged_records_need_all_copies_unless_a_restore_undoes_them() {
+    copies(
+        "
+        bookie1 rls.found disk=1 has=[[0 1 0 1 2]]
+        bookie2 rls.found disk=2 has=[[0 1 0 1 2]]
+        log rls.listed log=0 revision=5 copies=3 parts=[[0 1 0 1 18446744073709551615]]
+        log operator.backed_up
+        bookie1 rls.kept disk=1 has=[[0 1 0 2 3]]
+        host rls.acked log=0 epoch=1 lsn=2
+        pending has 1 of 2 copies
+        log operator.restored
+        bookie1#2 rls.found disk=1 has=[[0 1 0 1 2]]
+        pending nothing
+        bookie2#2 rls.found disk=2 has=[]       <- Q1",
     );
 }

@@ -1,11 +1,12 @@
 //! Histories of territories' logs.
 
+use crate::judges::operator::Operated;
 use crate::judges::territory_log::TerritoryLog;
 use component::judge;
 use component::trial::check;
 
 fn log(story: &str) {
-    check(judge::<TerritoryLog>(), story);
+    check(judge::<Operated<TerritoryLog>>(), story);
 }
 
 #[test]
@@ -110,4 +111,34 @@ fn a_reader_that_is_gone_is_not_waited_for() {
         excuse reader
         pending nothing");
     log("reader rls.shown log=0 lsn=1 record=11      <- MARKS");
+}
+
+#[test]
+fn a_restore_keeps_the_backup_and_ends_all_epochs() {
+    let restored = "
+        server leader.elected group=log-0 epoch=1
+        host rls.opened log=0 epoch=1 next=1
+        host rls.acked log=0 epoch=1 lsn=1 record=11
+        server operator.backed_up
+        server leader.elected group=log-0 epoch=2
+        host rls.opened log=0 epoch=2 next=2 again=true
+        host rls.acked log=0 epoch=2 lsn=2 record=12
+        server operator.restored";
+    for then in [
+        "host rls.opened log=0 epoch=9 next=2\nhost rls.acked log=0 epoch=9 lsn=2 record=13\nfinish",
+        "host rls.opened log=0 epoch=9 next=1 <- Q1",
+        "host rls.opened log=0 epoch=9 next=2 again=true <- Q2",
+        "server leader.elected group=log-0 epoch=2 <- Q2",
+    ] {
+        log(&format!("{restored}\n{then}"));
+    }
+}
+
+#[test]
+fn an_operator_trims_only_what_it_asks_for() {
+    log("
+        reader rls.reading log=0
+        admin rls.trim_asked log=0 below=5
+        reader rls.skipped log=0 start=5 holds=true
+        reader rls.skipped log=0 start=6 holds=true <- Q1");
 }

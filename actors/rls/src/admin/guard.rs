@@ -1,0 +1,68 @@
+//! Keeps commands from changing the logs of a graph.
+
+use crate::message::Holder;
+use std::fmt;
+
+/// Decides which logs a command may change.
+#[derive(Clone, Copy, Debug)]
+pub struct Guard {
+    territories: u32,
+    has_egress: bool,
+}
+
+/// A command was refused because it would damage a graph.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Protected {
+    log: u32,
+    territories: u32,
+    harm: &'static str,
+}
+
+impl Guard {
+    /// The guard of a cluster whose graph has this many territories; 0 if it has no graph.
+    pub fn new(territories: u32, has_egress: bool) -> Guard {
+        Guard { territories, has_egress }
+    }
+
+    /// Checks `log append`.
+    ///
+    /// # Errors
+    /// If the log belongs to a territory.
+    pub fn append(self, log: u32) -> Result<(), Protected> {
+        self.check(log, "a foreign record would keep the territory from ever loading again")
+    }
+
+    /// Checks `log trim` on behalf of these holders.
+    ///
+    /// # Errors
+    /// If the graph relies on one of them.
+    pub fn trim(self, log: u32, holders: &[Holder]) -> Result<(), Protected> {
+        let is_needed = holders.iter().any(|holder| match holder {
+            Holder::Snapshot => true,
+            Holder::Egress => self.has_egress,
+            // A territory keeps for its proxies exactly what it keeps for its snapshot.
+            Holder::Proxies => false,
+        });
+        if is_needed { self.check(log, "the graph trims it, and still needs the remaining records") } else { Ok(()) }
+    }
+
+    fn check(self, log: u32, harm: &'static str) -> Result<(), Protected> {
+        if log < self.territories { Err(Protected { log, territories: self.territories, harm }) } else { Ok(()) }
+    }
+}
+
+impl Protected {
+    /// The first log that does not belong to the graph.
+    pub fn first_free_log(&self) -> u32 {
+        self.territories
+    }
+}
+
+impl fmt::Display for Protected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Protected { log, harm, .. } = self;
+        write!(f, "log {log} belongs to territory {log} of the graph: {harm}")
+    }
+}
+
+impl std::error::Error for Protected {}
