@@ -9,6 +9,7 @@ pub mod planted;
 pub mod raft;
 pub mod rcs;
 pub mod resource;
+mod restore;
 pub mod roles;
 pub mod wal;
 pub mod workload;

@@ -20,6 +20,19 @@ pub const METRICS: &[Role] = &[
                 &["member.leaderless", "member.began_anew"],
             )
             .needed(),
+            switch(
+                "rcs_voter",
+                "whether this member counts towards a majority; a new disk does once it is refilled",
+                &["member.voting"],
+                &["member.not_voting", "member.began_anew"],
+            )
+            .needed(),
+            last(
+                "rcs_under_replicated",
+                "members that are being refilled or were removed, as far as this one knows",
+                &[("member.voting", "missing"), ("member.not_voting", "missing")],
+            ),
+            count("rcs_restores", "times that the revision jumped because a backup was restored", &["rcs.restored"]),
             last(
                 "rcs_term",
                 "the term",

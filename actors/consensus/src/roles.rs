@@ -8,10 +8,12 @@ use crate::workload::client::Client;
 use crate::workload::holder::Holder;
 use crate::workload::operator::Operator;
 use crate::workload::watcher::Watcher;
+use crate::workload::writer::{Reader, Writer};
 
 component::roles! {
     system "rcs": "a member of the Routing Coordination Service: Raft, its append process, and the store on it"
         core contract::plan::Core::Majority,
+        ready crate::METRICS,
     {
         "member" => Member,
         "log" => Log,
@@ -27,5 +29,10 @@ component::roles! {
     }
     client "rcs_exam": "an examiner that asks the Routing Coordination Service a script of questions with known answers" {
         "examiner" => Examiner,
+    }
+    client "rcs_writer": "writes values of all sizes to the routing service, and reads them back" { "writer" => Writer }
+    client "rcs_reader": "a command that reads back the keys of `rcs_writer`" { "reader" => Reader }
+    client "rcs_admin": "a command that compacts, transfers leadership, or removes and re-adds a member" {
+        "operator" => Operator,
     }
 }

@@ -2,17 +2,22 @@
 //! store loaded from a snapshot can apply any command.
 #![no_main]
 
+// The format of log entries is private to its crate.
+#[path = "../../../actors/consensus/src/member/logged.rs"]
+mod logged;
+
 use consensus::planted::Planted;
 use consensus::rcs::message::{Keys, Operation, OperationId, Read, Step, Transaction, Watch};
-use consensus::rcs::{Command, Limits, Store};
+use consensus::rcs::{self, Command, Limits, Store};
 use contract::Blob;
 use contract::codec::{RecordAt, read_record, write_record};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    if let Ok(command) = Command::decode(bytes) {
-        let again = command.encode().expect("a decoded command is not longer than its bytes");
-        assert_eq!(Command::decode(&again), Ok(command));
+    if let Ok(entry) = logged::decode(bytes) {
+        Store::new(entry.limits.unwrap_or_default(), Planted::default()).apply(1, &entry.command);
+        let again = logged::encode(entry.limits, &entry.command).expect("a decoded entry is not longer than its bytes");
+        assert_eq!(logged::decode(&again), Ok(entry));
     }
     let _ = Store::from_pages(Limits::default(), Planted::default(), &[bytes.into()]);
     // Also tries the input with valid checksums, which mutations never produce. Each body follows its length; the last
@@ -47,6 +52,8 @@ fn page(bodies: &[&[u8]]) -> Option<Blob> {
         let operation = Operation::Transact(Transaction { then: vec![put], ..Transaction::default() });
         store.apply(index, &Command::Client { id: id(index), operation });
     }
+    // A record of a restore is valid only in a compacted store.
+    store.apply(50, &Command::Client { id: id(50), operation: Operation::Compact { revision: 10 } });
     let pages = store.pages(1 << 20);
     let whole = pages.first()?;
     let RecordAt::Record(head, _) = read_record(whole, 0) else { return None };

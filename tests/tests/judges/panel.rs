@@ -5,12 +5,13 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 38] = [
+const NAMES: [&str; 39] = [
     "custody",
     "exactly_once",
     "outbound",
     "watch",
     "leases",
+    "revisions",
     "territory_log",
     "copies",
     "territories",

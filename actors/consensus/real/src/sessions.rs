@@ -75,6 +75,8 @@ impl Client {
         let answered = self.request(ask, Duration::ZERO, Some(deadline)).await.map_err(Error::of_write)?;
         if answered.0 == Answer::Refused(Refusal::NoSession) {
             session.last = None;
+            // The other idle sessions have probably ended too.
+            self.sessions.with(Vec::clear);
         }
         Ok(answered)
     }

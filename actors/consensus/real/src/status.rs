@@ -3,12 +3,15 @@
 use crate::{Client, ROLE};
 use client::Node;
 use consensus::member::admin;
+use consensus::raft::MemberId;
 use consensus::rcs::message::{Answer, Ask, Keys, Read};
 use contract::Duration;
 use contract::calls::Retry;
 
 /// How long one member is asked.
 const DEADLINE: Duration = Duration::from_secs(1);
+const RESEND: Duration = Duration::from_millis(500);
+const RETRY: Retry = Retry { first: RESEND, longest: RESEND, deadline: Some(DEADLINE) };
 
 /// One node of the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,21 +45,58 @@ impl Client {
         let members = self.asks.each(state).await;
         members.into_iter().map(|(node, state)| Member { node, state }).collect()
     }
+
+    /// Checks that the service keeps its data and a majority if `node`, which may be down, loses its disk now.
+    ///
+    /// # Errors
+    /// With the reason, unless the other members are a majority, and all of them vote and have caught up.
+    pub async fn may_lose(&self, node: &str) -> Result<(), String> {
+        let members = self.asks.each(confirmed_status).await;
+        let count = members.len();
+        let mut others = Vec::new();
+        for (other, status) in members.into_iter().filter(|(other, _)| other.name != node) {
+            others.push(status.map_err(|why| format!("{}: {why}", other.name))?);
+        }
+        if others.len() <= count / 2 {
+            return Err(format!("without {node}, {} of {count} members are left, which is no majority", others.len()));
+        }
+        let votes = |member: MemberId| others.iter().all(|status| status.configuration.voters.contains(&member));
+        match others.iter().find(|status| !votes(status.me)) {
+            Some(status) => Err(format!("{ROLE}-{} does not vote yet", status.me.slot)),
+            None => Ok(()),
+        }
+    }
+}
+
+async fn status(member: &client::Client) -> Result<admin::Status, String> {
+    match member.ask(admin::Ask::Status, RETRY).await.map_err(|error| error.of_one_node())? {
+        admin::Answer::Status(status) => Ok(status),
+        _ => Err("it has just started and does not know its cluster yet".to_owned()),
+    }
+}
+
+async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, String> {
+    // Any key will do: the answer says which revision was read.
+    let keys = Keys::One(b"status".as_slice().into());
+    let read = Read { keys, revision: 0, limit: 1, linearizable, traced: 0 };
+    match member.ask(Ask::Read(read), RETRY).await.map_err(|error| error.of_one_node())? {
+        Answer::Range(range) => Ok(range.revision),
+        Answer::Retry { .. } => Err("it has not caught up with a leader".to_owned()),
+        other => Err(format!("it cannot read its store: {other:?}")),
+    }
+}
+
+/// The status of a member that has applied everything committed so far, as a linearizable read proves.
+async fn confirmed_status(member: client::Client) -> Result<admin::Status, String> {
+    revision(&member, true).await?;
+    status(&member).await
 }
 
 async fn state(member: client::Client) -> Result<State, String> {
-    let retry = Retry { first: DEADLINE / 2, longest: DEADLINE / 2, deadline: Some(DEADLINE) };
-    let status = member.ask(admin::Ask::Status, retry).await.map_err(|error| error.of_one_node())?;
-    let admin::Answer::Status(admin::Status { term, leader, configuration, commit, .. }) = status else {
-        return Err("it has just started and does not know its cluster yet".to_owned());
-    };
-    // Any key will do: the answer says which revision was read.
-    let keys = Keys::One(b"status".as_slice().into());
-    let read = Read { keys, revision: 0, limit: 1, linearizable: false, traced: 0 };
-    let revision = match member.ask(Ask::Read(read), retry).await.map_err(|error| error.of_one_node())? {
-        Answer::Range(range) => range.revision,
-        other => return Err(format!("it cannot read its store: {other:?}")),
-    };
+    let admin::Status { me, term, leader, mut configuration, commit } = status(&member).await?;
+    let revision = revision(&member, false).await?;
+    // The node's lost disk has the same name.
+    configuration.voters.retain(|voter| voter.slot != me.slot || *voter == me);
     let name = |slot: u32| format!("{ROLE}-{slot}");
     Ok(State {
         term,

@@ -68,6 +68,23 @@ fn keys_are_written_compared_listed_and_deleted() {
 }
 
 #[test]
+fn while_a_member_is_down_only_that_one_may_lose_its_disk() {
+    in_system(async {
+        let mut rig = three();
+        let client = Client::new(&rig.cluster()).unwrap();
+        let allows = async |node| {
+            while client.may_lose(node).await.is_err() {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        allows("rcs-0").await;
+        rig.stop_node(2).await;
+        allows("rcs-2").await;
+        assert!(client.may_lose("rcs-0").await.is_err());
+    });
+}
+
+#[test]
 fn only_the_leader_describes_leases() {
     use consensus::member::admin::{Answer, Ask};
     in_system(async {

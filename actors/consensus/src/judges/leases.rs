@@ -22,7 +22,7 @@ component::facts! {
     pub enum Fact {
         /// Holder: an answer confirmed that the lease lasts for at least `span` nanoseconds from now.
         Held { lease: u64, span: u64, drift_ppm: Option<u64> } = "lease.held",
-        /// Holder: it is about to request the end of the lease.
+        /// Holder: it is about to request the end of the lease. Replica: the operator has ended it by a restore.
         GivenUp { lease: u64 } = "lease.given_up",
         /// Holder: it was told that the lease no longer exists.
         Refused { lease: u64 } = "lease.refused",

@@ -4,11 +4,12 @@ use component::judge;
 use component::oracle::OracleKind;
 
 pub mod leases;
+pub(crate) mod revisions;
 #[cfg(test)]
 mod tests;
 pub mod watch;
 
 /// The judges that scenario files can name.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<watch::Watch>(), judge::<leases::Leases>()]
+    vec![judge::<watch::Watch>(), judge::<leases::Leases>(), judge::<revisions::Revisions>()]
 }

@@ -120,7 +120,7 @@ impl Serving {
         Some(LeaseStatus {
             ttl_ms: lease.ttl_ms,
             left_ms: lease.ttl_ms.saturating_sub(passed.as_millis() as u64),
-            keys: (bytes <= self.config.answer_bytes).then(|| lease.keys.iter().cloned().collect()),
+            keys: (bytes <= self.limits.answer_bytes).then(|| lease.keys.iter().cloned().collect()),
         })
     }
 

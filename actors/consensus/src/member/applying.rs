@@ -2,11 +2,12 @@
 
 use super::logged::{self, Logged};
 use super::serving::Serving;
-use super::{Member, Timer};
+use super::{Member, Timer, payload_max};
 use crate::raft::{Entry, Payload, Snapshot};
 use crate::rcs::message::Answer;
 use crate::rcs::store::{Applied, LeaseEvent, digest};
 use crate::rcs::{Command, Limits, Store};
+use crate::restore::is_jump;
 use component::Ctx;
 use contract::{Halt, mark};
 use std::fmt::{Display, Write};
@@ -17,12 +18,12 @@ impl Serving {
             self.apply_one(&entry, ctx)?;
         }
         self.serve_waits(ctx);
-        self.take_snapshot();
+        self.take_snapshot(ctx);
         Ok(())
     }
 
     fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
-        let (at, digest) = (entry.at, summary(entry));
+        let at = entry.at;
         let logged =
             match &entry.payload {
                 Payload::Command(bytes) => Some(logged::decode(bytes).map_err(|error| {
@@ -32,20 +33,16 @@ impl Serving {
             };
         assert!(at.index == self.applied + 1, "entries are applied in order, each once");
         self.applied = at.index;
-        let what: &dyn Display = match (&logged, &entry.payload) {
-            (Some(logged), _) => &logged.command,
-            (None, Payload::Configure(_)) => &"Configure",
-            (None, _) => &"Noop",
-        };
-        // `format!` would grow the text three times.
-        let mut name = String::with_capacity(64);
-        let _ = write!(name, "{what} (term {})", at.term);
-        ctx.mark(mark!("log.committed", log = "rcs", index = at.index, digest = digest, entry = name));
+        if is_jump(std::mem::replace(&mut self.applied_term, at.term), at.term) {
+            self.jump(at.term, ctx);
+        }
+        self.state_committed(entry, logged.as_ref(), ctx);
         let waiting = self.proposals.remove(&at.index);
         let Some(Logged { limits, command }) = logged else { return Ok(()) };
         match limits {
             Some(limits) => self.set_limits(limits, ctx),
-            None => self.limits_unrecorded |= self.store.applied() == 0,
+            // A log of 0.1.0 does not record its limits. A snapshot does, so the settings can be changed once there is one.
+            None => self.snapshot_due |= self.store.applied() == 0,
         }
         let applied = self.store.apply(at.index, &command);
         self.state(&command, &applied, ctx);
@@ -56,6 +53,35 @@ impl Serving {
             proposal.calls.into_iter().for_each(|call| call.answer(answer.clone(), ctx));
         }
         Ok(())
+    }
+
+    /// Handles the first entry after a restore.
+    fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, Member>) {
+        self.store.jump_to(term);
+        // 0.1.0 would replay the log without the jump, but refuses the snapshot.
+        self.snapshot_due = true;
+        let revision = self.store.revision();
+        ctx.mark(mark!("rcs.restored", revision = revision));
+        ctx.mark(mark!("store.compacted", revision = revision));
+        self.store.leases().for_each(|(lease, _)| ctx.mark(mark!("lease.given_up", lease = lease)));
+    }
+
+    /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
+    /// the replay before it, which may include entries that the lost history dropped.
+    fn state_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, Member>) {
+        if self.awaits_jump() {
+            return;
+        }
+        let what: &dyn Display = match (logged, &entry.payload) {
+            (Some(logged), _) => &logged.command,
+            (None, Payload::Configure(_)) => &"Configure",
+            (None, _) => &"Noop",
+        };
+        // `format!` would grow the text three times.
+        let mut name = String::with_capacity(64);
+        let _ = write!(name, "{what} (term {})", entry.at.term);
+        let log = self.store.jumped_to().map_or_else(|| "rcs".to_owned(), |revision| format!("rcs from {revision}"));
+        ctx.mark(mark!("log.committed", log = log, index = entry.at.index, digest = summary(entry), entry = name));
     }
 
     fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, Member>) {
@@ -79,7 +105,8 @@ impl Serving {
                 ctx.mark(mark!("apply", op = id.traced, key = text(key), version = *version));
             }
         }
-        for (revision, key) in &applied.changed {
+        // The jump compacts these changes before any watcher can see them.
+        for (revision, key) in applied.changed.iter().filter(|_| !self.awaits_jump()) {
             ctx.mark(mark!("store.changed", revision = *revision, key = text(key)));
         }
         if let Some(revision) = applied.compacted {
@@ -100,16 +127,16 @@ impl Serving {
         assert!(store.revision() >= self.store.revision(), "a snapshot does not lead back");
         self.store = store;
         self.applied = snapshot.meta.at.index;
+        self.applied_term = snapshot.meta.at.term;
         self.proposals.clear();
         self.serve_waits(ctx);
         Ok(())
     }
 
-    fn take_snapshot(&mut self) {
-        // A snapshot contains the limits, so the settings can be changed once there is one.
-        let unrecorded = std::mem::take(&mut self.limits_unrecorded);
-        if unrecorded || self.applied >= self.core.snapshot_index() + self.config.snapshot_entries {
-            let pages = self.store.pages(self.config.tuning.page_bytes);
+    fn take_snapshot(&mut self, ctx: &Ctx<'_, Member>) {
+        let due = std::mem::take(&mut self.snapshot_due);
+        if due || self.applied >= self.core.snapshot_index() + self.config.snapshot_entries {
+            let pages = self.store.pages(self.config.tuning.page_bytes.min(payload_max(ctx)));
             self.core.snapshot_taken(self.applied, pages);
         }
     }

@@ -42,6 +42,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Logged, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::test_runner::{Config, RngSeed};
 
     const COMMAND: Command = Command::Expire { lease: 7, renewals: 1 };
 
@@ -52,6 +53,20 @@ mod tests {
             assert_eq!(decode(&bytes), Ok(Logged { limits, command: COMMAND }));
             assert_eq!(Command::decode(&bytes).is_ok(), limits.is_none());
             assert!((0..bytes.len()).all(|end| decode(&bytes[..end]).is_err()));
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
+
+        #[test]
+        fn a_damaged_entry_is_rejected_or_usable(at: proptest::sample::Index, byte: u8) {
+            let mut bytes = encode(Some(Limits::default()), &COMMAND).unwrap().to_vec();
+            *at.get_mut(&mut bytes) = byte;
+            if let Ok(logged) = decode(&bytes) {
+                assert!(logged.limits.is_none_or(|limits| limits.are_sound()));
+                assert_eq!(decode(&encode(logged.limits, &logged.command).unwrap()), Ok(logged));
+            }
         }
     }
 

@@ -17,11 +17,13 @@ mod applying;
 mod disk;
 mod logged;
 mod serving;
+mod standing;
 mod waiting;
 
 use crate::planted::Planted;
 use crate::raft::{Envelope, Tuning};
 use crate::rcs::Limits;
+use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Ask};
 use crate::wal::message::{Held, Request};
 use component::{Ctx, Service, To};
@@ -54,10 +56,18 @@ component::config! {
 
 impl Config {
     /// The limits that this member gives the store when it leads; see [`logged`].
-    pub(super) fn limits(&self) -> Limits {
-        let &Config { history, sessions, answer_bytes, .. } = self;
-        let value_bytes = answer_bytes / 2;
-        Limits { history, sessions, answer_bytes, value_bytes, ttl_least_ms: 100, ..Limits::default() }
+    fn limits(&self, payload_max: usize) -> Limits {
+        let &Config { history, sessions, .. } = self;
+        let (default, answer_bytes) = (Limits::default(), self.answer_bytes.min(payload_max));
+        Limits {
+            value_bytes: (answer_bytes / 2).min(answer_bytes - default.key_bytes - ITEM_BYTES),
+            request_bytes: default.request_bytes.min(payload_max),
+            answer_bytes,
+            history,
+            sessions,
+            ttl_least_ms: 100,
+            ..default
+        }
     }
 
     /// How long a leader waits for the renewal of a lease of `ttl_ms` milliseconds. It adds a margin, since its clock
@@ -66,6 +76,12 @@ impl Config {
         let margin = ttl_ms.saturating_mul(self.tuning.drift_ppm) / 1_000_000;
         Duration::from_millis(ttl_ms.saturating_add(margin).saturating_add(1))
     }
+}
+
+/// The most data that a member puts into a message. Half is left for the encoding.
+fn payload_max(ctx: &Ctx<'_, Member>) -> usize {
+    // A row with the longest key must fit.
+    (ctx.message_bytes_max() / 2).max(1_280)
 }
 
 component::hears! {
@@ -186,9 +202,10 @@ impl Member {
         self.phase = Phase::Opening;
     }
 
-    /// Sends pending writes to the append process, a few at a time.
+    /// Ends an event: reports readiness, and sends pending writes to the append process, a few at a time.
     fn write_on(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Phase::Serving(serving) = &mut self.phase else { return };
+        serving.report_standing(ctx);
         while let Some((seq, write, snapshot)) = serving.next_write() {
             self.disk.write(seq, write, snapshot.as_ref(), ctx);
         }

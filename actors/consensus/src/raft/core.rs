@@ -313,6 +313,12 @@ impl Raft {
         self.log.configuration().0 <= self.commit
     }
 
+    /// Whether it votes in both the committed and the newest configuration, and has no lost entries to fetch.
+    pub(crate) fn is_full_voter(&self) -> bool {
+        let configurations = [self.configuration(), self.log.configuration_at(self.commit)];
+        self.hard.claim.is_none() && configurations.iter().all(|it| it.voters.contains(&self.me))
+    }
+
     /// Wraps a message from this member for sending.
     pub fn envelope(&self, cluster: u64, to: MemberId, term: u64, body: Body) -> Envelope {
         Envelope { cluster, from: self.me, to, term, body }

@@ -4,12 +4,15 @@
 //!   and at once to a leader that a member names.
 //! - A watch is a long poll: it is retried only when the member should have answered by now.
 
-use super::message::{Answer, Ask};
+use super::message::{Answer, Ask, Refusal};
 use component::{Ctx, Service, To, once};
 use contract::calls::Retry;
-use contract::{Duration, Time};
+use contract::{Duration, Time, codec};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// Room for the id that is sent with a request.
+const HEADER_BYTES: usize = 32;
 
 component::config! {
     /// Configuration of a client.
@@ -64,6 +67,8 @@ struct Open {
     turned_away: bool,
     /// When to ask the next member.
     next: Time,
+    /// The request does not fit into a message, so it was not sent.
+    too_large: bool,
 }
 
 impl Members {
@@ -82,8 +87,14 @@ impl Members {
     /// Asks until a member answers or the deadline passes. `id` is random and identifies the request.
     pub fn ask<S: Asker>(&mut self, id: u64, question: Ask, expires: Option<Time>, ctx: &mut Ctx<'_, S>) {
         let (sent, to, next) = (ctx.now(), self.first, ctx.now());
-        let open = Open { sent, expires, to, attempts: 0, hops: 0, silent: None, turned_away: false, next };
-        self.send(id, question, open, ctx);
+        let too_large = !codec::encode(&question).is_ok_and(|it| it.len() + HEADER_BYTES <= ctx.message_bytes_max());
+        let open = Open { sent, expires, to, attempts: 0, hops: 0, silent: None, turned_away: false, next, too_large };
+        if too_large {
+            // Times out at once, so the caller gets the refusal like any other.
+            self.wait(id, question, open, ctx);
+        } else {
+            self.send(id, question, open, ctx);
+        }
     }
 
     /// Handles an answer or a timeout; returns how the request ended, if it did.
@@ -92,6 +103,15 @@ impl Members {
         let Some(mut open) = self.open.remove(&id) else { unreachable!("every question is asked here") };
         let from = self.config.members.iter().position(|member| member.process() == from).unwrap_or(open.to);
         match answer {
+            None if open.too_large => {
+                let why = format!("the request does not fit into a message of {} bytes", ctx.message_bytes_max());
+                return Some(Ended {
+                    id,
+                    question,
+                    sent: open.sent,
+                    answer: Some(Answer::Refused(Refusal::Invalid(why))),
+                });
+            }
             None if open.expires.is_none_or(|expires| ctx.now() < expires) => {
                 open.hops = 0;
                 open.silent = if open.turned_away { open.silent } else { Some(open.to) };

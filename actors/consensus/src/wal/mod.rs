@@ -25,6 +25,8 @@ mod segment;
 mod session;
 
 use crate::raft::fitting;
+use crate::restore::raise_term;
+use component::operator::restored_at;
 use component::{Call, Ctx, Service};
 use contract::{Blob, Disk, Duration, Halt, mark};
 use journal::{Failure, Names, Segment};
@@ -100,6 +102,7 @@ impl Service for Log {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let (fresh, mut names) = (ctx.random().max(1), Names::new(ctx.random()));
+        let restored = restored_at(&mut ctx.disk())?;
         let logs = names.find(LOG, &mut ctx.disk())?;
         let snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
@@ -108,7 +111,10 @@ impl Service for Log {
         }
         state_what_was_found(&recovered.verdict, &recovered.kept, ctx);
         recovery::keep_evidence(&logs, &snapshots, &recovered, &mut ctx.disk())?;
-        let kept = recovered.kept;
+        let mut kept = recovered.kept;
+        if let Some(at) = restored {
+            kept.hard = raise_term(kept.hard, at);
+        }
         let file = segment::create(names.next(LOG), &kept, config.sector_bytes, &mut ctx.disk()).map_err(halt)?;
         let snapshot = kept.snapshot.as_ref().map(|snapshot| snapshot.name);
         for name in logs.iter().chain(&snapshots).filter(|name| Some(**name) != snapshot) {

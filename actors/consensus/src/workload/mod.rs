@@ -6,6 +6,7 @@
 //! | `holder-i` | campaigns for a lock, writes to the resource behind it | `mutual_exclusion`, `leases` |
 //! | `watcher-i` | lists keys and follows their changes | `watch` |
 //! | `operator` | removes and re-adds members, transfers leadership, compacts | `agreement`, `convergence` |
+//! | `writer`, `reader` | write values of all sizes, read them back | `revisions` |
 //!
 //! Each may be killed. It then starts over, and ignores answers to its previous incarnation.
 
@@ -13,3 +14,4 @@ pub mod client;
 pub mod holder;
 pub mod operator;
 pub mod watcher;
+pub(crate) mod writer;

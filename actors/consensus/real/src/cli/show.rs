@@ -80,11 +80,17 @@ pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
         (Some(leader), Some(state)) => format!("{leader} leads in term {}\n", state.term),
         _ => "no leader is known\n".to_owned(),
     };
+    // Terms and revisions have 16 digits after a restore.
+    let digits = newest.map_or(0, |state| state.term.to_string().len());
     text += &format!(
-        "{:<10} {:<21} {:<10} {:>6} {:>10} {:>10}\n",
-        "member", "address", "state", "term", "revision", "commit"
+        "{:<10} {:<21} {:<10} {} {:>10}\n",
+        "member",
+        "address",
+        "state",
+        counters("term", "revision", digits),
+        "commit"
     );
-    members.iter().for_each(|member| text += &line(member));
+    members.iter().for_each(|member| text += &line(member, digits));
     let json = json!({ "leader": leader, "members": members.iter().map(member_object).collect::<Vec<_>>() });
     let _ = common.print(text.as_bytes(), &json);
     // Without a leader nothing can be written, which scripts want to know.
@@ -102,12 +108,20 @@ fn part(member: &Member, state: &State) -> &'static str {
     }
 }
 
-fn line(member: &Member) -> String {
+fn counters<T: std::fmt::Display>(term: T, revision: T, digits: usize) -> String {
+    format!("{term:>0$} {revision:>1$}", digits.max(6), digits.max(10))
+}
+
+fn line(member: &Member, digits: usize) -> String {
     let (name, address) = (&member.node.name, member.node.address.to_string());
     match &member.state {
         Ok(state) => {
             let State { term, revision, commit, .. } = state;
-            format!("{name:<10} {address:<21} {:<10} {term:>6} {revision:>10} {commit:>10}\n", part(member, state))
+            format!(
+                "{name:<10} {address:<21} {:<10} {} {commit:>10}\n",
+                part(member, state),
+                counters(term, revision, digits)
+            )
         }
         Err(why) => format!("{name:<10} {address:<21} {why}\n"),
     }

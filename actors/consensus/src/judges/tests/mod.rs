@@ -4,4 +4,5 @@
 #![allow(clippy::ptr_arg)]
 
 mod leases;
+mod revisions;
 mod watch;

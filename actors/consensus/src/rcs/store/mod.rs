@@ -10,6 +10,7 @@
 //! - The end of a lease deletes its keys in one revision, or in several if they do not fit into one answer.
 //! - A repeated operation gets the answer that it got the first time.
 
+mod jump;
 mod pages;
 mod range;
 mod sessions;
@@ -23,6 +24,7 @@ use super::limits::{ITEM_BYTES, Limits};
 use super::message::{Answer, Done, Operation, OperationId, Refusal, Step, Transaction};
 use crate::planted::{Defect, Planted};
 use contract::Blob;
+use jump::Jump;
 pub(crate) use pages::digest;
 use sessions::{Entry, Sessions};
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +47,7 @@ pub struct Store {
     /// Running leases, by number.
     leases: BTreeMap<u64, Lease>,
     sessions: Sessions,
+    jump: Jump,
 }
 
 /// A lease. Its keys are deleted when it is no longer renewed; the leader's clock decides when that is.
@@ -107,6 +110,7 @@ impl Store {
             table: Table::default(),
             leases: BTreeMap::new(),
             sessions: Sessions::default(),
+            jump: Jump::default(),
         }
     }
 
@@ -167,12 +171,11 @@ impl Store {
 
     fn client(&mut self, id: OperationId, operation: &Operation, applied: &mut Applied) {
         if *operation == Operation::OpenSession {
-            // The entry's index becomes the number of the session, or of the lease below, which makes it unique.
-            self.sessions.open(self.applied, self.limits.sessions);
-            applied.answer = Some(self.done(Done::Session(self.applied)));
+            self.sessions.open(self.entry_id(), self.limits.sessions);
+            applied.answer = Some(self.done(Done::Session(self.entry_id())));
             return;
         }
-        let answer = match self.sessions.enter(id, self.applied) {
+        let answer = match self.sessions.enter(id, self.entry_id()) {
             Entry::New => {
                 let answer = match self.operate(id, operation, applied) {
                     Ok(done) => self.done(done),
@@ -196,6 +199,7 @@ impl Store {
 
     fn operate(&mut self, id: OperationId, operation: &Operation, applied: &mut Applied) -> Result<Done, Refusal> {
         self.limits.check(operation)?;
+        self.jump.check_leases(operation)?;
         match operation {
             Operation::OpenSession => unreachable!("it is done before sessions are looked at"),
             Operation::Transact(transaction) => {
@@ -228,7 +232,7 @@ impl Store {
                 self.leases.len()
             )));
         }
-        let (lease, ttl_ms) = (self.applied, ttl_ms.max(self.limits.ttl_least_ms));
+        let (lease, ttl_ms) = (self.entry_id(), ttl_ms.max(self.limits.ttl_least_ms));
         let before = self.leases.insert(lease, Lease { ttl_ms, renewals: 0, keys: BTreeSet::new() });
         assert!(before.is_none(), "a lease's number never comes again");
         applied.lease = Some(LeaseEvent::Runs { lease, ttl_ms, renewals: 0 });

@@ -14,7 +14,7 @@ pub struct Session {
     pub number: u64,
     /// The answer to that operation.
     pub answer: Option<Answer>,
-    /// The log index of its last entry.
+    /// The id of its last entry.
     pub used: u64,
 }
 

@@ -2,8 +2,9 @@
 
 use super::{Applied, Store};
 use crate::planted::{Defect, Planted};
-use crate::rcs::message::{Answer, Keys, Operation, OperationId, Step, Transaction, Watch};
+use crate::rcs::message::{Answer, Done, Keys, Operation, OperationId, Refusal, Step, Transaction, Watch};
 use crate::rcs::{Command, Limits};
+use proptest::test_runner::{Config, RngSeed};
 
 /// A store with a session, a lease that was renewed once, and two revisions.
 fn store(defects: &[Defect]) -> Store {
@@ -53,4 +54,44 @@ fn a_store_shrinks_to_lower_limits_and_its_snapshot_keeps_them() {
     assert_eq!(store.apply(7, &Command::Expire { lease: 9, renewals: 0 }).compacted, Some(2));
     assert_eq!(store.sessions.iter().map(|(number, _)| number).collect::<Vec<_>>(), [6]);
     assert_eq!(Store::restore(Planted::default(), &store.pages(64)), Ok(store));
+}
+
+#[test]
+fn after_a_jump_ids_are_new_and_old_sessions_leases_and_watches_are_refused() {
+    let mut store = store(&[]);
+    store.jump_to(1_000);
+    let watch = Watch { keys: Keys::Prefix(Vec::new().into()), from: 999, limit: 0 };
+    assert_eq!(store.changes(&watch), Answer::Refused(Refusal::Compacted(1_000)));
+    let done = |done| Answer::Done { revision: 1_000, done };
+    let otherwise = vec![Step::Put { key: vec![1].into(), value: vec![1].into(), lease: 2 }];
+    let not_taken = Operation::Transact(Transaction { otherwise, ..Transaction::default() });
+    for (session, operation, answer) in [
+        (0, Operation::OpenSession, done(Done::Session(1_001))),
+        (1_001, Operation::Grant { ttl_ms: 500 }, done(Done::Granted { lease: 1_002, ttl_ms: 500 })),
+        (1_001, Operation::Renew { lease: 1_002 }, done(Done::Renewed { ttl_ms: 500 })),
+        (1_001, Operation::Renew { lease: 2 }, Answer::Refused(Refusal::NoLease)),
+        (1_001, not_taken, Answer::Refused(Refusal::NoLease)),
+        (1, Operation::Renew { lease: 1_002 }, Answer::Refused(Refusal::NoSession)),
+    ] {
+        let id = OperationId { session, number: store.applied() + 1, traced: 0 };
+        assert_eq!(store.apply(id.number, &Command::Client { id, operation }).answer, Some(answer));
+        assert_eq!(Store::restore(Planted::default(), &store.pages(64)).as_ref(), Ok(&store));
+    }
+    let expired = store.apply(20, &Command::Expire { lease: 2, renewals: 1 });
+    assert_eq!(expired.changed, [b"a", b"b"].map(|key| (1_001, key.as_slice().into())));
+}
+
+proptest::proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
+
+    #[test]
+    fn a_snapshot_with_any_jump_is_rejected_or_gives_new_ids(floor in 0..20_u64, index in 0..9_u64, revision in 0..20_u64) {
+        let mut store = store(&[]);
+        store.jump_to(floor);
+        assert!(store.entry_id() > 5 && store.revision() > 3);
+        store.jump = super::Jump { index, revision };
+        if let Ok(read) = Store::restore(Planted::default(), &store.pages(64)) {
+            assert!((5..=read.revision() + 5).contains(&read.entry_id()));
+        }
+    }
 }
