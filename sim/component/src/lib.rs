@@ -12,6 +12,7 @@
 //! | emit facts for oracles | [`facts!`] |
 //! | check these facts | [`Judge`], and [`history`] for the operations of clients |
 //! | show operators numbers about a running node | [`metrics`] |
+//! | notice a restore from a backup | [`operator`] |
 //! | test an oracle | [`trial`] |
 //! | plant defects | [`defects!`] |
 //! | test every crash of a service that stores files | [`alone`] |
@@ -32,6 +33,7 @@ pub mod family;
 pub mod history;
 pub mod judge;
 pub mod metrics;
+pub mod operator;
 pub mod oracle;
 pub mod roles;
 pub mod service;

@@ -118,9 +118,10 @@ pub fn at_most(most: usize, site: &Site<'_>, role: &str) -> Result<(), PlanError
 /// ```
 ///
 /// A plain [`Actor`] is written with `=` instead of `=>`. `only 1 node,` after the description limits the role to that.
+/// `ready METRICS,` after that makes a simulated operator wait for the role's [needed](crate::metrics::Metric::needed) metrics.
 #[macro_export]
 macro_rules! roles {
-    ($($kind:ident $role:literal: $about:literal $(core $core:expr,)? $(only $most:literal node,)? {
+    ($($kind:ident $role:literal: $about:literal $(core $core:expr,)? $(only $most:literal node,)? $(ready $metrics:expr,)? {
         $($process:literal $([$several:ident = $source:ident($($argument:expr),*)])?
             $(=> $service:ty)? $(= $actor:ty)?),+ $(,)?
     })+) => {
@@ -152,6 +153,7 @@ macro_rules! roles {
                     build: |site| {
                         $($crate::roles::at_most($most, site, $role)?;)?
                         $crate::roles::build(&parts(), site, $role)
+                            $(.map(|built| $crate::operator::with_readiness(built, $role, $metrics)))?
                     },
                     other_build: None,
                 }

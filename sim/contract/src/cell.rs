@@ -57,6 +57,14 @@ pub trait Blueprint: Send + Sync {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt>;
     /// Whether the process accepts messages of `protocol`.
     fn accepts(&self, protocol: Protocol) -> bool;
+    /// Whether [`Blueprint::is_ready`] needs marks of this kind.
+    fn affects_readiness(&self, _kind: &str) -> bool {
+        false
+    }
+    /// Whether the node is ready, given such marks of its running processes, oldest first.
+    fn is_ready(&self, _marks: &mut dyn Iterator<Item = &crate::Mark>) -> bool {
+        true
+    }
 }
 
 /// The blueprint of actor `A` with its configuration.

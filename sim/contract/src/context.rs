@@ -116,6 +116,12 @@ impl<'c, A: Actor> Context<'c, A> {
         }
     }
 
+    /// The size of the largest encoded message between two nodes; a larger one is dropped. Bound batches and pages by
+    /// this rather than by a constant, so that a scenario can lower it.
+    pub fn message_bytes_max(&self) -> usize {
+        self.host.message_bytes_max()
+    }
+
     /// Sets `timer` to fire once after `after`, replacing an earlier setting.
     pub fn set_timer(&mut self, timer: A::Timer, after: Duration) {
         let alarm = self.timers.set(timer);

@@ -58,6 +58,10 @@ pub trait Host {
     fn mark(&mut self, mark: Mark);
     /// Whether to take a rare but legal path at `site`; always `false` in production.
     fn choose(&mut self, site: &'static str) -> bool;
+    /// The size of the largest encoded message between two nodes.
+    fn message_bytes_max(&self) -> usize {
+        crate::codec::BODY_MAX
+    }
 
     // The rest is for the layer that runs children inside a process, not for actors.
 

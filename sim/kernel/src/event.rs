@@ -53,6 +53,8 @@ pub enum Event {
     Strike(u32),
     /// A fault slot's occurrence ends.
     Relief(u32),
+    /// The operator looks at the cluster.
+    Poll,
     /// A crash that waited for an effect strikes, between two effects of the current span.
     Ambush {
         /// The victim.

@@ -13,11 +13,14 @@ pub mod effect;
 mod event;
 pub mod fault;
 mod heal;
+mod limits;
 mod manual;
 mod marks;
 mod narrator;
 mod net;
 pub mod note;
+#[doc(hidden)]
+pub mod operator;
 mod peek;
 mod process;
 pub mod queue;
@@ -36,6 +39,7 @@ pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0")
 
 pub use effect::{Effect, EffectKind};
 pub use fault::{Family, FaultCount, FaultKind, FaultSpec, Scope};
+pub use limits::HostLimits;
 pub use note::{DiskNote, Finder, Note, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Profile, Settings, Span};

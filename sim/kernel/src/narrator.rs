@@ -105,6 +105,9 @@ impl Host for Narrator<'_, '_> {
     fn mark(&mut self, mark: Mark) {
         self.scope.mark(mark);
     }
+    fn message_bytes_max(&self) -> usize {
+        self.scope.message_bytes_max()
+    }
     fn expects_panic(&self, message: &str) -> bool {
         self.scope.expects_panic(message)
     }

@@ -105,7 +105,8 @@ impl World {
     /// The active faults: the name of the kind, and the nodes affected.
     pub fn in_force(&self) -> Vec<(&'static str, Vec<NodeId>)> {
         let slots = self.storm.active().zip(&self.settings.faults).filter(|(active, _)| !active.is_empty());
-        slots.map(|(active, spec)| (spec.kind.name(), active.to_vec())).collect()
+        let name = |spec: &crate::FaultSpec| spec.action().map_or(spec.kind.name(), |_| "operator");
+        slots.map(|(active, spec)| (name(spec), active.to_vec())).collect()
     }
 }
 

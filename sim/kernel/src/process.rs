@@ -107,6 +107,8 @@ pub struct Node {
     pub off: bool,
     /// Whether it has yet to join the cluster.
     pub absent: bool,
+    /// Whether the operator keeps it stopped.
+    pub held: bool,
     /// When its power returns.
     pub off_until: u64,
     /// The fault slot that switched its processes to their other build, if one did.
@@ -127,6 +129,7 @@ impl Node {
             paused_until: 0,
             off: false,
             absent: false,
+            held: false,
             off_until: 0,
             skewed_by: None,
             users: None,

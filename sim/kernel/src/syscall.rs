@@ -246,6 +246,10 @@ impl Host for Scope<'_> {
         self.world.add_mark(self.process, self.local, self.event, mark);
     }
 
+    fn message_bytes_max(&self) -> usize {
+        self.world.limits.message_bytes
+    }
+
     fn expects_panic(&self, message: &str) -> bool {
         self.world.settings.expected_panic.as_ref().is_some_and(|expected| message.contains(expected))
     }

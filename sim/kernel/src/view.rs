@@ -13,7 +13,9 @@ impl World {
     /// For each fault kind in the settings, how often it occurred and how often it had an effect.
     pub fn fault_counts(&self) -> Vec<(FaultKind, FaultCount)> {
         let mut by_kind: BTreeMap<FaultKind, FaultCount> = BTreeMap::new();
-        for (spec, count) in self.settings.faults.iter().zip(self.storm.counts()) {
+        for (spec, count) in
+            self.settings.faults.iter().zip(self.storm.counts()).filter(|(it, _)| it.action().is_none())
+        {
             let sum = by_kind.entry(spec.kind).or_default();
             sum.asked += count.asked;
             sum.fired += count.fired;
@@ -108,7 +110,7 @@ impl World {
 
     /// A decision in words.
     pub fn describe(&self, decision: &Decision) -> String {
-        let kind = self.settings.faults[decision.slot as usize].kind.name();
+        let kind = self.settings.faults[decision.slot as usize].name();
         let node = &self.plan.nodes[decision.node.0 as usize].name;
         let at = Time(decision.at);
         if decision.message {
@@ -184,7 +186,7 @@ impl World {
         let process_name = |id: u32| self.plan.processes.get(id as usize).map_or("nobody", |p| &p.name);
         let (process, detail) = match record.what {
             What::Strike | What::Relief => {
-                let kind = self.settings.faults[record.other as usize].kind.name();
+                let kind = self.settings.faults[record.other as usize].name();
                 (self.plan.nodes[record.subject as usize].name.clone(), kind.to_owned())
             }
             What::Deliver | What::Drop | What::Refuse => {

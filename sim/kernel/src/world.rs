@@ -8,9 +8,11 @@ use crate::draw::{Draw, Identity, Purpose, Step, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
 use crate::fault::FaultKind;
+use crate::limits::HostLimits;
 use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
+use crate::operator::Operator;
 use crate::process::{Node, Process};
 use crate::queue::Queue;
 use crate::settings::Settings;
@@ -19,6 +21,7 @@ use crate::syscall::Scope;
 use crate::topology::Topology;
 use crate::trace::{Trace, What};
 use contract::cell::{Cell, Stop};
+use contract::codec::CodecError;
 use contract::plan::Plan;
 use contract::{Halt, Mark, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
@@ -51,6 +54,8 @@ pub struct World {
     pub(crate) streams: Vec<ChaCha8Rng>,
     pub(crate) net: Net,
     pub(crate) storm: Storm,
+    pub(crate) operator: Option<Box<dyn Operator>>,
+    pub(crate) limits: HostLimits,
     pub(crate) marks: Marks,
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
@@ -75,6 +80,8 @@ impl World {
             topology: Topology::of(&plan),
             net: Net::new(&settings.network),
             storm: Storm::new(settings.faults.len()),
+            operator: None,
+            limits: HostLimits::default(),
             marks: Marks::default(),
             trace: Trace::new(settings),
             effects: None,
@@ -185,6 +192,7 @@ impl World {
             Event::Wake(process) => self.wake(process),
             Event::Strike(slot) => self.strike(slot as usize),
             Event::Relief(slot) => self.relieve(slot as usize),
+            Event::Poll => self.poll_operator(),
             Event::Ambush { process, incarnation, ambush } => self.spring(process, incarnation, ambush),
         }
     }
@@ -240,7 +248,12 @@ impl World {
 
     #[inline(never)]
     fn park(&mut self, process: ProcessId, event: Event) {
-        self.processes[process.0 as usize].mailbox.push_back(event);
+        let sender = if let Event::Message(message) = &event { Some(message.from) } else { None };
+        let mailbox = &mut self.processes[process.0 as usize].mailbox;
+        mailbox.push_back(event);
+        if let Some(from) = sender.filter(|_| mailbox.len() > self.limits.mailbox) {
+            self.shed(from, process);
+        }
         self.schedule_wake(process);
     }
 
@@ -297,14 +310,18 @@ impl World {
         let protocol = message.payload.protocol();
         let mut bytes = std::mem::take(&mut self.scratch);
         bytes.clear();
-        encode(&*message.payload, &mut bytes);
+        let fits = encode(&*message.payload, &mut bytes) && bytes.len() <= self.limits.message_bytes;
+        if !fits && self.drops_oversized(&message) {
+            self.processes[to.0 as usize].cell = Some(cell);
+            return;
+        }
         let event = self.trace.record(What::Deliver, self.now, cause, to.0, from.0, protocol.0, xxh3_64(&bytes));
         if self.trace.narrates() {
             self.trace.note(event, Note::of(&message));
         }
         let payload = message.payload;
         self.deliveries += 1;
-        let as_bytes = identity.0 & self.codec_mask == 0;
+        let as_bytes = identity.0 & self.codec_mask == 0 && fits;
         let mut scope = Scope::new(self, to, event, identity);
         let result = if as_bytes {
             scope.run(|host| cell.deliver_bytes(from, protocol, &bytes, host))
@@ -382,10 +399,10 @@ impl World {
 
     fn boot(&mut self, process: ProcessId, after: u32) {
         let it = &mut self.processes[process.0 as usize];
-        if it.is_up() || it.lost || it.incarnation != after || self.nodes[it.node.0 as usize].absent {
+        let node = &mut self.nodes[it.node.0 as usize];
+        if it.is_up() || it.lost || it.incarnation != after || node.absent || node.held {
             return;
         }
-        let node = &mut self.nodes[it.node.0 as usize];
         let not_before = node.paused_until.max(node.off_until).max(it.busy_until);
         if not_before > self.now {
             return self.queue.push(not_before, Event::Boot { process, after });
@@ -444,6 +461,9 @@ impl World {
             let origin = self.trace.origin();
             self.trace.note(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });
         }
+        if let Some(operator) = &mut self.operator {
+            operator.observe(process, &mark, &self.plan);
+        }
         if self.storm.awaits_marks() {
             self.trigger(process, at, &mark.kind);
         }
@@ -490,15 +510,17 @@ impl World {
     }
 }
 
-/// Appends a message's encoding. A type that cannot be encoded is a bug in its definition.
+/// Appends a message's encoding; `false` if it is too long. A type that cannot be encoded is a bug in its definition.
 #[inline]
-fn encode(payload: &dyn Payload, out: &mut Vec<u8>) {
-    if let Err(error) = payload.encode(out) {
-        panic!("a message of {} cannot be encoded ({error}): {payload:?}", payload.name());
+fn encode(payload: &dyn Payload, out: &mut Vec<u8>) -> bool {
+    match payload.encode(out) {
+        Ok(()) => true,
+        Err(CodecError::TooLong) => false,
+        Err(error) => panic!("a message of {} cannot be encoded ({error}): {payload:?}", payload.name()),
     }
 }
 
-/// A message's encoding.
+/// A message's encoding; empty if it is too long.
 pub(crate) fn encoded(payload: &dyn Payload) -> Vec<u8> {
     let mut out = Vec::new();
     encode(payload, &mut out);

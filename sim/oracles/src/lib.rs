@@ -24,6 +24,7 @@ pub mod durability;
 pub mod edn;
 pub mod fold;
 pub mod leadership;
+pub mod limits;
 pub mod linearizability;
 pub mod log;
 pub mod mutual_exclusion;
@@ -34,6 +35,8 @@ pub mod sessions;
 pub mod supervision;
 
 pub use component::family::Outline;
+#[doc(hidden)]
+pub use component::operator::{RESTORED, restore_record};
 pub use component::oracle::{Oracle, OracleKind, Violation};
 pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};

@@ -19,6 +19,7 @@ use component::oracle::OracleKind;
 /// Every general oracle, in the order in which a panel should ask them.
 pub fn all() -> Vec<OracleKind> {
     vec![
+        crate::limits::kind(),
         judge::<Leadership>(),
         judge::<Agreement>(),
         judge::<Durability>(),

@@ -6,12 +6,13 @@
 mod budget;
 mod hardware;
 
+use crate::scenario::reserved::{MAILBOX, MESSAGE_BYTES};
 use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
 use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::{Plan, PlanError, RoleKind};
 use contract::time::{Duration, nanos};
-use kernel::{FaultKind, FaultSpec, Settings, Span};
+use kernel::{FaultKind, FaultSpec, HostLimits, Settings, Span};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -72,6 +73,20 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
     Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
 }
 
+/// The value that a seed gives a key of `[host]`, if the file sets it.
+pub(crate) fn host_limit(scenario: &Scenario, name: &str, seed: u64) -> Option<u64> {
+    scenario.host_limit(name).map(|bounds| between(&mut Draws { seed }.stream(&format!("host{name}")), bounds))
+}
+
+/// The limits of the hosts in a seed's run.
+pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
+    let mut limits = HostLimits::default();
+    for (name, limit) in [(MESSAGE_BYTES, &mut limits.message_bytes), (MAILBOX, &mut limits.mailbox)] {
+        *limit = host_limit(scenario, name, seed).map_or(*limit, |drawn| drawn as usize);
+    }
+    limits
+}
+
 /// One seed's random streams, by name.
 #[derive(Clone, Copy)]
 pub(crate) struct Draws {
@@ -110,7 +125,7 @@ fn scaled(rng: &mut ChaCha8Rng, value: u64, power: u64) -> u64 {
 
 /// A number within the bounds, all octaves equally likely; zero counts as an octave. Rounded to two significant digits
 /// unless that would leave the bounds.
-fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
+pub(crate) fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
     let Bounds { least, most } = bounds;
     assert!(least <= most, "bounds have an order");
     let octaves = u64::from((most / least.max(1)).max(1).ilog2()) + 1;
@@ -135,9 +150,9 @@ pub(crate) fn rounded(nanos: u64) -> u64 {
 
 /// Names a fault in the keys of decisions: its kind and its index among the faults of that kind.
 fn fault_key(scenario: &Scenario, slot: usize) -> String {
-    let kind = scenario.faults[slot].kind;
-    let nth = scenario.faults[..slot].iter().filter(|fault| fault.kind == kind).count();
-    format!("fault/{}/{nth}", kind.name())
+    let name = scenario.faults[slot].name();
+    let nth = scenario.faults[..slot].iter().filter(|fault| fault.name() == name).count();
+    format!("fault/{name}/{nth}")
 }
 
 /// Decides which faults occur: none in one seed of 32, all in one of 8, otherwise each with a probability of one half.

@@ -5,9 +5,10 @@
 //! only a core of the system, which must converge while the rest stays broken. These copies run only after the run
 //! itself has passed, so that a failure without them is reported in its simplest form.
 
-use crate::draw::Drawn;
+use crate::draw::{self, Drawn};
 use crate::judge::Judge;
 use crate::liveness::{self, AT_THE_END, Check};
+use crate::operator;
 use crate::panics;
 use crate::registry::Registry;
 use crate::scenario::{Fork, Scenario};
@@ -115,11 +116,15 @@ pub struct Ended {
 impl Engine {
     /// A run that is about to start. It has no liveness checks on copies.
     pub fn new(scenario: &Scenario, drawn: &Drawn, registry: &Registry) -> Engine {
+        let scenario = Arc::new(scenario.clone());
+        let mut world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
+        world.set_limits(draw::host_limits(&scenario, drawn.seed));
+        operator::install(&mut world, &scenario, drawn);
         Engine {
-            world: World::new(drawn.plan.clone(), &drawn.settings, drawn.seed),
-            judge: Judge::new(scenario, &drawn.plan, registry),
+            world,
+            judge: Judge::new(&scenario, &drawn.plan, registry),
             forks: scenario.forks.iter().copied().collect(),
-            scenario: Arc::new(scenario.clone()),
+            scenario,
             phase: Phase::Storm(Time::ZERO + drawn.safety),
             slice: None,
             marks: Vec::new(),
@@ -321,7 +326,8 @@ impl Engine {
         }
         let late = self.world.now() >= until || progress == Progress::Idle;
         match self.phase {
-            Phase::Storm(_) if late || self.judge.is_quiescent() => {
+            // An operator also works on an idle system.
+            Phase::Storm(_) if late || self.world.operator().is_none() && self.judge.is_quiescent() => {
                 if let Some(check) = self.checks.pop_back().filter(|check| check.at == AT_THE_END) {
                     self.copy_for(&check);
                 }
@@ -423,6 +429,10 @@ impl Engine {
 
     /// Makes a copy for a liveness check, to run later: heals the check's core and leaves the rest broken for good.
     fn copy_for(&mut self, check: &Check) {
+        // The operator would wait forever for the broken nodes, and the core may depend on a node with an empty disk.
+        if self.world.operator().is_some_and(|operator| operator.is_busy()) {
+            return;
+        }
         let mut copies = std::mem::take(&mut self.copies);
         let mut copy = Engine {
             checks: VecDeque::new(),

@@ -2,6 +2,7 @@
 //!
 //! Simulated and real runs use the same judge.
 
+use crate::operator;
 use crate::registry::Registry;
 use crate::scenario::Scenario;
 use contract::mark::Name;
@@ -36,8 +37,19 @@ impl Judge {
     pub fn new(scenario: &Scenario, plan: &Plan, registry: &Registry) -> Judge {
         let named = !scenario.expect.oracles.is_empty();
         let wanted = |kind: &&OracleKind| !named || scenario.expect.oracles.contains(&kind.name);
-        let kinds: Vec<OracleKind> = registry.oracles.iter().filter(wanted).copied().collect();
-        let is_client = |process: &ProcessPlan| plan.nodes[process.node.0 as usize].kind == RoleKind::Workload;
+        let mut kinds: Vec<OracleKind> = registry.oracles.iter().filter(wanted).copied().collect();
+        let limits = oracles::limits::kind();
+        if kinds.iter().all(|kind| kind.name != limits.name) {
+            kinds.insert(0, limits);
+        }
+        if scenario.faults.iter().any(|fault| fault.action().is_some()) {
+            // First, because what keeps the operator waiting is usually why the clients wait.
+            kinds.insert(0, operator::oracle::KIND);
+        }
+        let commands = scenario.commands();
+        let is_client = |process: &ProcessPlan| {
+            plan.nodes[process.node.0 as usize].kind == RoleKind::Workload && !commands.contains(&process.node)
+        };
         let processes = plan.processes.iter().enumerate();
         let clients = processes.filter(|(_, process)| is_client(process)).map(|(id, _)| ProcessId(id as u32)).collect();
         Judge {
@@ -116,7 +128,9 @@ impl Judge {
 
     /// The oracles that judged nothing, if the scenario names its oracles or if none of them judged anything.
     pub fn idle_oracles(&self) -> Vec<&'static str> {
-        let judged = self.panel.judged();
+        let mut judged = self.panel.judged();
+        // No scenario has to ask for these, and a sound run may give them nothing to judge.
+        judged.retain(|(name, _)| ![oracles::limits::kind().name, operator::oracle::KIND.name].contains(name));
         let idle: Vec<&str> = judged.iter().filter(|(_, count)| *count == 0).map(|(name, _)| *name).collect();
         if self.named || idle.len() == judged.len() { idle } else { Vec::new() }
     }

@@ -20,6 +20,7 @@ pub mod explore;
 mod judge;
 mod legible;
 pub mod liveness;
+mod operator;
 pub mod outputs;
 mod panics;
 mod parallel;

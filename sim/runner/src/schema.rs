@@ -73,9 +73,10 @@ fn property(key: &Key, registry: &Registry) -> Value {
             json!({ "anyOf": [one, { "type": "array", "items": one }] })
         }
         Form::Table(keys) => table(keys, &[], registry),
-        Form::Tables(keys) => json!({ "type": "array", "items": table(keys, &["kind"], registry) }),
+        Form::Tables(keys) => json!({ "type": "array", "items": table(keys, &[keys[0].name], registry) }),
         Form::Counts => counts(registry, 1, &[RoleKind::System]),
         Form::Damage => counts(registry, 0, &[RoleKind::System, RoleKind::Workload]),
+        Form::Settings => json!({ "type": "object" }),
         Form::Knobs => knobs(registry),
         Form::Workloads => json!({ "type": "array", "items": { "oneOf": workloads(registry) } }),
     };
@@ -130,7 +131,7 @@ fn knob_schema(knob: &Knob) -> Value {
             let (least, most) = (knob.least as f64 / 1e6, knob.most as f64 / 1e6);
             or_text(json!({ "type": "number", "minimum": least, "maximum": most }), RATES)
         }
-        Unit::Flag => json!({ "type": "boolean" }),
+        Unit::Flag => json!({ "anyOf": [{ "type": "boolean" }, { "const": "false..true" }] }),
     };
     schema["description"] = json!(format!("{} Default {}.", knob.about, knob::show(knob, knob.default)));
     schema

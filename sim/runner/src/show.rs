@@ -4,6 +4,7 @@ use crate::console::{Console, Tone};
 use crate::determinism;
 use crate::draw::Drawn;
 use crate::exit::Exit;
+use crate::scenario::action::Action;
 use crate::scenario::write::fault_rows;
 use crate::scenario::{FaultAsk, Group, Hardware, Scenario, keys, knob};
 use crate::units::{show_nanos, show_span};
@@ -83,7 +84,7 @@ fn knob_lines(scenario: &Scenario, drawn: &Drawn) -> Vec<String> {
 
 /// A fault with the values that the seed drew, as in a scenario file.
 fn fault_line(scenario: &Scenario, ask: &FaultAsk, spec: &FaultSpec, present: bool) -> String {
-    let name = spec.kind.name();
+    let name = spec.name();
     if !present {
         return format!("{name:<18} left out by this seed");
     }
@@ -160,6 +161,13 @@ pub fn counts(
         } else {
             console.say(line);
         }
+    }
+    let count = |kind: String| coverage.get(&*kind).copied().unwrap_or(0);
+    for (index, (name, action)) in Action::ALL.iter().filter(|(_, action)| count(action.asked()) > 0).enumerate() {
+        if index == 0 {
+            console.say_as(Tone::Strong, format!("{:<18} {:>8} {:>8}", "operator", "asked", "done"));
+        }
+        console.say(format!("{name:<18} {:>8} {:>8}", count(action.asked()), count(action.done())));
     }
     if !coverage.is_empty() {
         let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();

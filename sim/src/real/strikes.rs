@@ -33,7 +33,8 @@ pub fn plan(drawn: &Drawn) -> Storm {
     let mut storm = Storm { strikes: Vec::new(), small_disks: BTreeSet::new(), skipped: Vec::new() };
     let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
     for (slot, spec) in drawn.settings.faults.iter().enumerate().filter(|(slot, _)| drawn.present[*slot]) {
-        if let Err(skipped) = drive::supports(spec.kind.name()) {
+        let unattended = || Skipped("the operator acts only in the simulator; each command runs once".to_owned());
+        if let Err(skipped) = spec.action().map_or(drive::supports(spec.kind.name()), |_| Err(unattended())) {
             if !storm.skipped.contains(&skipped) {
                 storm.skipped.push(skipped);
             }
@@ -142,4 +143,16 @@ fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
 fn within(span: Span, rng: &mut ChaCha8Rng) -> Duration {
     let width = nanos(span.most).saturating_sub(nanos(span.least)).saturating_add(1);
     span.least + Duration::from_nanos(below(rng, width))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_simulator_has_the_limits_of_the_real_host() {
+        let (simulated, real) = (kernel::HostLimits::default(), host::Limits::default());
+        assert_eq!(
+            [simulated.mailbox, simulated.mailbox, simulated.queue_bytes(), simulated.open_files],
+            [real.mailbox, real.queue_frames, real.queue_bytes, real.open_files]
+        );
+    }
 }

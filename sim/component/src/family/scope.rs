@@ -18,6 +18,9 @@ impl Host for Scope<'_> {
     fn me(&self) -> ProcessId {
         self.host.me()
     }
+    fn message_bytes_max(&self) -> usize {
+        self.host.message_bytes_max()
+    }
     fn identity(&self) -> Identity {
         self.host.identity()
     }

@@ -288,6 +288,14 @@ impl FileSystem {
         }
     }
 
+    /// Makes everything durable and forgets who wrote it, as for a disk that was filled elsewhere.
+    pub(crate) fn hand_over(&mut self) {
+        for inode in self.inodes.iter_mut().flatten() {
+            inode.pending.clear();
+            inode.owner = None;
+        }
+    }
+
     /// The position of the next change among all changes.
     fn next_order(&mut self) -> u64 {
         self.changes += 1;

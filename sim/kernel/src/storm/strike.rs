@@ -5,6 +5,7 @@ use crate::event::Event;
 use crate::fault::{FaultKind, FaultSpec, Scope};
 use crate::net::{Cut, Way, Window};
 use crate::note::Note;
+use crate::operator::Task;
 use crate::settings::Span;
 use crate::trace::What;
 use crate::world::World;
@@ -66,11 +67,14 @@ impl World {
         }
         let settings = Arc::clone(&self.settings);
         let spec = &settings.faults[slot];
-        let Some(occurrence) = self.storm.begin(slot, spec.after.is_some()) else { return };
+        let is_action = spec.action().is_some();
+        let awaits_mark = spec.after.is_some() && !is_action;
+        let Some(occurrence) = self.storm.begin(slot, awaits_mark) else { return };
         let mut rng = self.occurrence_stream(slot, occurrence);
         let (lasts, gap, drawn) = draw_occurrence(&mut rng, spec);
         let target = self.storm.witness(slot).map_or(drawn, |process| self.topology.node_of(process));
-        if spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence)) {
+        let is_unfinished = is_action && !self.storm.slots[slot].active.is_empty();
+        if !is_unfinished && spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence)) {
             let event = self.trace.record(What::Strike, self.now, 0, target.0, slot as u32, occurrence, lasts);
             let victims = if spec.kind == FaultKind::Swizzle {
                 self.swizzle(slot, spec, target, lasts, &mut rng)
@@ -81,16 +85,20 @@ impl World {
             if self.trace.narrates() {
                 self.trace.note(event, Note::Struck(victims.clone()));
             }
-            for victim in victims {
-                // All victims get the same draws, and so the same offset, chance and length.
-                self.apply(slot, spec, victim, lasts, &mut rng.clone());
+            if is_action {
+                self.assign(Task { slot, nodes: victims, lasts, rng });
+            } else {
+                for victim in victims {
+                    // All victims get the same draws, and so the same offset, chance and length.
+                    self.apply(slot, spec, victim, lasts, &mut rng.clone());
+                }
+                self.queue.push(self.now + lasts, Event::Relief(slot as u32));
             }
-            self.queue.push(self.now + lasts, Event::Relief(slot as u32));
         }
         if occurrence < spec.limit {
             // A fault that waits for a mark is armed before its victim is back, to catch the first mark
             // after the restart.
-            let wait = if spec.after.is_some() { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
+            let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
             self.queue.push(self.now + wait.max(1), Event::Strike(slot as u32));
         }
     }

@@ -12,6 +12,7 @@ mod durability;
 mod edn;
 mod fold;
 mod leadership;
+mod limits;
 mod linearizability;
 mod linearizability_orders;
 mod logs;

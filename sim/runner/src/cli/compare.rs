@@ -50,11 +50,11 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     let times = ready.real.measure().map_err(|why| session.broken(why))?;
     let (verdict, report) = ready.run(session)?;
     for fault in &mut ready.drawn.settings.faults {
-        // Real faults do not wait for marks.
-        fault.after = None;
-        if report.faults.iter().all(|(kind, _)| *kind != fault.kind) {
+        if fault.action().is_some() || report.faults.iter().all(|(kind, _)| *kind != fault.kind) {
             fault.limit = 0;
         }
+        // Real faults do not wait for marks.
+        fault.after = None;
     }
     let reliefs = reliefs(&ready.drawn);
     let real = Column { name: "real", verdict, measured: Measured::of(&report.marks, &reliefs), took: report.elapsed };

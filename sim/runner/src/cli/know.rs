@@ -4,6 +4,7 @@ use super::{Outcome, Session};
 use crate::console::Tone;
 use crate::exit::Exit;
 use crate::registry::{DefectInfo, Registry};
+use crate::scenario::action::Action;
 use crate::scenario::knob;
 use crate::{outputs, schema};
 use contract::knobs::{Knob, Unit};
@@ -53,6 +54,10 @@ pub fn list(session: &mut Session<'_, '_>, as_json: bool) -> Outcome {
     for kind in FaultKind::ALL {
         console.say(format!("  {:<18} {}", kind.name(), kind.about()));
     }
+    console.say_as(Tone::Strong, "operator actions");
+    for (name, action) in Action::ALL {
+        console.say(format!("  {name:<18} {}", action.about()));
+    }
     console.say_as(Tone::Strong, "oracles");
     for oracle in &registry.oracles {
         console.say(format!("  {:<18} {} ({})", oracle.name, oracle.about, oracle.invariants.join(" ")));
@@ -78,6 +83,7 @@ fn object(registry: &Registry) -> Value {
         "roles": roles(RoleKind::System),
         "workloads": roles(RoleKind::Workload),
         "faults": FaultKind::ALL.map(fault).to_vec(),
+        "actions": Action::ALL.map(|(name, action)| json!({ "name": name, "about": action.about() })),
         "oracles": registry.oracles.iter().map(oracle).collect::<Vec<_>>(),
         "defects": registry.defects.iter().map(defect).collect::<Vec<_>>(),
     })

@@ -207,6 +207,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         None => format!("{verb} a message"),
     };
     let way = || event.message.as_ref().map(|message| rounded(event.at.saturating_sub(message.sent)));
+    let is_action = event.window.is_some_and(|window| run.windows[window].action(run).is_some());
     let window = event.window.map(|window| run.windows[window].name(run)).unwrap_or_default();
     match event.what {
         What::Deliver => format!("{} after {}{}", message("receives"), way().unwrap_or_default(), delayed(run, event)),
@@ -218,11 +219,15 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Timer if event.tag >= Alarm::NEXT_JOB => "does the next job of its family".to_owned(),
         What::Timer => format!("timer {} fires", event.tag),
         What::Boot => format!("starts for the {} time", ordinal(event.tag)),
+        What::Halt if event.text.is_empty() => "is stopped".to_owned(),
         What::Halt => format!("halts: {}", event.text),
         What::Crash => {
             let by = met(event);
             if by.is_empty() { "is killed".to_owned() } else { format!("is killed by {by}") }
         }
+        What::Strike if is_action && event.tag == 0 => format!("a step of {window}"),
+        What::Strike if is_action => format!("is due for {window}"),
+        What::Relief if is_action => format!("the operator has finished {window}"),
         What::Strike => format!("fault begins: {window}"),
         What::Relief => format!("fault ends: {window}"),
     }

@@ -35,6 +35,10 @@ struct Met {
 
 fn sentence(run: &Run, index: usize) -> String {
     let window = &run.windows[index];
+    if let Some(action) = window.action(run) {
+        let (name, from, to) = (window.name(run), moment(window.from), moment(window.to));
+        return format!("{name}, {from} to {to}, {}{}", action.about(), changed_settings(run, index));
+    }
     let events: Vec<&Event> = run.events.iter().filter(|event| event.met.contains(&index)).collect();
     let mut did = messages(run, index, &events);
     let ended: Vec<&str> =
@@ -53,6 +57,18 @@ fn sentence(run: &Run, index: usize) -> String {
     let outlasts_healing = run.healed.is_some_and(|healed| healed < window.to) && window.to == run.end;
     let to = if outlasts_healing { "the end".to_owned() } else { moment(window.to) };
     format!("{}, {} to {to}, {}", window.name(run), moment(window.from), did.join("; it "))
+}
+
+/// `; knob="history" value=10`, for each knob that the operator changed.
+fn changed_settings(run: &Run, index: usize) -> String {
+    let steps = run.events.iter().filter(|event| event.window == Some(index)).flat_map(|event| &event.effects);
+    let changes = steps.filter_map(|effect| match &effect.deed {
+        Deed::Mark { text, .. } => Some(format!(";{}", text.strip_prefix("operator.reconfigured")?)),
+        _ => None,
+    });
+    let mut changes: Vec<String> = changes.collect();
+    changes.dedup();
+    changes.concat()
 }
 
 /// Whether a fault acts on a node itself rather than on its messages.

@@ -3,6 +3,7 @@
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
 use crate::exit::Exit;
+use crate::scenario::action::Action;
 use crate::verdict::Verdict;
 use kernel::{FaultKind, What};
 
@@ -157,7 +158,16 @@ impl Window {
     /// Kind, number and place: `power_loss #2 on edge-0`.
     pub fn name(&self, run: &Run) -> String {
         let nodes: Vec<&str> = self.nodes.iter().map(|node| &*run.nodes[*node]).collect();
-        format!("{} #{} on {}", self.kind.name(), self.number, nodes.join(" "))
+        format!("{} #{} on {}", self.kind_name(run), self.number, nodes.join(" "))
+    }
+
+    /// The operator's action, if the window is one. Its first event has the name as its text.
+    pub(super) fn action(&self, run: &Run) -> Option<Action> {
+        Action::named(&run.events.get(self.event)?.text)
+    }
+
+    pub(super) fn kind_name(&self, run: &Run) -> &'static str {
+        self.action(run).map_or(self.kind.name(), Action::name)
     }
 }
 

@@ -178,7 +178,7 @@ fn apply(scenario: &Scenario, drawn: &Drawn, run: &Run, change: &Change) -> Opti
 }
 
 fn words(change: &Change, drawn: &Drawn, run: &Run) -> String {
-    let kind = |slot: &usize| drawn.settings.faults[*slot].kind.name();
+    let kind = |slot: &usize| drawn.settings.faults[*slot].name();
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().find(|it| it.message.as_ref().is_some_and(|it| it.identity == *identity));

@@ -141,14 +141,15 @@ fn run(run: &Run, slice: Option<&Slice>) -> Value {
         "left_out": run.left_out,
         "kinds": run.kinds,
         "evidence": slice.map(|slice| &slice.evidence),
-        "windows": run.windows.iter().map(shown_window).collect::<Vec<_>>(),
+        "windows": run.windows.iter().map(|it| shown_window(it, run)).collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
     })
 }
 
-fn shown_window(it: &Window) -> Value {
+fn shown_window(it: &Window, run: &Run) -> Value {
+    let about = it.action(run).map_or(it.kind.about(), |action| action.about());
     json!({
-        "kind": it.kind.name(), "about": it.kind.about(), "number": it.number, "nodes": it.nodes,
+        "kind": it.kind_name(run), "about": about, "number": it.number, "nodes": it.nodes,
         "from": it.from, "to": it.to, "event": it.event, "of_messages": it.kind.family() == Family::Network,
     })
 }

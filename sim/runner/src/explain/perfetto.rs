@@ -58,7 +58,7 @@ fn names(run: &Run) -> Vec<Value> {
 /// The beginning and end of a fault on each node it struck.
 fn window(run: &Run, index: usize) -> Vec<Value> {
     let it = &run.windows[index];
-    let name = format!("{} #{}", it.kind.name(), it.number);
+    let name = format!("{} #{}", it.kind_name(run), it.number);
     let half = |phase: &str, at: u64, node: usize| {
         let id = format!("fault-{index}-{node}");
         json!({"ph": phase, "cat": "fault", "name": name, "id": id, "pid": pid(node), "tid": 0, "ts": micros(at)})

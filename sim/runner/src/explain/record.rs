@@ -10,7 +10,7 @@ use crate::run;
 use crate::scenario::Scenario;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{NodeId, Time};
-use kernel::{FaultKind, Happening, Note, What, World};
+use kernel::{FaultSpec, Happening, Note, What, World};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
@@ -165,6 +165,15 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             }
             continue;
         }
+        if occurrence == 0 {
+            // A step of the operator, which may come after healing.
+            run.events[at].window = open.get(&slot).copied();
+            if let Some(window) = open.get(&slot).map(|window| &mut run.windows[*window]) {
+                window.to = window.to.max(happening.at.0);
+            }
+            continue;
+        }
+        run.events[at].text.extend(drawn.settings.faults[slot as usize].action());
         let struck = happening.notes.iter().find_map(|note| match note {
             Note::Struck(nodes) => Some(nodes.iter().map(|node| node.0 as usize).collect()),
             _ => None,
@@ -182,21 +191,22 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             run.windows[window].to = run.end;
         }
     }
-    number(&mut run.windows);
+    number(&mut run.windows, &drawn.settings.faults);
 }
 
 /// Numbers the windows for display: by occurrence within their slot, or across slots if several have the same kind of
 /// fault.
-fn number(windows: &mut [Window]) {
-    let mut slots: BTreeMap<FaultKind, BTreeSet<usize>> = BTreeMap::new();
+fn number(windows: &mut [Window], faults: &[FaultSpec]) {
+    let name = |window: &Window| faults[window.slot].name();
+    let mut slots: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
     for window in windows.iter() {
-        slots.entry(window.kind).or_default().insert(window.slot);
+        slots.entry(name(window)).or_default().insert(window.slot);
     }
-    let mut counts: BTreeMap<FaultKind, u32> = BTreeMap::new();
+    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     for window in windows {
-        let count = counts.entry(window.kind).or_default();
+        let count = counts.entry(name(window)).or_default();
         *count += 1;
-        window.number = if slots[&window.kind].len() > 1 { *count } else { window.occurrence };
+        window.number = if slots[name(window)].len() > 1 { *count } else { window.occurrence };
     }
 }
 

@@ -71,15 +71,34 @@ pub fn tie(run: &mut Run, world: &World, touches: &[Touch]) {
             run.events[event].met.push(window);
         }
     }
+    tie_actions(run);
     for event in &mut run.events {
         event.met.sort_unstable();
         event.met.dedup();
     }
 }
 
+/// Links each action of the operator to the ends and starts of its nodes.
+fn tie_actions(run: &mut Run) {
+    for (index, window) in run.windows.iter().enumerate() {
+        if window.action(run).is_none() {
+            continue;
+        }
+        for event in run.events[window.event..].iter_mut().take_while(|event| event.at <= window.to) {
+            if matches!(event.what, What::Halt | What::Boot) && event.node.is_some_and(|it| window.nodes.contains(&it))
+            {
+                event.met.push(index);
+            }
+        }
+    }
+}
+
 /// The events that a fault affected in a step: the crashes it caused; if it only began or ended, the next event of each
 /// process on its nodes; otherwise the event that was handled.
 fn touched(run: &Run, first: usize, last: usize, window: usize) -> Vec<usize> {
+    if run.windows[window].action(run).is_some() {
+        return Vec::new();
+    }
     let ended: Vec<usize> = (first..=last).filter(|event| run.events[*event].what == What::Crash).collect();
     if !ended.is_empty() {
         return ended;

@@ -165,7 +165,7 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
     let node_name = |id: NodeId| plan.nodes[id.0 as usize].name.clone();
     let is_message = matches!(it.what, What::Deliver | What::Drop | What::Refuse);
     let other = match it.fault {
-        Some((slot, _)) => scenario.faults.get(slot as usize).map_or("fault", |fault| fault.kind.name()).to_owned(),
+        Some((slot, _)) => scenario.faults.get(slot as usize).map_or("fault", |fault| fault.name()).to_owned(),
         None => it.from.map(process_name).unwrap_or_default(),
     };
     let protocol = it.notes.iter().find_map(|note| match note {

@@ -3,6 +3,7 @@
 
 use crate::registry::Registry;
 use crate::scenario::Scenario;
+use crate::scenario::action::Action;
 use crate::scenario::value::Field;
 use contract::plan::RoleKind;
 use contract::time::Duration;
@@ -56,6 +57,8 @@ pub enum Form {
     Damage,
     /// A table of tables: the knobs of each role.
     Knobs,
+    /// A table of knob = values, or of role.knob = values.
+    Settings,
     /// Any number of tables: the name of a workload and its knobs.
     Workloads,
 }
@@ -64,6 +67,7 @@ pub enum Form {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vocabulary {
     Fault,
+    Action,
     /// Roles and nodes of this scenario.
     Target,
     Oracle,
@@ -120,9 +124,11 @@ pub const TOP: &[Key] = keys! {
     machines: Form::Table(MACHINES), "What the machines are like.";
     network: Form::Table(NETWORK), "The network's quiet behaviour.";
     disk: Form::Table(DISK), "The disks' quiet behaviour.";
+    host: Form::Table(HOST), "Lowers the limits of a real host, so that small runs reach them.";
     swarm: Form::Table(SWARM), "What each seed draws for itself.";
     workload: Form::Workloads, "The clients that drive the system, with their knobs.";
     fault: Form::Tables(FAULT), "What goes wrong.";
+    operator: Form::Tables(OPERATOR), "What an operator does.";
     budget: Form::Table(BUDGET), "How much durable data the faults may destroy.";
     expect: Form::Table(EXPECT), "The oracles, and what a negative scenario must find.";
     seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
@@ -211,6 +217,27 @@ pub const FAULT: &[Key] = keys! {
     messages: Form::Identities, "Only the messages of these identities are affected.";
 };
 
+/// `[[operator]]`
+pub const OPERATOR: &[Key] = keys! {
+    action: Form::Name(Vocabulary::Action), "What the operator does; `stormproof list` explains each action.";
+    target: Form::Names(Vocabulary::Target), "Roles or nodes; every system node if left out. For `run`, workloads.";
+    check: Form::Names(Vocabulary::Target), "Workloads that run as commands before and after each step.";
+    scope: Form::Name(Vocabulary::Scope), "How many targets one `stop`, `replace_disk` or `run` has: node, zone or all.";
+    set: Form::Settings, "The knobs that `reconfigure` may change, with their new values; all open ones if left out.";
+    every: Form::Span, "Time from one occurrence to the next.";
+    at: Form::Span, "Time of a single occurrence; such an action is never left out by the swarm.";
+    lasts: Form::Span, "How long nodes stay stopped.";
+    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the action off.";
+    key: Form::Integer(0, u32::MAX as u64), "Keys its draws in place of its position in the file.";
+    occurrences: Form::Occurrences, "Only these take place, the first being 1; the others are skipped.";
+};
+
+/// `[host]`
+pub const HOST: &[Key] = keys! {
+    message_bytes: Form::Sizes, "The size of an encoded message between two nodes; each seed draws from a span.";
+    mailbox: Form::Numbers(1, MANY), "Messages that wait for one process, or in the send queue of one link.";
+};
+
 /// `[budget]`
 pub const BUDGET: &[Key] = keys! {
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
@@ -233,6 +260,7 @@ pub const EXPECT: &[Key] = keys! {
 pub const WORKLOAD: &[Key] = keys! {
     name: Form::Name(Vocabulary::Workload), "Which workload; `stormproof list` explains each one.";
     count: Form::Integer(1, NODES_MAX), "How many client nodes.";
+    on_demand: Form::Switch, "It starts only when the operator runs it; implied if an [[operator]] names it.";
 };
 
 impl Form {
@@ -267,6 +295,7 @@ impl Form {
             Form::Counts => ("a table", "{ edge = 2, primary = 1 }"),
             Form::Damage => ("a table", "{ edge = 1 }"),
             Form::Knobs => ("a table", "{ edge = { workers = 2 } }"),
+            Form::Settings => ("a table", "{ workers = 2 }"),
             Form::Tables(_) => ("an array of tables", "[{ kind = \"power_loss\" }]"),
             Form::Workloads => ("an array of tables", "[{ name = \"ingest\" }]"),
         };
@@ -279,6 +308,7 @@ impl Vocabulary {
     const fn expected(self) -> (&'static str, &'static str) {
         match self {
             Vocabulary::Fault => ("a fault kind", "\"power_loss\""),
+            Vocabulary::Action => ("an action", "\"rolling_restart\""),
             Vocabulary::Target => ("a role or a node", "[\"edge\", \"primary-0\"]"),
             Vocabulary::Oracle => ("an oracle", "\"custody\""),
             Vocabulary::Workload => ("a workload", "\"ingest\""),
@@ -298,6 +328,7 @@ impl Vocabulary {
     pub fn names(self, registry: &Registry) -> Vec<&'static str> {
         match self {
             Vocabulary::Fault => FaultKind::ALL.iter().map(|kind| kind.name()).collect(),
+            Vocabulary::Action => Action::ALL.iter().map(|(word, _)| *word).collect(),
             Vocabulary::Oracle => registry.oracles.iter().map(|oracle| oracle.name).collect(),
             Vocabulary::Workload => registry.role_names(RoleKind::Workload),
             Vocabulary::Defect => registry.defects.iter().map(|defect| defect.id).collect(),

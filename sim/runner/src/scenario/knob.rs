@@ -68,6 +68,9 @@ fn texts(unit: Unit) -> (Read, Show, &'static str) {
 fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Option<String>> {
     let outside = || Some(format!("knob `{}` must lie in {}", knob.name, range(knob)));
     if knob.unit == Unit::Flag {
+        if value.as_str() == Some("false..true") {
+            return Ok(Bounds { least: 0, most: 1 });
+        }
         return value.as_bool().map(|on| Bounds::exactly(u64::from(on))).ok_or(None);
     }
     if let Some(text) = value.as_str() {

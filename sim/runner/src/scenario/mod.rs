@@ -1,5 +1,6 @@
 //! A parsed and checked scenario file: everything that defines a run except its seed.
 
+pub(crate) mod action;
 pub(crate) mod fork;
 pub(crate) mod keys;
 pub(crate) mod knob;
@@ -7,6 +8,7 @@ mod like;
 mod parse;
 pub(crate) mod parse_fault;
 mod reader;
+pub(crate) mod reserved;
 mod value;
 pub mod write;
 
@@ -43,7 +45,7 @@ pub struct Scenario {
     pub hardware: Hardware,
     /// What each seed draws.
     pub swarm: Swarm,
-    /// The faults. The index is the fault's slot.
+    /// The faults and the operator's actions. The index is the fault's slot.
     pub faults: Vec<FaultAsk>,
     /// How much durable data may be destroyed.
     pub budget: Budget,
@@ -291,7 +293,7 @@ impl Scenario {
     /// The earliest time at which a drawn fault may strike; zero if the file leaves a time open. Scripted faults and
     /// those that wait for a mark do not count.
     pub fn quiet(&self) -> Duration {
-        let drawn = self.faults.iter().filter(|fault| !fault.scripted && fault.after.is_none());
+        let drawn = self.faults.iter().filter(|fault| !fault.scripted && fault.awaited().is_none());
         drawn.map(|fault| fault.every.map_or(Duration::ZERO, |it| it.least)).min().unwrap_or_default()
     }
 

@@ -5,9 +5,12 @@ use crate::registry::Registry;
 use crate::scenario::fork::{self, Fork};
 use crate::scenario::keys::{self, NODES_MAX};
 use crate::scenario::reader::{Place, Section};
-use crate::scenario::{Budget, Expect, Group, Hardware, Limits, Scenario, Strategy, Swarm, knob, like, parse_fault};
+use crate::scenario::{Budget, Expect, FaultAsk, Group, Hardware, Limits, Scenario, Strategy, Swarm};
+use crate::scenario::{action, knob, like, parse_fault, reserved};
+use crate::units::Bounds;
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;
+use std::collections::BTreeMap;
 use toml::de::DeTable;
 
 /// The scenario and the position of the key that defines its nodes, or all errors.
@@ -67,9 +70,36 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     }
     check_limits(top, &scenario.limits);
     read_damage(top, &mut scenario);
-    let faults = top.sections("fault", keys::FAULT);
-    scenario.faults = faults.iter().filter_map(|section| parse_fault::read(section, &scenario)).collect();
+    scenario.faults = read_slots(top, &mut scenario);
+    read_host(top, &mut scenario);
     scenario
+}
+
+/// The faults and the operator's actions, in the order of the file.
+fn read_slots(top: &Section<'_>, scenario: &mut Scenario) -> Vec<FaultAsk> {
+    let mut slots = BTreeMap::new();
+    for section in top.sections("fault", keys::FAULT) {
+        slots.insert(section.place.start, parse_fault::read(&section, scenario));
+    }
+    for section in top.sections("operator", keys::OPERATOR) {
+        slots.insert(section.place.start, action::read(&section, scenario));
+    }
+    slots.into_values().flatten().collect()
+}
+
+fn read_host(top: &Section<'_>, scenario: &mut Scenario) {
+    let Some(section) = top.section("host") else { return };
+    let real = kernel::HostLimits::default();
+    for (name, most) in [(reserved::MESSAGE_BYTES, real.message_bytes), (reserved::MAILBOX, real.mailbox)] {
+        let key = &name[1..];
+        let Some(limit) = section.read::<Bounds>(key) else { continue };
+        if limit.least == 0 || limit.most > most as u64 {
+            let help = Some("a scenario can only lower the limits of a real host".to_owned());
+            let place = section.key_place(key).unwrap_or_default();
+            section.push(format!("`{key}` must lie in 1..={most}"), place, "out of range", help);
+        }
+        scenario.set_host_limit(name, limit);
+    }
 }
 
 pub(super) fn read_title(top: &Section<'_>) -> String {
@@ -148,7 +178,11 @@ fn read_workloads(top: &Section<'_>, groups: &mut Vec<Group>) {
                 section.unknown_key(key, place, &knobs);
             }
         }
-        groups.push(Group { role: *role, count: section.read("count").unwrap_or(1), set });
+        let mut group = Group { role: *role, count: section.read("count").unwrap_or(1), set };
+        if !knobs.contains(&"on_demand") && section.read("on_demand") == Some(true) {
+            group.make_command();
+        }
+        groups.push(group);
     }
 }
 

@@ -82,7 +82,7 @@ fn refuse(section: &Section<'_>, kind: FaultKind, key: &str, takes: fn(FaultKind
     section.push(format!("fault `{}` has no `{key}`", kind.name()), place, label, help);
 }
 
-fn check_alternatives(section: &Section<'_>) {
+pub(super) fn check_alternatives(section: &Section<'_>) {
     for (one, other, why) in [
         ("lasts", "relief", "they mean the same"),
         ("every", "at", "`at` is for one occurrence, `every` for many"),
@@ -97,7 +97,7 @@ fn check_alternatives(section: &Section<'_>) {
 }
 
 /// Reads `every`, which must not be zero: such a fault would strike forever without time advancing.
-fn read_every(section: &Section<'_>) -> Option<Span> {
+pub(super) fn read_every(section: &Section<'_>) -> Option<Span> {
     let every: Span = section.read("every")?;
     if nanos(every.most) > 0 {
         return Some(every);
@@ -151,7 +151,7 @@ fn read_after(section: &Section<'_>) -> Option<String> {
 }
 
 /// The nodes named by a key; `None` if the key is missing.
-fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) -> Option<Vec<NodeId>> {
+pub(super) fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) -> Option<Vec<NodeId>> {
     let mut targets = BTreeSet::new();
     for (name, place) in section.names(key)? {
         let found = scenario.nodes_where(|group, index| {

@@ -1,5 +1,6 @@
 //! Reads and writes the values of a scenario file according to the forms of their keys.
 
+use crate::scenario::action::Action;
 use crate::scenario::keys::{Form, Key};
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
@@ -165,6 +166,7 @@ macro_rules! words {
 }
 words! {
     FaultKind: FaultKind::ALL.map(|kind| (kind.name(), kind));
+    Action: Action::ALL;
     Scope: Scope::ALL;
     Profile: Profile::ALL;
 }

@@ -2,9 +2,10 @@
 //!
 //! Defaults are omitted, except those that determine the length of a run. Comments come from the caller.
 
+use crate::scenario::action::{Action, Setting};
 use crate::scenario::keys::{self, Key};
 use crate::scenario::value::{Value, names, quoted};
-use crate::scenario::{FaultAsk, Group, Scenario, Swarm, fork, knob};
+use crate::scenario::{FaultAsk, Group, Scenario, Swarm, fork, knob, reserved};
 use contract::NodeId;
 use contract::plan::RoleKind;
 use kernel::Scope;
@@ -44,18 +45,21 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         // value.
         table(&mut text, heading, fields(scenario, keys, |name| scenario.hardware.said.contains(name)));
     }
+    let limit = |name: &'static str| (&name[1..], shown(keys::HOST, &name[1..], scenario.host_limit(name).as_ref()));
+    table(&mut text, "[host]", reserved::HOST.map(limit));
     for group in systems {
         table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
     }
     for group in workloads {
         let count = (group.count != 1).then(|| group.count.to_string());
-        let head = [("name", Some(quoted(group.role.name))), ("count", count)];
+        let on_demand = group.is_command().then(|| true.to_string());
+        let head = [("name", Some(quoted(group.role.name))), ("count", count), ("on_demand", on_demand)];
         table(&mut text, "[[workload]]", head.into_iter().chain(knobs(group)));
     }
     for (index, fault) in scenario.faults.iter().enumerate() {
         text.push('\n');
         comment(&mut text, comments.faults.get(index).map_or(&[], Vec::as_slice));
-        text.push_str("[[fault]]\n");
+        text.push_str(if fault.action().is_some() { "[[operator]]\n" } else { "[[fault]]\n" });
         table(&mut text, "", fault_rows(scenario, fault));
     }
     let damage = scenario.groups.iter().zip(&scenario.budget.damage).filter(|(_, damage)| **damage > 0);
@@ -96,19 +100,26 @@ fn knobs(group: &Group) -> impl Iterator<Item = Row> + '_ {
     group.role.knobs.iter().map(|knob| (knob.name, group.set.get(knob.name).map(|set| knob::show_set(knob, *set))))
 }
 
-/// The keys of a fault, its kind first.
+/// The keys of a fault or action, its name first.
 pub(crate) fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     fn row<T: Value>(name: &'static str, value: Option<&T>) -> Row {
         (name, shown(keys::FAULT, name, value))
     }
     let nodes = |nodes: &[NodeId]| names(&node_names(scenario, nodes));
     let (at, every) = if fault.scripted { (fault.every, None) } else { (None, fault.every) };
+    let target = ("target", (fault.targets != scenario.system_nodes()).then(|| nodes(&fault.targets)));
+    let peers = (!fault.peers.is_empty()).then(|| nodes(&fault.peers));
+    let has_scope = fault.scope != Scope::default() && fault.action().is_none_or(Action::takes_scope);
+    let [name, peers, detail] = match fault.action() {
+        Some(action) => [("action", Some(quoted(action.name()))), ("check", peers), ("set", settings(scenario, fault))],
+        None => [row("kind", Some(&fault.kind)), ("peers", peers), ("after", fault.after.as_deref().map(quoted))],
+    };
     [
-        row("kind", Some(&fault.kind)),
-        ("target", (fault.targets != scenario.system_nodes()).then(|| nodes(&fault.targets))),
-        ("peers", (!fault.peers.is_empty()).then(|| nodes(&fault.peers))),
-        row("scope", Some(&fault.scope).filter(|scope| **scope != Scope::default())),
-        ("after", fault.after.as_deref().map(quoted)),
+        name,
+        target,
+        peers,
+        row("scope", has_scope.then_some(&fault.scope)),
+        detail,
         row("at", at.as_ref()),
         row("every", every.as_ref()),
         row("lasts", fault.lasts.as_ref()),
@@ -119,6 +130,12 @@ pub(crate) fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
         row("occurrences", fault.occurrences.as_ref()),
         row("messages", fault.messages.as_ref()),
     ]
+}
+
+fn settings(scenario: &Scenario, fault: &FaultAsk) -> Option<String> {
+    let entry = |it: Setting| format!("{} = {}", it.name(scenario), knob::show_set(it.declared(scenario), it.values));
+    let entries: Vec<String> = fault.settings().into_iter().map(entry).collect();
+    (!entries.is_empty()).then(|| format!("{{ {} }}", entries.join(", ")))
 }
 
 /// The names of nodes. A role's name stands for all of its nodes.

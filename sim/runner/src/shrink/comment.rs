@@ -57,6 +57,10 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
     }
     let world = &last.world;
     let mine: Vec<&Decision> = world.decisions().iter().filter(|decision| decision.slot == slot).collect();
+    if let Some(action) = scenario.faults[slot as usize].action() {
+        let line = |it: &&Decision| format!("From {}, once all is ready, {}.", seconds(it.at), action.about());
+        return mine.iter().map(line).collect();
+    }
     let fired = world.slot_counts()[slot as usize].fired;
     let kind = scenario.faults[slot as usize].kind;
     let mut lines = Vec::new();

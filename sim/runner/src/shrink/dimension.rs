@@ -1,5 +1,7 @@
 //! The dimensions along which a scenario can be reduced, and how to remove items from each.
 
+use crate::scenario::action::Action;
+use crate::scenario::reserved::is_knob;
 use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -42,7 +44,7 @@ pub enum Shape {
     Number,
 }
 
-/// All dimensions, coarsest first.
+/// The dimensions that every scenario has, coarsest first.
 pub const DIMENSIONS: [Dimension; 9] = [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, STORM, OCCURRENCES, MESSAGES];
 
 const fn list(
@@ -61,6 +63,22 @@ pub const FORKS: Dimension =
 pub const FAULTS: Dimension =
     list("faults", |scenario| scenario.faults.len(), |scenario, gone| drop(scenario.faults.drain(gone.clone())));
 
+/// Knobs that the operator may change. An action that has none left is removed.
+pub const SETTINGS: Dimension = list(
+    "settings",
+    |scenario| named(scenario, |fault| fault.settings().len()),
+    |scenario, gone| {
+        let mut index = 0..;
+        scenario.faults.retain_mut(|fault| {
+            let Some(action @ Action::Reconfigure) = fault.action() else { return true };
+            let mut settings = fault.settings();
+            settings.retain(|_| index.next().is_some_and(|index| !gone.contains(&index)));
+            fault.set_action(action, &settings);
+            !settings.is_empty()
+        });
+    },
+);
+
 /// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
 pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 
@@ -75,11 +93,11 @@ pub const REQUESTS: Dimension = Dimension {
 /// Knobs that the file sets; removing one restores its default.
 pub const KNOBS: Dimension = list(
     "knobs",
-    |scenario| scenario.groups.iter().map(|group| group.set.len()).sum(),
+    |scenario| scenario.groups.iter().flat_map(|group| group.set.keys()).filter(|name| is_knob(name)).count(),
     |scenario, gone| {
         let mut index = 0..;
         for group in &mut scenario.groups {
-            group.set.retain(|_, _| index.next().is_some_and(|index| !gone.contains(&index)));
+            group.set.retain(|name, _| !is_knob(name) || index.next().is_some_and(|index| !gone.contains(&index)));
         }
     },
 );
@@ -135,7 +153,7 @@ fn remove_named<T: Ord>(
 }
 
 fn spare(group: &Group) -> usize {
-    if group.role.kind == RoleKind::Workload { group.count.saturating_sub(1) } else { 0 }
+    if group.role.kind == RoleKind::Workload && !group.is_command() { group.count.saturating_sub(1) } else { 0 }
 }
 
 fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
@@ -158,11 +176,12 @@ fn settle(before: &Scenario, after: &mut Scenario) {
         new.iter().position(|other| other == name).map(|index| NodeId(index as u32))
     };
     after.faults.retain_mut(|fault| {
+        let is_action = fault.action().is_some();
         let had_peers = !fault.peers.is_empty();
         fault.targets = fault.targets.iter().filter_map(moved).collect();
         fault.peers = fault.peers.iter().filter_map(moved).collect();
         // The parser drops a target whose only peer is itself.
-        fault.targets.retain(|target| fault.peers != [*target]);
+        fault.targets.retain(|target| is_action || fault.peers != [*target]);
         !fault.targets.is_empty() && fault.peers.is_empty() != had_peers
     });
     for (group, damage) in after.groups.iter().zip(&mut after.budget.damage) {

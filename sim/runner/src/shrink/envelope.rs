@@ -114,8 +114,13 @@ impl Envelope<'_> {
         let among = |mine: &[NodeId], theirs: &[NodeId]| {
             mine.iter().all(|node| self.original_id(candidate, *node).is_some_and(|node| theirs.contains(&node)))
         };
+        let has_settings_of = |source: &FaultAsk| {
+            let allowed = source.settings();
+            fault.settings().iter().all(|setting| allowed.contains(setting))
+        };
         let allows = |source: &FaultAsk| {
-            (source.kind, source.scope, &source.after) == (fault.kind, fault.scope, &fault.after)
+            (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
+                && has_settings_of(source)
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)
                 && among(&fault.peers, &source.peers)

@@ -1,7 +1,7 @@
 //! Writes out what a seed drew, so that nothing is left to draw and parts can be removed one by one.
 
-use crate::draw::Drawn;
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm};
+use crate::draw::{self, Drawn};
+use crate::scenario::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, reserved};
 use crate::units::Bounds;
 use contract::time::Duration;
 use kernel::Span;
@@ -22,6 +22,11 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups = drawn_knobs.map(|(group, knobs)| Group { set: turned(group, knobs), ..group.clone() }).collect();
+    for name in reserved::HOST {
+        if let Some(limit) = draw::host_limit(scenario, name, drawn.seed) {
+            explicit.set_host_limit(name, Bounds::exactly(limit));
+        }
+    }
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
         *fault = match drawn.present[slot] {
@@ -42,7 +47,7 @@ fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
         limit: Some(0),
         every: (!quiet.is_zero()).then(|| Span::exactly(quiet)),
         scripted: false,
-        after: None,
+        after: fault.action().and(fault.after.clone()),
         lasts: None,
         chance_ppm: None,
         amount: None,
@@ -57,5 +62,6 @@ fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
 fn turned(group: &Group, knobs: &contract::knobs::Knobs) -> crate::scenario::knob::Set {
     let value = |knob: &contract::knobs::Knob| (knob.name, Bounds::exactly(knobs.get(knob.name)));
     let off_default = group.role.knobs.iter().filter(|knob| knobs.get(knob.name) != knob.default);
-    off_default.map(value).collect()
+    let reserved = group.set.clone().into_iter().filter(|(name, _)| !reserved::is_knob(name));
+    off_default.map(value).chain(reserved).collect()
 }

@@ -20,7 +20,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
         let slot = decision.slot as usize;
         let fault = &search.current.faults[slot];
         // A fault that waits for a mark still finds its moment after the code has changed.
-        if decision.message || fault.scripted || fault.after.is_some() {
+        if decision.message || fault.scripted || fault.awaited().is_some() {
             continue;
         }
         let base = search.current.clone();

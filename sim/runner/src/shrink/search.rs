@@ -11,7 +11,8 @@ use kernel::Decision;
 use std::collections::BTreeSet;
 
 /// Dimensions searched before the storm is fixed: only those that make runs cheaper.
-const COARSE: [Dimension; 4] = [dimension::FAULTS, dimension::NODES, dimension::REQUESTS, dimension::STORM];
+const COARSE: [Dimension; 5] =
+    [dimension::FAULTS, dimension::SETTINGS, dimension::NODES, dimension::REQUESTS, dimension::STORM];
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +86,7 @@ impl<'a> Search<'a> {
         let mut best = self.first_result(&start);
         // A run that needs another kind of fault probably shows another bug with the same signature.
         let needed = best.scenario.faults.iter().filter(|fault| !fault.is_disabled());
-        start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.kind == fault.kind));
+        start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.name() == fault.name()));
         start.scenario.swarm.liveness = best.scenario.swarm.liveness;
         for (route, times, events_max) in ROUTES {
             self.storms = 0;
@@ -185,24 +186,24 @@ impl<'a> Search<'a> {
 
     /// Reduces a storm to a script. Returns whether it finished in time, so that no single removal still fails.
     fn minimise(&mut self) -> bool {
-        self.rounds(&DIMENSIONS);
+        self.rounds();
         self.freeze();
-        self.rounds(&DIMENSIONS);
+        self.rounds();
         self.told("script", unscripted, script::script);
-        self.rounds(&DIMENSIONS);
+        self.rounds();
         self.told("times", events, script::simplify);
-        self.rounds(&DIMENSIONS);
+        self.rounds();
         while self.told("turned", events, knobs::tune) && !self.bench.is_late {
             self.told("times", events, script::simplify);
-            self.rounds(&DIMENSIONS);
+            self.rounds();
         }
         !self.bench.is_late
     }
 
     /// Repeats the dimensions until none makes progress. Then no single removal still fails.
-    fn rounds(&mut self, dimensions: &[Dimension]) {
+    fn rounds(&mut self) {
         while !self.bench.is_late {
-            let moved = dimensions.iter().filter(|dimension| self.sweep(dimension)).count();
+            let moved = DIMENSIONS.iter().chain([&dimension::SETTINGS]).filter(|it| self.sweep(it)).count();
             if moved == 0 {
                 return;
             }

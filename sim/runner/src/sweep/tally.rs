@@ -5,6 +5,7 @@ use crate::explore::Lessons;
 use crate::explore::lessons::RUNS;
 use crate::explore::states::Seen;
 use crate::scenario::Strategy;
+use crate::scenario::action::Action;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe};
@@ -72,6 +73,7 @@ pub struct Tally {
     usual: BTreeMap<String, Share>,
     idle: BTreeMap<Name, u64>,
     asks: BTreeSet<FaultKind>,
+    actions: BTreeSet<Action>,
     /// How long faults may strike in a run.
     storm: Duration,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
@@ -161,8 +163,9 @@ impl Tally {
     /// An empty tally. Fails if what was learned about the scenario cannot be read.
     pub(super) fn new(recipe: &Recipe<'_>, options: &Options) -> Result<Tally, String> {
         let scenario = &recipe.scenario;
+        let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
         let asks: BTreeSet<FaultKind> =
-            scenario.faults.iter().filter(|fault| !fault.is_disabled()).map(|fault| fault.kind).collect();
+            enabled().filter(|fault| fault.action().is_none()).map(|fault| fault.kind).collect();
         let catcher = scenario.expect.caught_by;
         let negative = |defect| Negative { defect, catcher, found: None, goes_on: options.all };
         let explored = |(strategy, lessons): &(Strategy, Lessons)| Exploration {
@@ -183,6 +186,7 @@ impl Tally {
             counts: Counts { faults, ..Counts::default() },
             explored: recipe.strategy.as_ref().map(explored),
             asks,
+            actions: enabled().filter_map(|fault| fault.action()).collect(),
             storm: scenario.limits.safety,
             saved: scenario.saved_seed().is_some(),
             brief: options.changed.is_some(),
@@ -389,6 +393,10 @@ impl Tally {
         let unmet = unmet.map(|kind| {
             format!("fault {} never took effect in {runs} runs: ask for it more often, or run more seeds", kind.name())
         });
+        let undone = self.actions.iter().filter(|action| !self.reached.contains_key(&*action.done()));
+        let unmet = unmet.chain(undone.map(|action| {
+            format!("action {} was never done in {runs} runs: ask for it earlier, or run more seeds", action.name())
+        }));
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
         let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {runs} runs"));
         let why: Vec<String> = unmet.chain(idle).filter(|_| !self.brief).chain(self.silences()).collect();

@@ -1,0 +1,176 @@
+//! What an operator can do to a world. The procedures themselves are the runner's.
+
+use crate::disk::{Doer, FileSystem};
+use crate::event::Event;
+use crate::queue::Revision;
+use crate::trace::What;
+use crate::world::World;
+use contract::disk::Open;
+use contract::plan::Plan;
+use contract::{DiskError, Mark, NodeId, ProcessId};
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Nanoseconds between two polls of a busy operator.
+const POLL: u64 = 100_000_000;
+
+/// Carries out the slots that are [actions](crate::FaultSpec::action). It is part of the world, so that every copy has one.
+pub trait Operator: Send {
+    /// An occurrence is due. It stays active until [`World::finish_task`].
+    fn assign(&mut self, task: Task, world: &mut World);
+    /// Does what can be done now.
+    fn poll(&mut self, world: &mut World);
+    /// Whether it has a task, and so needs to be polled.
+    fn is_busy(&self) -> bool;
+    /// Sees every mark that it has not caused itself.
+    fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan);
+    /// A clone, for clones of the world.
+    fn clone_box(&self) -> Box<dyn Operator>;
+}
+
+impl Clone for Box<dyn Operator> {
+    fn clone(&self) -> Self {
+        self.clone_box()
+    }
+}
+
+/// One occurrence of an action.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Task {
+    /// Its fault slot.
+    pub slot: usize,
+    /// The nodes to work on.
+    pub nodes: Vec<NodeId>,
+    /// For how many nanoseconds they stay stopped.
+    pub lasts: u64,
+    /// The stream for its further draws.
+    pub rng: ChaCha8Rng,
+}
+
+/// The contents of a disk by path; `None` for a directory.
+pub type Files = BTreeMap<String, Option<Vec<u8>>>;
+
+impl World {
+    /// Installs the operator. Without one, actions do nothing.
+    pub fn set_operator(&mut self, operator: Box<dyn Operator>) {
+        self.operator = Some(operator);
+    }
+
+    /// The operator, if there is one.
+    pub fn operator(&self) -> Option<&dyn Operator> {
+        self.operator.as_deref()
+    }
+
+    /// Whether the world, or a core of it, was healed.
+    pub fn is_healed(&self) -> bool {
+        !self.storm.rages()
+    }
+
+    /// Whether a process has started and is not about to end.
+    pub fn is_up(&self, process: ProcessId) -> bool {
+        self.processes[process.0 as usize].is_up()
+    }
+
+    /// Keeps a node's processes from starting until [`World::start_node`].
+    pub fn hold_node(&mut self, node: NodeId) {
+        self.nodes[node.0 as usize].held = true;
+    }
+
+    /// Ends a node's processes after their current handlers, and holds it. Returns whether those have finished.
+    pub fn stop_node(&mut self, task: &Task, node: NodeId) -> bool {
+        self.hold_node(node);
+        let processes = Arc::clone(self.topology.on(node));
+        for &process in processes.iter() {
+            let it = &self.processes[process.0 as usize];
+            if it.is_up() {
+                let at = it.busy_until.max(self.now);
+                let event = self.trace.record(What::Halt, self.now, 0, process.0, 0, it.incarnation, 0);
+                self.add_mark(process, at, event, Mark::new("system.exit").with("reason", "stop"));
+                self.release(process);
+                self.storm.fired(task.slot);
+            }
+        }
+        processes.iter().all(|process| self.processes[process.0 as usize].busy_until <= self.now)
+    }
+
+    /// Starts a held node, with its processes as `plan` builds them.
+    pub fn start_node(&mut self, task: &Task, node: NodeId, plan: &Plan) {
+        self.nodes[node.0 as usize].held = false;
+        self.storm.fired(task.slot);
+        for &process in self.topology.on(node).iter() {
+            let it = &mut self.processes[process.0 as usize];
+            it.blueprint = Arc::clone(&plan.processes[process.0 as usize].blueprint);
+            self.queue.push(self.now, Event::Boot { process, after: it.incarnation });
+        }
+    }
+
+    /// Copies what is visible on a node's disk.
+    pub fn copy_disk(&self, node: NodeId) -> Files {
+        let paths = self.files(node).into_iter().map(|(path, ..)| path.trim_matches('/').to_owned());
+        paths.filter(|path| !path.is_empty()).map(|path| (path.clone(), self.read_file(node, &path))).collect()
+    }
+
+    /// Gives a stopped node a new disk with these files, all durable.
+    ///
+    /// # Errors
+    /// If the disk has too few inodes. The node then keeps its old one.
+    pub fn replace_disk(&mut self, node: NodeId, files: &Files) -> Result<(), DiskError> {
+        assert!(self.nodes[node.0 as usize].held, "only a stopped node gets another disk");
+        let mut disk = FileSystem::of(&self.settings.disk);
+        let doer = Doer { process: ProcessId(u32::MAX), stamp: 0, event: 0 };
+        for (path, bytes) in files {
+            match bytes {
+                Some(bytes) => {
+                    disk.open(path, Open::Create, doer).and_then(|(ino, _)| disk.write(ino, 0, bytes, doer))?
+                }
+                None => disk.mkdir(path, doer)?,
+            }
+        }
+        disk.hand_over();
+        self.nodes[node.0 as usize].disk = disk;
+        Ok(())
+    }
+
+    /// Drops the messages in flight between these nodes, as happens when both ends of a connection are gone.
+    pub fn disconnect(&mut self, nodes: &[NodeId]) {
+        let is_among = |process| self.topology.find(process).is_some_and(|node| nodes.contains(&node));
+        self.queue.revise(|_, event| match event {
+            Event::Message(message) if is_among(message.from) && is_among(message.to) => Revision::Drop,
+            _ => Revision::Keep,
+        });
+    }
+
+    /// Records a step of a task, as a mark of `process`.
+    pub fn report(&mut self, task: &Task, process: ProcessId, mark: Mark) {
+        let node = self.topology.node_of(process);
+        // No occurrence has the number 0.
+        let event = self.trace.record(What::Strike, self.now, 0, node.0, task.slot as u32, 0, 0);
+        self.add_mark(process, self.now, event, mark);
+    }
+
+    /// Ends the occurrence, so that its slot can have another.
+    pub fn finish_task(&mut self, task: &Task) {
+        self.relieve(task.slot);
+    }
+
+    pub(crate) fn assign(&mut self, task: Task) {
+        let Some(mut operator) = self.operator.take() else { return };
+        if !operator.is_busy() {
+            self.queue.push(self.now, Event::Poll);
+        }
+        operator.assign(task, self);
+        self.operator = Some(operator);
+    }
+
+    #[cold]
+    pub(crate) fn poll_operator(&mut self) {
+        let Some(mut operator) = self.operator.take() else { return };
+        operator.poll(self);
+        if operator.is_busy() {
+            self.queue.push(self.now + POLL, Event::Poll);
+        }
+        self.operator = Some(operator);
+    }
+}

@@ -1,0 +1,126 @@
+//! The simulated operator: turns each occurrence of an action into steps, and takes them one at a time.
+
+mod monitor;
+pub mod oracle;
+mod settings;
+mod step;
+
+use crate::draw::Drawn;
+use crate::scenario::Scenario;
+use crate::scenario::action::Action;
+use contract::plan::Plan;
+use contract::{Mark, NodeId, ProcessId, mark};
+use kernel::World;
+use kernel::operator::{Files, Task};
+use monitor::Monitor;
+use settings::Configuration;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use step::{Step, Wait};
+
+/// Holds the scenario's commands back, and gives the world an operator if the seed has drawn any action.
+pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
+    scenario.commands().into_iter().for_each(|node| world.hold_node(node));
+    if drawn.settings.faults.iter().any(|spec| spec.action().is_some() && spec.limit > 0) {
+        world.set_operator(Box::new(Operator {
+            scenario: Arc::clone(scenario),
+            jobs: VecDeque::new(),
+            monitor: Monitor::default(),
+            configuration: Configuration::new(drawn),
+            previous: None,
+            backup: BTreeMap::new(),
+        }));
+    }
+}
+
+#[derive(Clone)]
+struct Operator {
+    scenario: Arc<Scenario>,
+    /// The first one is in progress.
+    jobs: VecDeque<Job>,
+    monitor: Monitor,
+    configuration: Configuration,
+    /// What to go back to if the current job's settings are refused.
+    previous: Option<Configuration>,
+    backup: BTreeMap<NodeId, Arc<Files>>,
+}
+
+/// A task, and what is left of it.
+#[derive(Clone)]
+struct Job {
+    task: Task,
+    action: Action,
+    steps: VecDeque<Step>,
+    /// What the current step was last reported to wait for.
+    wait: Option<Wait>,
+    /// Whether it has done more than wait.
+    has_acted: bool,
+}
+
+impl Job {
+    /// Reports something about the job as a whole.
+    fn report(&self, world: &mut World, mark: Mark) {
+        let process = self.task.nodes.iter().find_map(|node| world.plan().on_node(*node).next());
+        world.report(&self.task, process.unwrap_or(ProcessId(0)), mark);
+    }
+
+    /// Reports something about nodes, in the name of each of their processes.
+    fn report_each(&self, world: &mut World, nodes: &[NodeId], mark: &Mark) {
+        let processes: Vec<ProcessId> = nodes.iter().flat_map(|node| world.plan().on_node(*node)).collect();
+        processes.into_iter().for_each(|process| world.report(&self.task, process, mark.clone()));
+    }
+}
+
+impl Operator {
+    /// Takes steps until one has to wait. Returns whether the job is finished.
+    fn advance(&mut self, job: &mut Job, world: &mut World) -> bool {
+        self.take_back_if_refused(job, world);
+        while let Some(step) = job.steps.pop_front() {
+            let Err(wait) = self.take(&step, job, world) else { continue };
+            job.steps.push_front(step);
+            if job.wait.replace(wait) != Some(wait) {
+                job.report(world, mark!("operator.waits", until = wait.describe(world.plan())));
+            }
+            return false;
+        }
+        true
+    }
+}
+
+impl kernel::operator::Operator for Operator {
+    fn assign(&mut self, task: Task, world: &mut World) {
+        let ask = &self.scenario.faults[task.slot];
+        let Some(action) = ask.action() else { unreachable!("the kernel assigns only actions") };
+        let steps = step::procedure(action, &task.nodes, &ask.peers);
+        let job = Job { task, action, steps, wait: None, has_acted: false };
+        job.report(world, Mark { kind: action.asked().into(), facts: Vec::new() });
+        self.jobs.push_back(job);
+    }
+
+    fn poll(&mut self, world: &mut World) {
+        while let Some(mut job) = self.jobs.pop_front() {
+            if !self.advance(&mut job, world) {
+                return self.jobs.push_front(job);
+            }
+            let kind = if job.has_acted { job.action.done().into() } else { oracle::SKIPPED.into() };
+            job.report(world, Mark { kind, facts: Vec::new() });
+            world.finish_task(&job.task);
+            self.previous = None;
+            if world.is_healed() {
+                self.jobs.clear();
+            }
+        }
+    }
+
+    fn is_busy(&self) -> bool {
+        !self.jobs.is_empty()
+    }
+
+    fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan) {
+        self.monitor.observe(process, mark, plan);
+    }
+
+    fn clone_box(&self) -> Box<dyn kernel::operator::Operator> {
+        Box::new(self.clone())
+    }
+}

@@ -1,0 +1,118 @@
+//! A user's system that only reports what is done to it.
+
+use component::metrics::{self, switch};
+use contract::disk::Open;
+use contract::mark;
+use serde::{Deserialize, Serialize};
+use stormproof::prelude::*;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Put(Vec<u8>);
+question!(Put => () = "store.put/1");
+
+hears! {
+    pub enum Heard {
+        Put(Ask<Put>),
+    }
+}
+
+config! {
+    pub struct Config {
+        warm_up: Duration = millis(700, 1..=1_000_000, "time until it is ready"),
+        shards: u64 = count(1, 1..=9, "refused above 4"),
+        cache: u64 = count(1, 1..=9, "panics above 4, on stored data"),
+        files: usize = count(0, 0..=1_000, "files that it keeps open"),
+    }
+}
+
+/// Counts its starts in a file.
+#[derive(Clone, Debug)]
+pub struct Store;
+
+impl Service for Store {
+    type Config = Config;
+    type Heard = Heard;
+    type Timer = ();
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        if config.shards > 4 {
+            return Err(Halt::new("set `shards` back to 1"));
+        }
+        let mut disk = ctx.disk();
+        let file = disk.open("starts", Open::Create)?;
+        let starts = disk.read_all(file)?.len();
+        assert!(starts == 0 || config.cache <= 4, "the cache is too large");
+        disk.append_all(file, b".")?;
+        let restored = component::operator::restored_at(&mut disk)?.is_some();
+        let files = (0..config.files).filter(|_| disk.open("starts", Open::Read).is_ok()).count();
+        let limit = ctx.message_bytes_max();
+        ctx.mark(mark!("store.opened", starts = starts, restored = u64::from(restored), shards = config.shards));
+        ctx.mark(mark!("store.limits", files = files, message_bytes = limit));
+        ctx.set_timer((), config.warm_up);
+        Ok(Store)
+    }
+
+    fn hear(&mut self, Heard::Put(ask): Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        ask.call.answer((), ctx);
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        ctx.mark(mark!("store.warm"));
+        Ok(())
+    }
+}
+
+config! {
+    pub struct Writer {
+        store: To<Put> = at("store", "main"),
+        size: usize = bytes(1, 1..=2 << 20, "of each request"),
+    }
+}
+
+impl Client for Writer {
+    type Config = Writer;
+    type Question = Put;
+
+    fn new(config: &Writer) -> Self {
+        config.clone()
+    }
+
+    fn next(&mut self, _: &mut Ctx<'_, Driver<Self>>) -> (To<Put>, Put) {
+        (self.store, Put(vec![0; self.size]))
+    }
+}
+
+/// A command that takes a second.
+#[derive(Clone, Debug)]
+pub struct Audit;
+
+impl Service for Audit {
+    type Config = ();
+    type Heard = Heard;
+    type Timer = ();
+
+    fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.set_timer((), Duration::from_secs(1));
+        Ok(Audit)
+    }
+
+    fn hear(&mut self, _: Heard, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        ctx.mark(mark!("audit.passed"));
+        ctx.mark(mark!("workload.done"));
+        Ok(())
+    }
+}
+
+const METRICS: &[metrics::Role] =
+    &[metrics::Role { role: "store", metrics: &[switch("store_warm", "", &["store.warm"], &[]).needed()] }];
+
+roles! {
+    system "store": "" ready METRICS, { "main" => Store }
+    client "writer": "" { "main" => Driver<Writer> }
+    client "audit": "" { "main" => Audit }
+}
