@@ -8,11 +8,12 @@ use crate::message::Read;
 use crate::planted::Planted;
 use crate::rules;
 use crate::segment::Subject;
-use crate::store::{self, News, Store};
+use crate::store::{self, News, Store, StoreError};
 use atproto::message::{Batch, Subscribe};
 use atproto::wire::Frame;
 use component::{Answer, Ask, Ctx, Service, To, once};
 use contract::{Duration, Halt, mark};
+use journal::Failure;
 use std::sync::Arc;
 
 component::config! {
@@ -51,7 +52,9 @@ impl Service for Keeper {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let (connection, random) = (ctx.random(), [ctx.random(), ctx.random()]);
-        let (store, news) = Store::open(&config.store, random, config.planted, &mut ctx.disk())?;
+        let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
+            .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
+        let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
         tell(&news, ctx);
         let mut keeper = Keeper { config: Arc::clone(config), connection, store };
         keeper.tend(ctx)?;
@@ -109,12 +112,13 @@ impl Keeper {
         let mut is_refused = false;
         for message in &messages {
             match Frame::decode(message) {
-                Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor" => ctx.state(Fact::Missed {}),
+                Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor" => {
+                    missed("the relay no longer has them: raise its `window`", ctx);
+                }
                 Ok(Frame::Error(error)) => {
                     ctx.mark(mark!("archive.refused", error = error.error.to_owned()));
                     if error.error == "FutureCursor" {
-                        // The relay has lost its numbers, and perhaps events with them.
-                        ctx.state(Fact::Missed {});
+                        missed("the relay has lost its sequence numbers", ctx);
                         self.store.begin_anew(&mut ctx.disk())?;
                     }
                     is_refused = true;
@@ -138,6 +142,20 @@ impl Keeper {
         }
         Ok(())
     }
+}
+
+fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, Keeper>) -> Halt {
+    if !error.is_incomplete_copy() && !matches!(error, StoreError::Log(Failure::Damaged { .. })) {
+        return error.into();
+    }
+    ctx.mark(mark!("archive.log_damaged", why = error.to_string()));
+    Halt::new(format!("{error}: deleted records could be visible, so restore the whole directory"))
+}
+
+/// Tells the oracle and the operator that events may be missing.
+fn missed(why: &'static str, ctx: &mut Ctx<'_, Keeper>) {
+    ctx.state(Fact::Missed {});
+    ctx.mark(mark!("archive.events_lost", why = why));
 }
 
 /// States what the store has done.

@@ -1,6 +1,5 @@
 //! An archive in a folder of this machine.
 
-use crate::deletions::{self, Verdict};
 use crate::opening;
 use archive::message::{Proven, Read as Question, What};
 use archive::segment::{Message, SegmentError, SegmentId};
@@ -45,9 +44,7 @@ impl Error {
             Error::Input(..) => {
                 "Everything before this point is in the archive. Mend the input and repeat the command."
             }
-            Error::Store(StoreError::Segment(SegmentError::Damaged(file) | SegmentError::Missing(file)))
-                if [deletions::LOG, opening::MESSAGES_LOG].contains(&file.as_str()) =>
-            {
+            Error::Store(error) if error.is_incomplete_copy() => {
                 "Without the whole log, deleted records would be visible. Copy the folder again, with all *.log-* files."
             }
             Error::Store(StoreError::Segment(SegmentError::Damaged(_) | SegmentError::Missing(_))) => {
@@ -88,7 +85,6 @@ impl Folder {
     pub fn create(dir: &Path) -> Result<Folder, Error> {
         let mut here = opening::disk(dir)?;
         let locks = opening::lock(dir)?;
-        opening::check_logs(dir)?;
         let store = opening::store(&mut here)?;
         Ok(Folder { here, store, _locks: locks })
     }
@@ -207,11 +203,7 @@ impl Folder {
 
     /// Checks that all records that a later message deletes are hidden, and closes the archive. Reads all segments.
     pub fn verify_deletions(mut self) -> Result<(), Error> {
-        match deletions::check(&self.store, self.here.random(), &mut Disk::new(self.here.storage()))? {
-            Verdict::Incomplete => Err(opening::outdated_tombstones()),
-            // `verify` reports the segments that cannot be read.
-            Verdict::Complete | Verdict::Undecided => Ok(()),
-        }
+        Ok(self.store.verify_deletions(self.here.random(), &mut Disk::new(self.here.storage()))?)
     }
 
     /// How much there is.

@@ -9,7 +9,6 @@
 
 #[cfg(feature = "cli")]
 pub mod cli;
-mod deletions;
 mod epochs;
 pub mod folder;
 mod identities;

@@ -12,6 +12,8 @@
 //! **Damage.** What cannot be read is set aside (`shelf`), and each answer names the messages that it may lack.
 
 mod admin;
+mod completeness;
+mod deletions;
 mod hiding;
 mod serving;
 mod shelf;
@@ -34,6 +36,8 @@ use window::Window;
 
 pub use admin::Stats;
 
+const MESSAGES_LOG: &str = "archive.log";
+const TOMBSTONES_LOG: &str = "tombstones.log";
 /// Bytes after which a log begins another file.
 const LOG_FILE_BYTES: u64 = 16 << 20;
 /// Exists from each start until it is certain that the log has lost nothing. The log itself says so only once: its recovery cuts off
@@ -162,8 +166,8 @@ impl Store {
         disk: &mut Disk<'_>,
     ) -> Result<(Store, Vec<News>), StoreError> {
         let mut entries = Vec::new();
-        let was_behind = begin(disk).map_err(Failure::Refused)?;
-        let log = Log::recover(("archive.log", LOG_FILE_BYTES), random[0], disk, |_, entry| entries.push(entry))?;
+        let was_behind = create_marker(BEHIND, disk).map_err(Failure::Refused)?;
+        let log = Log::recover((MESSAGES_LOG, LOG_FILE_BYTES), random[0], disk, |_, entry| entries.push(entry))?;
         let is_behind = was_behind || log.torn() > 0;
         if !is_behind {
             let _ = disk.unlink(BEHIND);
@@ -172,7 +176,7 @@ impl Store {
         let begun = entries.iter().rev().find_map(begun).unwrap_or(1);
         let (folder, ids) = Folder::open("archive", planted, disk)?;
         let shelf = Shelf::open(&folder, &ids, begun, disk)?;
-        let settings = tombstones::Config { log: "tombstones.log", file_bytes: LOG_FILE_BYTES, spare_entries: 1_000 };
+        let settings = tombstones::Config { log: TOMBSTONES_LOG, file_bytes: LOG_FILE_BYTES, spare_entries: 1_000 };
         let tombstones = Tombstones::open(settings, random[1], PlainEpochs::new(config.epoch_words), disk)?;
         let mut store = Store {
             config: Arc::clone(config),
@@ -408,12 +412,12 @@ impl Store {
     }
 }
 
-/// Makes the file [`BEHIND`]; returns whether it was there.
-fn begin(disk: &mut Disk<'_>) -> Result<bool, DiskError> {
-    if disk.exists(BEHIND)? {
+/// Creates an empty file durably; returns whether it was there.
+fn create_marker(name: &str, disk: &mut Disk<'_>) -> Result<bool, DiskError> {
+    if disk.exists(name)? {
         return Ok(true);
     }
-    let file = disk.open(BEHIND, Open::Create)?;
+    let file = disk.open(name, Open::Create)?;
     disk.close(file);
     disk.sync_dir("")?;
     Ok(false)

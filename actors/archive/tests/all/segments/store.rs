@@ -2,11 +2,14 @@
 //! restored, it is as if nothing had happened.
 
 use crate::segments::stream::{DIDS, Stream};
+use archive::keeper::{self, Keeper};
 use archive::message::{Read, Shown, What};
 use archive::planted::Planted;
 use archive::segment::{self, Message, SegmentError};
 use archive::store::{Config, News, Store, StoreError};
-use contract::{Blob, Disk};
+use component::alone::Alone;
+use contract::plan::Directory;
+use contract::{Blob, Disk, Duration, ProcessId};
 use kit::FakeDisk;
 use std::sync::Arc;
 
@@ -177,4 +180,29 @@ fn a_segment_comes_back_soon_after_its_disk_has_recovered() {
     archive.take(&messages[9..10]);
     let (seen, missing) = archive.stream();
     assert_eq!((&seen[..3], missing), (&[2, 3, 4][..], vec![]), "without what was deleted meanwhile");
+}
+
+/// Starts a node, twice, on an archive of the first `messages` that lacks the files of `log`.
+fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
+    let mut archive = Archive::open(FakeDisk::default());
+    archive.take(&stream()[..messages]);
+    let disk = &mut Disk::new(&mut archive.disk);
+    disk.list(".").unwrap().iter().filter(|file| file.starts_with(log)).for_each(|file| disk.unlink(file).unwrap());
+    let config = keeper::Config {
+        relay: Directory::known(ProcessId(1)),
+        patience: Duration::from_secs(5),
+        store: Archive::config(),
+        planted: Planted::default(),
+    };
+    [config.clone(), config].map(|config| Alone::<Keeper>::boot(config, disk).map(drop))
+}
+
+#[test]
+fn a_node_does_not_start_without_a_log_that_it_needs() {
+    for log in ["tombstones.log", "archive.log"] {
+        for why in start_without(log, stream().len()).map(Result::unwrap_err) {
+            assert!(why.contains(&format!("{log} is missing")), "{why}");
+        }
+    }
+    assert_eq!(start_without("tombstones.log", 4), [Ok(()), Ok(())], "nothing was deleted");
 }

@@ -3,25 +3,24 @@
 //! The store creates that log at the first deletion, so its absence alone proves nothing. But the segments keep the
 //! messages that delete, and show what compaction has removed.
 
-use archive::planted::Planted;
-use archive::rules::{self, Effect};
-use archive::segment::{Folder, Found, Segment, SegmentError, Subject};
-use archive::store::{Store, StoreError};
-use archive::tombstones::{Config, PlainEpochs, Tombstones};
+use super::{Store, StoreError, TOMBSTONES_LOG};
+use crate::planted::Planted;
+use crate::rules::{self, Effect};
+use crate::segment::{Folder, Found, Segment, SegmentError, Subject};
+use crate::tombstones::{Config, PlainEpochs, Tombstones};
 use atproto::wire::frame::Action;
 use atproto::wire::{Cid, Frame};
 use contract::Disk;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) const LOG: &str = "tombstones.log";
 /// Nothing is appended here, so the sizes do not matter.
-const CONFIG: Config = Config { log: LOG, file_bytes: u64::MAX, spare_entries: 0 };
+const CONFIG: Config = Config { log: TOMBSTONES_LOG, file_bytes: u64::MAX, spare_entries: 0 };
 const EPOCH_WORDS: u64 = 1 << 12;
 /// Messages that are read together: a segment of the default size.
 const PAGE: u64 = 10_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(super) enum Verdict {
     Complete,
     /// A deleted record is not hidden.
     Incomplete,
@@ -30,7 +29,7 @@ pub(crate) enum Verdict {
 }
 
 /// Reads all segments. This rewrites the log's newest file, so the store must be opened again afterwards.
-pub(crate) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<Verdict, StoreError> {
+pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<Verdict, StoreError> {
     let mut tombstones = Tombstones::open(CONFIG, random, PlainEpochs::new(EPOCH_WORDS), disk)?;
     let (folder, _) = Folder::open("archive", Planted::default(), disk)?;
     let (mut later, mut verdict) = (Later::default(), Verdict::Complete);

@@ -1,0 +1,18 @@
+//! The metrics of a running archive.
+
+use component::metrics::{Role, count};
+
+/// The metrics, by role.
+pub const METRICS: &[Role] = &[Role {
+    role: "archive",
+    metrics: &[
+        count("archive_segments_sealed", "segments that were written", &["archive.sealed"]),
+        count(
+            "archive_damaged",
+            "segments and logs that were damaged or missing",
+            &["archive.lost", "archive.log_damaged"],
+        ),
+        count("archive_gaps", "times that events of the relay may have been missed", &["archive.events_lost"]),
+        count("archive_reads_delayed", "reads that waited for the archive to catch up", &["archive.behind"]),
+    ],
+}];
