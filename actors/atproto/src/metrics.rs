@@ -11,6 +11,17 @@ pub const METRICS: &[Role] = &[
             count("relay_barred", "commits that were not, because of the relay's policy", &["relay.barred"]),
             count("relay_refused", "commits that were not right, or known already", &["intake.refused"]),
             count("relay_paused", "times that a server had to wait because it sent too much", &["relay.paused"]),
+            count("relay_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),
+            count(
+                "relay_slow_consumers",
+                "consumers that fell behind by more than `buffer`",
+                &["outlet.consumer_full"],
+            ),
+            count(
+                "relay_full",
+                "servers and events beyond the limits on servers and accounts",
+                &["relay.servers_full", "relay.accounts_full"],
+            ),
             count("relay_silent", "times that a server did not answer", &["intake.silent"]),
         ],
     },
@@ -19,6 +30,7 @@ pub const METRICS: &[Role] = &[
         metrics: &[
             count("mesh_commits", "commits that were seen on their server's own stream", &["mesh.seen"]),
             count("mesh_refused", "commits that were not right, or known already", &["intake.refused"]),
+            count("mesh_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),
             count("mesh_silent", "times that a server did not answer", &["intake.silent"]),
         ],
     },

@@ -25,6 +25,8 @@ const WRITE_BYTES: usize = 64 * 1024;
 const PAGE: usize = 1_000;
 /// Servers, at most. Others are not followed.
 const SERVERS_MAX: usize = 200_000;
+/// The status of an account beyond `server_accounts`.
+const THROTTLED: &str = "throttled";
 
 component::config! {
     /// Configuration of a relay.
@@ -253,6 +255,9 @@ impl Relay {
         let room = SERVERS_MAX.saturating_sub(self.intake.servers().count());
         let is_known = |address: &String| self.intake.find(address).is_some();
         let (known, mut new): (Vec<String>, Vec<String>) = crawl.addresses().partition(is_known);
+        if new.len() > room {
+            ctx.mark(mark!("relay.servers_full", limit = SERVERS_MAX));
+        }
         new.truncate(room);
         if !new.is_empty() {
             self.named.append_all(&new, &mut ctx.disk())?;
@@ -268,7 +273,7 @@ impl Relay {
         if self.draw(did.as_bytes()) < self.config.taken_down {
             Some("takendown")
         } else {
-            (!has_room).then_some("throttled")
+            (!has_room).then_some(THROTTLED)
         }
     }
 
@@ -281,6 +286,10 @@ impl Relay {
     fn passes(&self, Arrival { server, did, what, .. }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
         let new = if let What::Commit(new) = what { Some(new) } else { None };
         if let Some(why) = self.bars(server.0, did) {
+            if why == THROTTLED {
+                let server = self.intake.address(server.0).to_owned();
+                ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
+            }
             if let Some(New { head, .. }) = new {
                 ctx.state(Fact::Barred { did: did.clone(), commit: id(&head.commit), why: why.to_owned() });
             }

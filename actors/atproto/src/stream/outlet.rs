@@ -15,7 +15,7 @@ use crate::message::{Batch, Subscribe};
 use crate::wire::Frame;
 use crate::wire::frame::{Notice, StreamError};
 use component::{Ask, Call, Ctx, Service};
-use contract::{Blob, Duration};
+use contract::{Blob, Duration, mark};
 use std::collections::{BTreeSet, VecDeque};
 
 /// Messages in one answer.
@@ -83,6 +83,7 @@ impl Outlet {
             return call.answer(refusal("FutureCursor", cursor), ctx);
         }
         if self.seq - cursor > config.buffer && self.current.remove(&connection) {
+            ctx.mark(mark!("outlet.consumer_full", limit = "buffer"));
             return call.answer(refusal("ConsumerTooSlow", cursor), ctx);
         }
         if cursor == self.seq {
