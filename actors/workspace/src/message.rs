@@ -53,6 +53,35 @@ pub enum Answer {
     Done,
 }
 
+/// Upper bound on an encoded request or reply without its text and events.
+pub(crate) const ENVELOPE_BYTES: usize = 64;
+/// Upper bound on an encoded event without its domain, key and payload.
+pub(crate) const EVENT_BYTES: usize = 64;
+
+impl Answer {
+    /// Shortens a page of the ledger, which consists of whole batches, to what a message of `bytes_max` holds.
+    pub(crate) fn fitted(self, request: &Ask, bytes_max: usize) -> Answer {
+        let (Ask::Read { from }, Answer::Events { events, next, more }) = (request, &self) else { return self };
+        if fitting(events, bytes_max) == events.len() {
+            return self;
+        }
+        let wanted = &events[events.partition_point(|event| event.id < *from)..];
+        let (sent, rest) = wanted.split_at(fitting(wanted, bytes_max));
+        let next = rest.first().map_or(*next, |event| event.id);
+        Answer::Events { events: sent.to_vec().into(), next, more: *more || !rest.is_empty() }
+    }
+}
+
+/// How many of the first events fit into a message: at least one, if there is one.
+fn fitting(events: &[Event], bytes_max: usize) -> usize {
+    let mut bytes = ENVELOPE_BYTES;
+    let fits = events.iter().take_while(|event| {
+        bytes += EVENT_BYTES + event.domain.len() + event.key.len() + event.payload.len();
+        bytes <= bytes_max
+    });
+    fits.count().max(1).min(events.len())
+}
+
 /// Encodes events that several values share as a plain list.
 mod shared_events {
     use super::Arc;

@@ -92,6 +92,8 @@ impl Service for Program {
         if self.queue.len() < self.config.queue && !under_way {
             self.queue.push_back(request);
             self.go_on(ctx);
+        } else if !under_way {
+            ctx.mark(mark!("program.full", limit = "queue"));
         }
         Ok(())
     }
@@ -204,7 +206,7 @@ impl Program {
             }
         };
         for (request, answer) in work.requests().iter().zip(answers) {
-            request.call.answer(answer, ctx);
+            request.call.answer(answer.fitted(&request.question, ctx.message_bytes_max()), ctx);
         }
         self.go_on(ctx);
     }

@@ -9,7 +9,7 @@
 
 use crate::atomic::digest;
 use crate::ledger::{Event, NewEvent};
-use crate::message::{Answer, Ask};
+use crate::message::{Answer, Ask, ENVELOPE_BYTES, EVENT_BYTES};
 use crate::paths::Paths;
 use component::{Ctx, Service, To};
 use contract::calls::Retry;
@@ -130,6 +130,7 @@ impl Editor {
         let kind = ctx.random_below((saves + loads + holds + appends + reads + litters).max(1));
         if kind < saves {
             let len = 1 + ctx.random_below(self.config.text_bytes as u64) as usize;
+            let len = len.min(ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES));
             Ask::Save { name: file(name), text: text(ctx.random(), len) }
         } else if kind < saves + loads {
             Ask::Load { name: file(name) }
@@ -148,9 +149,12 @@ impl Editor {
 
     fn draw_events(&self, ctx: &mut Ctx<'_, Self>) -> Vec<NewEvent> {
         let count = 1 + ctx.random_below(self.config.events);
+        // The request must fit into a message.
+        let share = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES) / count as usize;
         let event = |nth: u64| {
             let len = ctx.random_below(self.config.event_bytes as u64) as usize;
             let key = format!("{}-{}-{nth}", self.config.index, self.issued);
+            let len = len.min(share.saturating_sub(EVENT_BYTES + key.len()));
             NewEvent { domain: "edit".to_owned(), key, payload: ["\"", &text(ctx.random(), len), "\""].concat() }
         };
         (0..count).map(event).collect()
