@@ -4,14 +4,17 @@
 //! share one append and one sync. A failed append is truncated and its submissions get no answer. A failed sync halts
 //! the process, since nothing written can then be trusted or acknowledged.
 //!
+//! Without `group_wait`, each submission is synced at once, except in a long burst: then those
+//! that are already queued share a sync. Otherwise the ledger would be no faster than a single edge, which would fill up.
+//!
 //! The ids of all records stay in memory (about 100 bytes each): deduplication without a time limit needs all of them.
 
-use crate::message::{Fetch, Locate, Located, Place, Record, Rows, Scan, Submit, Submitted};
+use crate::message::{ENVELOPE_BYTES, Fetch, Locate, Located, Place, ROW_BYTES, Record, Rows, Scan, Submit, Submitted};
 use crate::places::Places;
 use crate::planted::{Defect, Planted};
 use crate::storage::{BATCH_BYTES, weight};
 use component::{Ask, Call, Ctx, Service};
-use contract::{Duration, Halt, mark};
+use contract::{Duration, Halt, Time, mark};
 use journal::{Failure, Log};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +23,10 @@ use std::sync::Arc;
 pub const LOG: &str = "ledger.log";
 /// The ledger's place in custody marks.
 pub const PLACE: &str = "ledger";
+/// Submissions of a burst that are synced one by one, which spares them the delay of a timer.
+const BURST_RECORDS: usize = 64;
+/// A longer pause between two submissions ends a burst.
+const BURST_GAP: Duration = Duration::from_millis(100);
 
 component::config! {
     /// Configuration of a ledger.
@@ -57,6 +64,9 @@ pub struct Ledger {
     lsn_of: BTreeMap<u64, u64>,
     /// Submissions waiting for the next append, in order of arrival.
     group: Vec<(Record, Call<Submit>)>,
+    /// New records since the last pause.
+    burst: usize,
+    submitted_at: Time,
 }
 
 impl Service for Ledger {
@@ -94,7 +104,7 @@ impl Service for Ledger {
         config.places.found(PLACE, lsn_of.keys(), ctx);
         config.places.recovered(ctx);
         assert!(lsn_of.len() as u64 + 1 == log.next(), "sequence numbers are dense");
-        Ok(Ledger { config: Arc::clone(config), log, lsn_of, group: Vec::new() })
+        Ok(Ledger { config: Arc::clone(config), log, lsn_of, group: Vec::new(), burst: 0, submitted_at: Time::ZERO })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -139,7 +149,9 @@ impl Ledger {
             self.group.push((record, call));
             let bytes: usize = self.group.iter().map(|(record, _)| weight(record)).sum();
             let full = self.group.len() >= self.config.group_records || bytes >= BATCH_BYTES;
-            if full || self.config.group_wait.is_zero() {
+            self.burst = if ctx.now().since(self.submitted_at) > BURST_GAP { 1 } else { self.burst + 1 };
+            self.submitted_at = ctx.now();
+            if full || (self.config.group_wait.is_zero() && self.burst <= BURST_RECORDS) {
                 return self.flush(ctx);
             }
             if !ctx.timer_is_set(()) {
@@ -182,7 +194,7 @@ impl Ledger {
     fn scan(&mut self, Scan { from, limit }: Scan, ctx: &mut Ctx<'_, Self>) -> Result<Option<Rows>, Halt> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, self.config.scan_records);
         let mut rows = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut encoded) = (0, ENVELOPE_BYTES);
         let mut next = from.max(1);
         while next < self.log.next() {
             let found = match self.log.read(next, &mut ctx.disk()) {
@@ -196,7 +208,9 @@ impl Ledger {
             assert!(found.first().is_some_and(|(lsn, _)| *lsn == next), "rows are dense");
             for (lsn, record) in found {
                 bytes += weight(&record);
-                if rows.len() == limit || (bytes > self.config.scan_bytes && !rows.is_empty()) {
+                encoded += ROW_BYTES + record.payload.len();
+                let is_too_long = bytes > self.config.scan_bytes || encoded > ctx.message_bytes_max();
+                if rows.len() == limit || (is_too_long && !rows.is_empty()) {
                     return Ok(Some(Rows { rows, next: Some(lsn) }));
                 }
                 rows.push((lsn, record));

@@ -6,10 +6,15 @@ use component::question;
 use contract::{Blob, Wall, message};
 use serde::{Deserialize, Serialize};
 
+/// Upper bound on an encoded request or reply without its records.
+pub(crate) const ENVELOPE_BYTES: usize = 64;
+/// Upper bound on an encoded record and its log sequence number, without the payload.
+pub(crate) const ROW_BYTES: usize = 32;
+
 /// One record. Custody of it moves from place to place; its id never changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Record {
-    /// Unique in the cluster: the client's index in the upper 32 bits, its sequence number below.
+    /// Unique in the cluster: clients choose it, so no disk has a counter that could go back.
     pub id: u64,
     /// When an edge took custody, by that edge's wall clock. For people only: the clock may be wrong, and no logic
     /// depends on it. Clients send zero.
@@ -166,9 +171,35 @@ pub enum Place {
 }
 
 impl Located {
+    /// The number of records in all places. A record in two places counts twice.
+    pub fn total(&self) -> u64 {
+        self.held.iter().map(|(_, count)| count).sum()
+    }
+
     /// Answers `question` for a process that has `places`, given with their sizes, and finds a record with `find`.
     pub fn answer(question: &Locate, places: &[(Place, usize)], find: impl Fn(u64) -> Option<Place>) -> Located {
         let held = places.iter().map(|&(place, count)| (place, count as u64)).collect();
         Located { held, records: question.0.iter().map(|&id| find(id)).collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use component::{Answered, Asked};
+    use contract::ProcessId;
+    use contract::codec::encode;
+    use contract::plan::Directory;
+
+    #[test]
+    fn the_bounds_hold_for_the_longest_encodings() {
+        let (id, bytes) = (u64::MAX, 1 << 16);
+        let record = Record { id, taken_at: Wall(i64::MAX), payload: vec![0; bytes].into() };
+        assert!(encode(&(id, &record)).unwrap().len() <= ROW_BYTES + bytes);
+        let reply = Answered::<Scan> { id, answer: Rows { rows: vec![(id, record.clone())], next: Some(id) } };
+        let request = Asked { id, reply_to: Directory::known(ProcessId(u32::MAX)), question: Submit(record) };
+        for message in [encode(&reply), encode(&request)] {
+            assert!(message.unwrap().len() <= ENVELOPE_BYTES + ROW_BYTES + bytes);
+        }
     }
 }

@@ -27,6 +27,8 @@ pub const METRICS: &[Role] = &[
             count("edge_drain_errors", "deliveries that could not start because of the disk", &["edge.drain_refused"]),
             count("edge_damaged", "damaged files, whose unreadable records are lost", &["edge.rot"]),
             count("edge_torn_tails", "files whose last write was incomplete or damaged", &["edge.tail_repaired"]),
+            count("edge_too_long", "records that were refused for their length", &["edge.record_too_long"]),
+            count("edge_uplink_full", "submissions that were turned away at `uplink_queue`", &["uplink.full"]),
             count("edge_uplink_lost", "times that the uplink went down", &["uplink.down"]),
             spread(
                 "edge_batch",
@@ -56,7 +58,13 @@ pub const METRICS: &[Role] = &[
             count("boundary_outcomes", "transmissions whose senders were told the outcome", &["outbound.told"]),
             count("boundary_busy", "requests that were dropped because too many were open", &["outbound.busy"]),
             count("boundary_write_errors", "writes that the disk refused", &["outbound.write_failed"]),
+            count("boundary_backlog_full", "requests that were refused at `backlog_max`", &["outbound.backlog_full"]),
+            count("boundary_refusals_lost", "refusals that left no evidence", &["outbound.refusals_full"]),
         ],
+    },
+    Role {
+        role: "purse",
+        metrics: &[count("purse_write_errors", "writes that the disk refused", &["purse.write_failed"])],
     },
 ];
 

@@ -1,6 +1,7 @@
 //! The systems and clients that scenario files can use.
 
 use crate::buffer::Buffer;
+use crate::commands::{Empty, Put};
 use crate::ledger::Ledger;
 use crate::outbound::{boundary::Boundary, purse::Purse, workload::Sender, world::World};
 use crate::uplink::Uplink;
@@ -24,4 +25,6 @@ component::roles! {
     client "ingest": "clients that hand records in at the edges and read the primary's ledger in the end" {
         "client" => Client,
     }
+    client "edge_put": "a command: hands in some records" { "command" => Put }
+    client "edge_empty": "a command: waits until the edges are empty, then reads the ledger" { "command" => Empty }
 }

@@ -5,12 +5,12 @@
 //! without an end means that the system has not converged. If a scan returns one of its own records with different
 //! content, it reports that. It keeps its progress in memory only, so faults must not kill it.
 
-use crate::message::{Ingest, Ingested, Record, Rows, Scan};
+use crate::message::{ENVELOPE_BYTES, Ingest, Ingested, Record, Rows, Scan};
 use component::{Answer, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
-use contract::{Blob, Duration, Halt, Value, Wall, mark};
-use std::collections::BTreeSet;
+use contract::{Blob, Duration, Halt, Time, Value, Wall, mark};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 component::config! {
@@ -22,7 +22,7 @@ component::config! {
         records: u32 = share(),
         rate: Duration = rate(50, 1..=10_000, "records a second that each client hands in"),
         window: usize = count(16, 1..=256, "records of a client that are not accepted yet, at most"),
-        record_bytes: usize = bytes(64, 1..=1_024, "longest payload of a record"),
+        record_bytes: usize = bytes(64, 1..=1 << 20, "longest payload of a record"),
         random_edge: bool = flag(true, "whether edges are drawn; else they take turns"),
         retry_first: Duration = millis(250, 20..=2_000, "wait before a question is repeated"),
         retry_longest: Duration = millis(2_000, 100..=10_000, "longest wait between two repetitions"),
@@ -56,6 +56,8 @@ pub struct Client {
     config: Arc<Config>,
     /// The payloads of its records, by the lower half of their ids.
     issued: Vec<Blob>,
+    /// When each unanswered record was first sent.
+    sent_at: BTreeMap<u64, Time>,
     accepted: BTreeSet<u64>,
     /// The number of scans started.
     scans: u64,
@@ -72,7 +74,14 @@ impl Service for Client {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         assert!(!config.buffers.is_empty() && config.window > 0, "a client can hand its records in");
         let config = Arc::clone(config);
-        let mut client = Client { config, issued: Vec::new(), accepted: BTreeSet::new(), scans: 0, read: Vec::new() };
+        let mut client = Client {
+            config,
+            issued: Vec::new(),
+            sent_at: BTreeMap::new(),
+            accepted: BTreeSet::new(),
+            scans: 0,
+            read: Vec::new(),
+        };
         client.go_on(ctx);
         Ok(client)
     }
@@ -80,10 +89,14 @@ impl Service for Client {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Ingested(Answer { id, answer, .. }) => {
+                let waited = self.sent_at.remove(&id).map_or(Duration::ZERO, |sent| ctx.now().since(sent));
                 let outcome = if answer == Some(Ingested::Accepted) {
                     let new = self.accepted.insert(id);
                     assert!(new, "a record is accepted once");
                     Outcome::Ok
+                } else if waited >= self.config.retry_first / 2 {
+                    // Another attempt may have met a higher `record_bytes_max`.
+                    Outcome::Unknown
                 } else {
                     Outcome::Failed
                 };
@@ -125,7 +138,14 @@ impl Client {
     fn hand_in(&mut self, ctx: &mut Ctx<'_, Self>) {
         let id = (u64::from(self.config.index) << 32) | self.issued.len() as u64;
         assert!(id & SCAN_BIT == 0, "a client has less than 2^31 records");
-        let payload = payload(id, 1 + ctx.random_below(self.config.record_bytes as u64) as usize);
+        let mut bytes = 1 + ctx.random_below(self.config.record_bytes as u64) as usize;
+        // Real clients refuse what no message can hold. Sizes around the edge's limit take its place.
+        let sendable = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES);
+        if bytes > sendable {
+            bytes = sendable.saturating_sub(bytes % ENVELOPE_BYTES);
+        }
+        let payload = payload(id, bytes);
+        self.sent_at.insert(id, ctx.now());
         self.issued.push(payload.clone());
         ctx.invoke(Op { id, action: "ingest", input: Value::from(id) });
         let edges = &self.config.buffers;
@@ -172,7 +192,7 @@ impl Client {
 }
 
 /// Pseudorandom bytes that depend only on the record, so that a retry carries the same payload (splitmix64).
-fn payload(id: u64, len: usize) -> Blob {
+pub(crate) fn payload(id: u64, len: usize) -> Blob {
     let words = (0..len as u64).map(|index| {
         let mut word = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ index.wrapping_mul(0xbf58_476d_1ce4_e5b9);
         word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -125,6 +125,7 @@ impl Client {
         let retry = Retry { first, longest, deadline: Some(self.deadline) };
         // An edge whose files are full or refuse to be written does not answer, so the next one is asked.
         let ingest = Ingest(Record { id, taken_at: Wall(0), payload });
+        let began = tokio::time::Instant::now();
         let mut asking = pin!(self.edges.ask(ingest.clone(), retry));
         let probe = async {
             let within = PROBE.min(self.deadline / 2);
@@ -147,9 +148,15 @@ impl Client {
         causes.sort();
         match reply {
             Ok(Ingested::Accepted) => Ok(()),
+            // An earlier attempt may have been accepted before `record_bytes_max` was lowered.
+            Ok(Ingested::TooLong) if began.elapsed() >= first / 2 && self.is_stored(id).await => Ok(()),
             Ok(Ingested::TooLong) | Err(client::AskError::Unsendable(_)) => Err(Error::TooLong { bytes }),
             Err(error) if causes.is_empty() => Err(Error::Unconfirmed { id, why: error.to_string() }),
             Err(_) => Err(Error::Unconfirmed { id, why: causes.join("; ") }),
         }
+    }
+
+    async fn is_stored(&self, id: u64) -> bool {
+        self.status(&[id]).await.records.iter().flatten().any(|(_, place)| *place != Place::Memory)
     }
 }

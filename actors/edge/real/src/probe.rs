@@ -1,7 +1,7 @@
 //! Finds out why edges do not confirm a record.
 //!
 //! An edge that cannot take a record stays silent, but still says where records are. It handles the requests of one
-//! connection in order, so if it does not have a record that it was just offered, it has turned that record away.
+//! connection in order, so if it has not stored a record that it was just offered, it has no room for it.
 
 use crate::{Client, Place};
 use contract::Duration;
@@ -55,7 +55,7 @@ fn finding(node: &str, located: &Located) -> Option<Finding> {
     if located.held.iter().any(|&(place, count)| place == Place::Memory && count > 0) {
         return Some(Finding::Refused(format!("{node} cannot write to its disk: free space or replace the disk")));
     }
-    let held: u64 = located.held.iter().map(|(_, count)| count).sum();
+    let held = located.total();
     let remedy = "check the primary, or raise `segment_bytes` and `records_max`";
     (held > 0).then(|| Finding::Refused(format!("{node} is full, with {held} undelivered records: {remedy}")))
 }
@@ -74,6 +74,7 @@ mod tests {
         assert_eq!(found(Some(Place::Staged), 9, 1), Some(Finding::Stored));
         assert!(says(found(None, 9, 0), "is full, with 9"));
         assert!(says(found(Some(Place::Memory), 9, 1), "cannot write"));
+        assert!(says(found(Some(Place::Memory), 9, 0), "is full, with 9"));
         assert!(says(found(None, 0, 256), "cannot write"));
         assert_eq!(found(None, 0, 0), None);
     }

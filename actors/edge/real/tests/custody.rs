@@ -93,3 +93,22 @@ fn errors_say_whether_to_split_or_to_repeat() {
         assert!(error.to_string().contains("edge-1"), "{error}");
     });
 }
+
+#[test]
+fn a_retry_that_meets_a_lower_limit_does_not_report_a_delivered_record_as_refused() {
+    in_system(async {
+        let mut rig = system();
+        let client = Client::new(&rig.cluster()).unwrap();
+        let id = client.put("accepted").await.unwrap();
+        until_delivered(&client, &[id]).await;
+        rig.stop_node(0).await;
+        rig.stop_node(1).await;
+        let restart = async {
+            tokio::time::sleep(Duration::from_millis(300)).await;
+            (0..2).for_each(|edge| rig.start_node(edge));
+        };
+        // A longer payload stands in for a lower limit.
+        let (known, new, ()) = tokio::join!(client.put_as(id, [0; 5_000]), client.put([0; 5_000]), restart);
+        assert_eq!((known, new), (Ok(()), Err(Error::TooLong { bytes: 5_000 })));
+    });
+}

@@ -7,9 +7,12 @@
 mod commit;
 mod drain;
 mod recovery;
+mod waiting;
 
 use crate::gate::Gate;
-use crate::message::{Commit, Drain, Ingest, Ingested, Locate, Located, Nudge, Place, Record};
+use crate::message::{
+    Commit, Drain, ENVELOPE_BYTES, Ended, Ingest, Ingested, Locate, Located, Nudge, Place, ROW_BYTES, Record,
+};
 use crate::places::Places;
 use crate::planted::Planted;
 use crate::storage::Store;
@@ -19,6 +22,7 @@ use journal::Names;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use waiting::{Request, Waiting};
 
 /// Takes new records.
 pub const ACTIVE: Store = Store::absent("active", "active.log");
@@ -67,6 +71,7 @@ pub struct Buffer {
     staging: Store,
     /// Records that no file took, with the client waiting for each ack. Those acked earlier are also in staging.
     volatile: BTreeMap<u64, (Record, Option<Call<Ingest>>)>,
+    waiting: Waiting,
     gate: Gate,
     /// Whether a worker has been nudged and has not opened a pass since.
     nudged: bool,
@@ -84,12 +89,22 @@ impl Service for Buffer {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.check();
+        self.waiting.expire(ctx.now());
         match heard {
             Heard::Ingest(Ask { call, question: Ingest(record) }) => self.on_ingest(call, record, ctx),
             Heard::Drain(Ask { call, question }) => call.answer(self.on_drain(call, question, ctx)?, ctx),
-            Heard::Commit(Ask { call, question }) => call.answer(self.on_commit(call.from, &question, ctx), ctx),
+            Heard::Commit(Ask { call, question }) => {
+                let ended = self.on_commit(call.from, &question, ctx);
+                call.answer(ended, ctx);
+                // A nudge during the pass had no effect. After a pass without progress, the workers' timers back off.
+                if ended == Ended::Committed && !question.delivered.is_empty() && !self.waiting.is_empty() {
+                    self.nudged = false;
+                    self.nudge(ctx);
+                }
+            }
             Heard::Locate(Ask { call, question }) => call.answer(self.locate(&question), ctx),
         }
+        self.admit_waiting(ctx);
         self.check();
         Ok(())
     }
@@ -99,8 +114,10 @@ impl Buffer {
     /// Answers once the record is durable. Otherwise it stays silent, and the client retries.
     fn on_ingest(&mut self, call: Call<Ingest>, mut record: Record, ctx: &mut Ctx<'_, Self>) {
         let id = record.id;
+        // A record that cannot be submitted or read back would stay in custody forever.
+        let sendable = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES + ROW_BYTES);
         // A retry may be for a record that was stored under a higher limit.
-        if record.payload.len() > self.config.record_bytes_max && !self.is_durable(id) {
+        if record.payload.len() > self.config.record_bytes_max.min(sendable) && !self.is_durable(id) {
             ctx.mark(mark!("edge.record_too_long", id = id, bytes = record.payload.len()));
             return call.answer(Ingested::TooLong, ctx);
         }
@@ -110,6 +127,8 @@ impl Buffer {
             && let Some(limit) = self.limit_reached()
         {
             ctx.mark(mark!("edge.full", limit = limit));
+            let capacity = self.config.volatile_max - self.volatile.len();
+            self.waiting.push(Request { call, record, received: ctx.now() }, capacity);
             return self.nudge(ctx);
         } else {
             record.taken_at = ctx.wall();
@@ -121,6 +140,14 @@ impl Buffer {
         }
         assert!(self.is_durable(id), "a promise is made only for what a file holds");
         self.accept(id, call, ctx);
+    }
+
+    fn admit_waiting(&mut self, ctx: &mut Ctx<'_, Self>) {
+        while self.limit_reached().is_none()
+            && let Some(Request { call, record, .. }) = self.waiting.pop()
+        {
+            self.on_ingest(call, record, ctx);
+        }
     }
 
     fn accept(&self, id: u64, asker: Call<Ingest>, ctx: &mut Ctx<'_, Self>) {
@@ -157,7 +184,8 @@ impl Buffer {
         let places = stores.map(|(place, store)| (place, store.ids().len()));
         Located::answer(question, &[&places[..], &[(Place::Memory, self.volatile.len())]].concat(), |id| {
             let stored = stores.iter().find(|(_, store)| store.holds(id)).map(|(place, _)| *place);
-            stored.or_else(|| self.volatile.contains_key(&id).then_some(Place::Memory))
+            // Waiting records are not among the sizes, from which clients tell a failing disk from a full edge.
+            stored.or_else(|| (self.volatile.contains_key(&id) || self.waiting.holds(id)).then_some(Place::Memory))
         })
     }
 

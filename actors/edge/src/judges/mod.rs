@@ -3,6 +3,7 @@
 use component::judge;
 use component::oracle::OracleKind;
 
+pub(crate) mod confirmed;
 pub mod custody;
 pub mod exactly_once;
 #[cfg(test)]
@@ -10,5 +11,10 @@ mod tests;
 
 /// The oracles that scenario files can use.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<custody::Custody>(), judge::<exactly_once::ExactlyOnce>(), judge::<crate::outbound::judge::Outbound>()]
+    vec![
+        judge::<custody::Custody>(),
+        judge::<exactly_once::ExactlyOnce>(),
+        judge::<crate::outbound::judge::Outbound>(),
+        judge::<confirmed::Confirmed>(),
+    ]
 }

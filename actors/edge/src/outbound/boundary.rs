@@ -152,7 +152,10 @@ impl Service for Boundary {
                 self.offered.remove(&id);
                 self.shorten(ctx)?;
             }
-            Heard::Kept(_) => return Err(Halt::new("evidence is too long for the edge: raise its record_bytes_max")),
+            Heard::Kept(Answer { question: Ingest(record), .. }) => {
+                let remedy = format!("raise its `record_bytes_max` to {} or more", record.payload.len());
+                return Err(Halt::new(format!("evidence is too long for the edge: {remedy}")));
+            }
         }
         self.advance(ctx);
         Ok(())
@@ -203,13 +206,17 @@ impl Boundary {
             return ctx.mark(mark!("outbound.malformed"));
         }
         if self.open.len() >= self.config.open_max {
+            ctx.mark(mark!("outbound.full", limit = "open_max"));
             return ctx.mark(mark!("outbound.busy"));
         }
         let (amount, cargo) = (declaration.most, Some((via, Transmit { transmission, payload })));
         self.open.insert(transmission, Open { call: Some(call), cargo, declaration, entry: None, refusal: None });
         match accounts {
             Err(why) => self.refuse(transmission, Refusal::Policy(why), ctx),
-            Ok(_) if self.backlog() >= self.config.backlog_max => self.refuse(transmission, Refusal::Unrecorded, ctx),
+            Ok(_) if self.backlog() >= self.config.backlog_max => {
+                ctx.mark(mark!("outbound.backlog_full", limit = "backlog_max"));
+                self.refuse(transmission, Refusal::Unrecorded, ctx);
+            }
             Ok(_) if self.config.planted.has(Defect::P74) && amount.fits(self.left) => {
                 self.on_granted(transmission, self.left - amount, ctx);
             }
@@ -259,6 +266,8 @@ impl Boundary {
         // Nothing has left, so the sender need not wait for this record, and it is dropped if there is no room.
         if is_barred && self.backlog() < self.config.backlog_max {
             self.unwritten.push((transmission, Evidence::Refused(declaration, why.clone())));
+        } else if is_barred {
+            ctx.mark(mark!("outbound.refusals_full", limit = "backlog_max"));
         }
         self.finish(transmission, if is_barred { Outcome::Refused(why) } else { Outcome::Unknown }, ctx);
     }

@@ -126,7 +126,10 @@ impl Service for Purse {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match self.write(ctx).and_then(|()| self.compact(ctx)) {
-            Err(Failure::Refused(_)) => ctx.set_timer((), AGAIN),
+            Err(Failure::Refused(error)) => {
+                ctx.mark(mark!("purse.write_failed", error = error.to_string()));
+                ctx.set_timer((), AGAIN);
+            }
             written => written?,
         }
         Ok(())

@@ -14,10 +14,10 @@ use std::sync::Arc;
 use support::{Rig, addr};
 
 const CLIENT: u32 = 9;
-const A: u32 = 1;
+pub const A: u32 = 1;
 const B: u32 = 2;
 
-fn config(defects: &[&str]) -> Config {
+pub fn config(defects: &[&str]) -> Config {
     let defects: BTreeSet<String> = defects.iter().map(|id| (*id).to_owned()).collect();
     Config {
         places: Places::of("edge-0"),
@@ -33,7 +33,7 @@ fn config(defects: &[&str]) -> Config {
     }
 }
 
-fn plan(config: Config) -> Arc<dyn Blueprint> {
+pub fn plan(config: Config) -> Arc<dyn Blueprint> {
     blueprint::<Serving<Buffer>>(Arc::new(config))
 }
 
@@ -42,7 +42,7 @@ fn rig() -> Rig {
 }
 
 /// Shorthands for what a worker and a client do.
-trait Play {
+pub trait Play {
     fn ingest(&mut self, id: u64) -> Option<Ingested>;
     fn try_open(&mut self, worker: u32) -> Option<Page>;
     fn open(&mut self, worker: u32) -> Page;

@@ -196,3 +196,14 @@ fn a_crash_at_every_effect_and_in_the_recovery_loses_no_applied_record() {
         }
     }
 }
+
+#[test]
+fn queued_submissions_share_a_sync_until_their_burst_ends() {
+    let mut rig = rig();
+    (1..=64).for_each(|id| assert_eq!(submit(&mut rig, id), Some(Submitted::Applied(id))));
+    assert_eq!([submit(&mut rig, 65), submit(&mut rig, 66)], [None, None]);
+    rig.wait(Duration::ZERO).unwrap();
+    assert_eq!((rig.take::<Answered<Submit>>().len(), rig.count("custody.stored")), (2, 65));
+    rig.wait(Duration::from_secs(1)).unwrap();
+    assert_eq!(submit(&mut rig, 67), Some(Submitted::Applied(67)));
+}

@@ -1,0 +1,81 @@
+//! Exactly once (E2) across restores: a restore takes back what was confirmed since the backup, and nothing else.
+//!
+//! It reads the operator's commands, which never overlap with each other, a backup or a restore.
+
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+use std::collections::BTreeSet;
+
+component::facts! {
+    /// Facts from the operator, its commands and the ledger.
+    pub enum Fact {
+        /// An edge has confirmed the record to `edge_put`.
+        Confirmed { id: u64 } = "put.confirmed",
+        /// All edges were empty, and then the ledger returned these records intact.
+        ReadBack { ids: Vec<u64> } = "put.read_back",
+        /// The record is durable in the ledger.
+        Applied { id: u64, lsn: u64 } = "edge.ledger_applied",
+        /// At boot exactly these records were read back from the place.
+        Found { place: String, ids: Vec<u64> } = "custody.found",
+        /// The process's files were copied.
+        BackedUp {} = "operator.backed_up",
+        /// Its files were replaced by the latest copy.
+        Restored {} = "operator.restored",
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Confirmed {
+    owed: BTreeSet<u64>,
+    owed_at_backup: BTreeSet<u64>,
+    ledger: BTreeSet<u64>,
+}
+
+impl Confirmed {
+    fn read_back(&self, ids: &[u64]) -> Result<(), Violation> {
+        let mut read = BTreeSet::new();
+        if let Some(id) = ids.iter().find(|id| !read.insert(**id)) {
+            return Err(Self::broken("E2", "record read back twice", format!("the ledger returned record {id} twice")));
+        }
+        self.is_complete(&read)
+    }
+
+    fn is_complete(&self, ledger: &BTreeSet<u64>) -> Result<(), Violation> {
+        let Some(id) = self.owed.difference(ledger).next() else { return Ok(()) };
+        let facts = format!("record {id} was confirmed, and is missing from the ledger or altered");
+        Err(Self::broken("E2", "confirmed record lost", facts).of_loss())
+    }
+}
+
+impl Judge for Confirmed {
+    type Fact = Fact;
+    const NAME: &'static str = "confirmed";
+    const ABOUT: &'static str = "each record of `edge_put` reaches the ledger once, unless a restore takes it back";
+    const INVARIANTS: &'static [&'static str] = &["E2", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Confirmed { id } => _ = self.owed.insert(id),
+            Fact::ReadBack { ids } => return self.read_back(&ids),
+            Fact::Applied { id, .. } => _ = self.ledger.insert(id),
+            Fact::Found { place, ids } if place.ends_with("/ledger") => self.ledger = ids.into_iter().collect(),
+            Fact::Found { .. } => {}
+            Fact::BackedUp {} => self.owed_at_backup.clone_from(&self.owed),
+            Fact::Restored {} => self.owed.clone_from(&self.owed_at_backup),
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        matches!(fact, Fact::Confirmed { .. } | Fact::ReadBack { .. })
+    }
+
+    fn at_rest(&mut self) -> Result<(), Violation> {
+        self.is_complete(&self.ledger)
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        self.owed.difference(&self.ledger).next().map(|id| format!("record {id} waits to be applied by the ledger"))
+    }
+}
