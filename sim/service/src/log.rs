@@ -26,7 +26,8 @@ pub fn start(format: LogFormat) -> Result<(), String> {
     let filter = EnvFilter::try_new(said.as_deref().unwrap_or(USUAL))
         .map_err(|error| format!("RUST_LOG: {error}; write a level such as debug, or parts such as info,mark=debug"))?;
     let stderr = std::io::stderr();
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // A failed write would be reported with `eprintln!`, which panics if the log is on a full disk.
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).log_internal_errors(false);
     let started = match format {
         LogFormat::Text => log.with_ansi(stderr.is_terminal()).try_init(),
         LogFormat::Json => log.json().flatten_event(true).try_init(),

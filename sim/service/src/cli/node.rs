@@ -6,6 +6,7 @@ use crate::log::{self, LogFormat};
 use crate::{Catalog, Cluster, ExitStatus, Monitor};
 use clap::Parser;
 use std::ffi::OsString;
+use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -83,7 +84,8 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
         }
     });
     if status != ExitStatus::Stopped {
-        eprintln!("error: {status}");
+        // The exit code must be right even if the log is on a full disk.
+        let _ = writeln!(std::io::stderr(), "error: {status}");
     }
     // Do not return from `main`: a thread may still be blocked on the disk.
     std::process::exit(i32::from(status.code()))
