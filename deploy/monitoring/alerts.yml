@@ -36,22 +36,25 @@ groups:
           or increase(edge_write_errors_total[5m]) > 0
           or increase(primary_write_errors_total[5m]) > 0
           or increase(bookie_write_errors_total[5m]) > 0
+          or increase(boundary_write_errors_total[5m]) > 0
+          or increase(purse_write_errors_total[5m]) > 0
           or increase(dss_store_errors_total[5m]) > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} cannot write. Its disk is full or broken." }
       - alert: DataDamaged
-        # Edges and the primary find damage at start, before the first scrape, so `increase` would miss it.
+        # Most damage is found at start, before the first scrape, so `increase` would miss it.
         expr: >-
-          increase(bookie_damaged_total[1h]) > 0
-          or increase(dss_objects_damaged_total[1h]) > 0
+          bookie_damaged_total > 0
+          or dss_objects_damaged_total > 0
           or edge_damaged_total > 0
           or primary_damaged_total > 0
+          or archive_damaged_total > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} has found damaged data. Replace its disk." }
+        annotations: { summary: "{{ $labels.instance }} has found damaged data. Run `stormproof cluster check` before you replace its disk." }
       - alert: SnapshotsLost
-        expr: increase(territory_snapshots_lost_total[1h]) > 0
+        expr: territory_under_replicated > 0 or increase(territory_snapshots_lost_total[1h]) > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} found a snapshot lost. Keep it running until `snapshot verify` passes." }
+        annotations: { summary: "{{ $labels.instance }} found a snapshot lost. Keep it running until `stormproof cluster check` lets it go." }
       - alert: LogFull
         expr: rls_full_logs > 0
         for: 1m
@@ -62,6 +65,16 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} sees records with too few copies. Take no bookie away; run `stormproof log copies`." }
+      - alert: RoutingUnderReplicated
+        expr: rcs_under_replicated > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} sees too few voters. Take no member away; run `stormproof cluster check`." }
+      - alert: MessagesDropped
+        expr: increase(net_events_total{kind=~"dropped_(mailbox|queue)|unsendable"}[5m]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} drops messages ({{ $labels.kind }}). Its log says why." }
       - alert: RecordsPileUp
         expr: min_over_time(edge_records[10m]) > 0 and increase(edge_deliveries_total[10m]) == 0
         for: 1m

@@ -8,7 +8,9 @@ tests:
       - { series: 'host_incarnation', values: 1+0x20 2+1x20 }
       - { series: 'rcs_elections_won_total', values: 1+0x20 2+1x20 }
       - { series: 'bookie_write_errors_total', values: 0+0x20 1+1x20 }
-      - { series: 'bookie_damaged_total', values: 0+0x20 1+0x20 }
+      - { series: 'bookie_damaged_total', values: _x21 1+0x20 } # found at start, so never scraped as 0
+      - { series: 'rcs_under_replicated', values: 0+0x20 1+0x20 }
+      - { series: 'net_events_total{kind="unsendable"}', values: 0+0x20 1+1x20 }
       - { series: 'territory_snapshots_lost_total', values: 0+0x20 1+0x20 }
       - { series: 'rls_full_logs', values: 0+0x20 1+0x20 }
       - { series: 'rls_under_replicated_logs', values: 0+0x20 1+0x20 }
@@ -36,6 +38,8 @@ tests:
           - { labels: '{alertname="SnapshotsLost"}', value: 1 }
           - { labels: '{alertname="LogFull"}', value: 1 }
           - { labels: '{alertname="LogUnderReplicated"}', value: 1 }
+          - { labels: '{alertname="RoutingUnderReplicated"}', value: 1 }
+          - { labels: '{alertname="MessagesDropped"}', value: 1 }
           - { labels: '{alertname="RecordsPileUp"}', value: 1 }
           - { labels: '{alertname="Overloaded"}', value: 1 }
           - { labels: '{alertname="ConnectionsRefused"}', value: 1 }

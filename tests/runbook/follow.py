@@ -46,6 +46,10 @@ def follow_chapter(background):
 def check_queries(prometheus):
     sh("stormproof cluster down && rm -r certs data")
     text = 'tls = "certs"\n' + Path("deploy/cluster.toml").read_text()
+    for index, role in enumerate(["territory", "manager", "boundary", "purse", "directory", "pds", "relay", "archive"]):
+        for section, port in [("[nodes]", 7700), ("[metrics]", 9700)]:
+            text = text.replace(section, f'{section}\n{role}-0 = "127.0.0.1:{port + index}"')
+    text += "[settings.rls]\nlogs = 2\n[settings.manager]\nterritories = 1\n"
     Path("cluster.toml").write_text(text)
     with open("monitoring/prometheus.yml", "a") as config:
         others = [address for node, address in tomllib.loads(text)["metrics"].items() if not node.startswith("rcs")]
@@ -53,7 +57,7 @@ def check_queries(prometheus):
     sh("stormproof certs > /dev/null && stormproof cluster up > /dev/null")
     prometheus.send_signal(signal.SIGHUP)
     await_data(f"sum(host_ready) == {3 + len(others)}")
-    sh("stormproof rcs put a b && stormproof edge put c && stormproof log append d && stormproof top")
+    sh("stormproof rcs put a b && stormproof edge put c && stormproof log append --log 1 d && stormproof top")
     panels = json.loads(Path("monitoring/dashboard.json").read_text())["panels"]
     for target in (target for panel in panels for target in panel["targets"]):
         await_data(target["expr"].replace("$job", "stormproof").replace("$__rate_interval", "1m"))

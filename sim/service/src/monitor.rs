@@ -2,7 +2,7 @@
 
 use crate::folder::Status;
 use crate::series::{self, Series};
-use crate::trouble::{Throttle, Trouble};
+use crate::trouble::{Dropped, Drops, Throttle, Trouble};
 use component::metrics::{self, Meter, Metric, Reading};
 use contract::Observed;
 use host::{MarkSink, Node, Syncs};
@@ -21,6 +21,7 @@ struct State {
     meter: Meter,
     incarnation: u32,
     sample: Sample,
+    drops: Drops,
 }
 
 /// The state of the host, taken several times a second.
@@ -45,7 +46,8 @@ pub(crate) struct ProcessSample {
 impl Monitor {
     pub(crate) fn new(node: &str, role: &metrics::Role) -> Monitor {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let state = State { meter: Meter::new(role), incarnation: 0, sample: Sample::default() };
+        let state =
+            State { meter: Meter::new(role), incarnation: 0, sample: Sample::default(), drops: Drops::default() };
         Monitor { node: node.to_owned(), since, state: Mutex::new(state) }
     }
 
@@ -55,6 +57,7 @@ impl Monitor {
         state.incarnation = incarnation;
         state.meter.restarted();
         state.sample = Sample::default();
+        state.drops = Drops::default();
     }
 
     /// Takes a sample of the host. `names` gives each process its name.
@@ -67,6 +70,10 @@ impl Monitor {
             syncs: vitals.syncs(),
         });
         let sample = Sample { processes: processes.collect(), unsent: node.unsent(), network: node.stats().snapshot() };
+        let dropped = self.lock().drops.due(&sample.network, Instant::now());
+        for Dropped { count, cause } in dropped {
+            tracing::warn!(node = self.node, count, "messages were dropped: {cause}");
+        }
         self.lock().sample = sample;
     }
 
@@ -160,7 +167,9 @@ impl MarkSink for Witness {
                 Some(Trouble::BackPressure) if self.throttle.admits(kind, Instant::now()) => {
                     tracing::warn!(target: "mark", process, "requests are turned away: {mark}");
                 }
-                _ if turned || kind.ends_with(".reconfigured") => tracing::info!(target: "mark", process, "{mark}"),
+                _ if turned || kind.ends_with(".reconfigured") || kind.ends_with(".restored") => {
+                    tracing::info!(target: "mark", process, "{mark}");
+                }
                 _ => tracing::debug!(target: "mark", process, "{mark}"),
             },
         }

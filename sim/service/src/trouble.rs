@@ -19,10 +19,10 @@ impl Trouble {
         let ends = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
         if ["rot", "damaged"].iter().any(ends) {
             Some(Trouble::Damage)
-        } else if ends(&"tail_repaired") {
+        } else if ["tail_repaired", "tail_cut"].iter().any(ends) {
             Some(Trouble::TornTail)
         } else {
-            ["full", "drain_refused", "list_refused"].iter().any(ends).then_some(Trouble::BackPressure)
+            ["full", "drain_refused", "list_refused", "paused"].iter().any(ends).then_some(Trouble::BackPressure)
         }
     }
 }
@@ -43,9 +43,54 @@ impl Throttle {
     }
 }
 
+/// The network's counters of dropped messages, and their causes. A message that is too large has a mark of its own.
+const DROPS: [(&str, &str); 2] = [
+    ("dropped_mailbox", "the mailbox of a process is full, or the process has ended"),
+    ("dropped_queue", "the queue to a slow or unreachable peer is full"),
+];
+
+/// Messages that were dropped since the last report.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Dropped {
+    pub(crate) count: u64,
+    pub(crate) cause: &'static str,
+}
+
+/// Turns the network's counters into reports at intervals.
+#[derive(Default)]
+pub(crate) struct Drops {
+    reported: [u64; DROPS.len()],
+    throttle: Throttle,
+}
+
+impl Drops {
+    pub(crate) fn due(&mut self, counters: &[(&str, u64)], now: Instant) -> Vec<Dropped> {
+        let due = DROPS.iter().zip(&mut self.reported).filter_map(|(&(kind, cause), reported)| {
+            let &(_, total) = counters.iter().find(|(name, _)| *name == kind)?;
+            let is_due = total > *reported && self.throttle.admits(kind, now);
+            is_due.then(|| Dropped { count: total - std::mem::replace(reported, total), cause })
+        });
+        due.collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use host::stats::{Count, Stats};
+
+    #[test]
+    fn every_dropped_message_is_reported_once() {
+        let (mut drops, stats, start) = (Drops::default(), Stats::default(), Instant::now());
+        let mut due = |seconds| -> Vec<u64> {
+            drops.due(&stats.snapshot(), start + Duration::from_secs(seconds)).iter().map(|it| it.count).collect()
+        };
+        stats.add(Count::DroppedQueue, 2);
+        assert_eq!(due(0), [2]);
+        stats.add(Count::DroppedQueue, 3);
+        stats.add(Count::DroppedMailbox, 7);
+        assert_eq!([due(1), due(10), due(30)], [vec![7], vec![3], vec![]]);
+    }
 
     #[test]
     fn only_whole_words_count() {
