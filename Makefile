@@ -23,6 +23,9 @@ MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 # For what `make test` builds, unless there is another wrapper, such as a cache.
 QUICKLY := RUSTC_WRAPPER="$(or $(RUSTC_WRAPPER),$(CURDIR)/tests/rustc.sh)"
 TARGET := $(or $(CARGO_TARGET_DIR),target)
+# The program from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
+RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
+PROCEDURES := idle load
 
 ##@ Getting started
 
@@ -127,7 +130,7 @@ miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs
 	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
 
 fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
-	cd tests && for target in frame record message recording inputs ledger rcs log bookie atproto_frame atproto_blocks atproto_tree archive outbound; do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
+	cd tests && for target in $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs))); do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
 
 ##@ Fault tests on real processes
 
@@ -144,7 +147,14 @@ workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothi
 log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test log kills -- --nocapture
 
-runbook: ## Follows the book's chapter "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
+procedures: $(RELEASED) ## Follows the book's chapter "Operations", idle and under load, and reads all data back; needs root for full disks.
+	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture
+
+$(RELEASED):
+	mkdir -p $(TARGET)/released && git archive $(RELEASE) | tar -x -C $(TARGET)/released
+	cd $(TARGET)/released && cargo build --locked --target-dir target -p stormproof-scenarios --bin stormproof
+
+runbook: procedures ## Also follows "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
 	cargo build --release --locked
 	python3 -B tests/runbook/follow.py $(TARGET)/release/stormproof
 
@@ -155,6 +165,7 @@ engines: engines-installed ## Runs the routing service's tests on our replicas a
 	cargo test --locked -p stormproof-host --features etcd --test etcd
 	cargo test --locked -p stormproof-scenarios --features etcd --lib --test engines -- --nocapture
 	cargo clippy --locked -p stormproof-logbook -p stormproof-scenarios --features stormproof-scenarios/s2 --all-targets -- -D warnings
+	cargo test --locked -p stormproof-logbook --features s2-stand-in --test s2
 	cargo build --locked -p stormproof-scenarios --features s2
 	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
 

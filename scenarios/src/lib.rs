@@ -10,6 +10,8 @@ mod engine;
 mod frontends;
 #[cfg(feature = "planted")]
 mod planted;
+#[cfg(feature = "real")]
+mod removal;
 
 use runner::{RealWorld, Registry};
 use std::sync::Arc;
@@ -67,7 +69,7 @@ fn cluster_commands() -> Vec<runner::Extra> {
         runner::Extra {
             name: "cluster",
             about: "Starts, shows and stops a cluster's nodes on this machine",
-            main: |args| service::cli::cluster(&services(), args),
+            main: |args| service::cli::cluster_with(&services(), removal::check, args),
         },
         runner::Extra {
             name: "node",
@@ -147,8 +149,16 @@ fn system_commands() -> Vec<runner::Extra> {
 /// What can run as services, with the roles in the registry's order.
 #[cfg(feature = "real")]
 pub fn services() -> service::Catalog {
-    let metrics =
-        [edge::METRICS, consensus::METRICS, dss::METRICS, rls::METRICS, territory::METRICS, atproto::METRICS].concat();
+    let metrics = [
+        edge::METRICS,
+        consensus::METRICS,
+        dss::METRICS,
+        rls::METRICS,
+        territory::METRICS,
+        atproto::METRICS,
+        archive::METRICS,
+    ]
+    .concat();
     // Programs that share a workspace lock each other out by their OS process.
     service::Catalog {
         roles: roles(),

@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
 mod guards;
+mod operating;
 mod running;
 
 use host::ReservedPort;

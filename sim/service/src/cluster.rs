@@ -52,6 +52,7 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     /// What runs on them.
     pub plan: Plan,
+    settings: BTreeMap<&'static str, Knobs>,
     /// The URLs of the services that take the place of roles.
     pub(crate) engines: BTreeMap<&'static str, String>,
     /// Where the nodes serve other protocols.
@@ -164,6 +165,7 @@ impl Cluster {
             source: source.to_owned(),
             nodes,
             plan,
+            settings: populations.iter().map(|it| (it.role.name, it.knobs.clone())).collect(),
             engines: BTreeMap::new(),
             frontends,
             stand_ins,
@@ -216,6 +218,16 @@ impl Cluster {
         let names = || self.nodes.iter().map(|node| &*node.name);
         let found = names().position(|known| known == name);
         found.ok_or_else(|| format!("no node `{name}` in {}; {}", self.path.display(), suggestion(name, names())))
+    }
+
+    /// The value of a role's setting, or its default; `None` if the cluster has no such role or setting.
+    pub fn setting(&self, role: &str, name: &str) -> Option<u64> {
+        self.settings.get(role)?.iter().find_map(|(known, value)| (known == name).then_some(value))
+    }
+
+    /// Whether an outside service takes the place of a role.
+    pub fn has_engine(&self, role: &str) -> bool {
+        self.engines.contains_key(role)
     }
 
     /// The folder of a node.
@@ -430,7 +442,7 @@ fn listed<'a>(known: impl Iterator<Item = &'a str>) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use contract::knobs::Knob;
     use contract::plan::{Core, PlanError};
@@ -450,7 +462,7 @@ mod tests {
         }
     }
 
-    fn parse(text: &str) -> Result<Cluster, String> {
+    pub(crate) fn parse(text: &str) -> Result<Cluster, String> {
         let roles =
             vec![role("store", RoleKind::System), role("gate", RoleKind::System), role("load", RoleKind::Workload)];
         let frontends = &[Frontend { section: "web", role: "store", start: |_, _, _| Ok(Box::new(())) }];

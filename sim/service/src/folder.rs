@@ -8,6 +8,8 @@
 //! | `status.json` | the state of the running node, written every second |
 //! | `recordings/` | see [`crate::recordings`] |
 //! | `node.log` | what it wrote when `stormproof cluster` started it |
+//! | `staged/`, `restoring` | a restore that has not finished |
+//! | `replaced-N/` | the data that a restore replaced |
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -19,6 +21,8 @@ use std::time::{Duration, Instant};
 
 /// The format of the folder. It rises when an older program could not read what a newer one wrote.
 const FORMAT: u32 = 1;
+/// A node does not start while its folder has this file.
+pub(crate) const RESTORING: &str = "restoring";
 /// How long to wait for a lock: someone who looks whether the node runs has it for a moment.
 const LOCK_PATIENCE: Duration = Duration::from_secs(1);
 /// A file that we wrote is no longer than this, in bytes.
@@ -81,15 +85,7 @@ impl Folder {
             let holder = holder(path).map_or(String::new(), |pid| format!(" by process {pid}"));
             FolderError(format!("{shown} is in use{holder}: stop that node first, or run another one"))
         })?;
-        let identity = match read_identity(&path.join("node.toml")).map_err(failed)? {
-            Some(text) => check(&text, cluster, node).map_err(|why| FolderError(format!("{shown} {why}")))?,
-            None if path.join("disk").exists() => {
-                return Err(FolderError(format!(
-                    "{shown} has data, but no node.toml that says whose: restore it from a backup, or move the folder away"
-                )));
-            }
-            None => Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation: 0 },
-        };
+        let identity = identify(path, cluster, node).map_err(|flaw| FolderError(format!("{shown} {flaw}")))?;
         Ok(Folder { path: path.to_owned(), identity, _lock: lock })
     }
 
@@ -99,10 +95,7 @@ impl Folder {
     /// If the disk does not take it.
     pub fn begin(&mut self) -> Result<u32, FolderError> {
         let next = Identity { incarnation: self.identity.incarnation.saturating_add(1), ..self.identity.clone() };
-        let written = toml::to_string(&next).map_err(io::Error::other).and_then(|text| {
-            let path = self.path.join("node.toml");
-            replace(&path, text.as_bytes(), true)
-        });
+        let written = next.save(&self.path);
         written.map_err(|error| FolderError(format!("cannot write {}/node.toml: {error}", self.path.display())))?;
         self.identity = next;
         Ok(self.identity.incarnation)
@@ -155,6 +148,13 @@ pub fn status(path: &Path) -> Option<(Status, Duration)> {
 
 /// The locked lock file with our process id in it; `None` if a running node has it.
 fn lock(path: &Path) -> io::Result<Option<File>> {
+    let Some(mut file) = reserve(path)? else { return Ok(None) };
+    writeln!(file, "{}", std::process::id())?;
+    Ok(Some(file))
+}
+
+/// The same without a process id, so that the holder is not taken for the node.
+pub(crate) fn reserve(path: &Path) -> io::Result<Option<File>> {
     let mut file = OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join("lock"))?;
     let started = Instant::now();
     loop {
@@ -167,7 +167,6 @@ fn lock(path: &Path) -> io::Result<Option<File>> {
     }
     file.set_len(0)?;
     file.rewind()?;
-    writeln!(file, "{}", std::process::id())?;
     Ok(Some(file))
 }
 
@@ -183,29 +182,83 @@ fn read_identity(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-/// The identity in `text`, if it is that of `node` in `cluster`.
-fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, String> {
-    let damaged = "has a damaged node.toml: restore it from a backup";
-    let table: toml::Table = text.parse().map_err(|_| damaged.to_owned())?;
-    // Checked first: a newer format may have other fields.
-    let format = table.get("format").and_then(toml::Value::as_integer).ok_or(damaged)?;
-    if format > i64::from(FORMAT) {
-        return Err(format!(
-            "was written by a newer program (format {format}; this one reads up to {FORMAT}): start the newer program"
-        ));
+/// Why a node cannot use a folder.
+pub(crate) struct Flaw {
+    /// Continues a sentence that begins with the folder.
+    pub(crate) what: String,
+    remedy: &'static str,
+    /// Whether the folder belongs to another node.
+    pub(crate) foreign: bool,
+}
+
+impl Flaw {
+    fn new(what: impl Into<String>, remedy: &'static str) -> Flaw {
+        Flaw { what: what.into(), remedy, foreign: false }
     }
-    let identity: Identity = table.try_into().map_err(|_| damaged.to_owned())?;
+}
+
+impl fmt::Display for Flaw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.what, self.remedy)
+    }
+}
+
+/// What keeps `node` of `cluster` from using the folder, apart from its lock.
+pub(crate) fn flaw(path: &Path, cluster: &str, node: &str) -> Option<Flaw> {
+    identify(path, cluster, node).err()
+}
+
+/// The folder's identity, which is new if it has no data.
+fn identify(path: &Path, cluster: &str, node: &str) -> Result<Identity, Flaw> {
+    if path.join(RESTORING).exists() {
+        return Err(Flaw::new("is part of an interrupted restore", "run `cluster restore` again"));
+    }
+    match read_identity(&path.join("node.toml")) {
+        Ok(Some(text)) => check(&text, cluster, node),
+        Ok(None) if path.join("disk").exists() => Err(Flaw::new(
+            "has data, but no node.toml that says whose",
+            "restore it from a backup, or move the folder away",
+        )),
+        Ok(None) => Ok(Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation: 0 }),
+        Err(error) => Err(Flaw::new(format!("has an unreadable node.toml ({error})"), "check its owner and the disk")),
+    }
+}
+
+/// The identity in `text`, if it is that of `node` in `cluster`.
+fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
+    let damaged = || Flaw::new("has a damaged node.toml", "restore it from a backup");
+    let table: toml::Table = text.parse().map_err(|_| damaged())?;
+    // Checked first: a newer format may have other fields.
+    let format = table.get("format").and_then(toml::Value::as_integer).ok_or_else(damaged)?;
+    if format > i64::from(FORMAT) {
+        let what = format!("was written by a newer program (format {format}; this one reads up to {FORMAT})");
+        return Err(Flaw::new(what, "start the newer program"));
+    }
+    let identity: Identity = table.try_into().map_err(|_| damaged())?;
     if (&*identity.cluster, &*identity.node) != (cluster, node) {
         let Identity { cluster: other, node: its, .. } = identity;
-        return Err(format!(
-            "belongs to node {its} of cluster {other:?}, not to {node} of {cluster:?}: correct `data` in the cluster file"
-        ));
+        let what = format!("belongs to node {its} of cluster {other:?}, not to {node} of {cluster:?}");
+        return Err(Flaw { what, remedy: "correct `data` in the cluster file", foreign: true });
     }
     Ok(identity)
 }
 
+/// Raises the number of starts in the folder `restored` to that in `present`, if that is readable.
+pub(crate) fn inherit_starts(restored: &Path, present: &Path) -> io::Result<()> {
+    let read = |path: &Path| toml::from_str::<Identity>(&read_identity(&path.join("node.toml")).ok()??).ok();
+    let (Some(mut identity), Some(present)) = (read(restored), read(present)) else { return Ok(()) };
+    identity.incarnation = identity.incarnation.max(present.incarnation);
+    identity.save(restored)
+}
+
+impl Identity {
+    fn save(&self, folder: &Path) -> io::Result<()> {
+        replace(&folder.join("node.toml"), toml::to_string(self).map_err(io::Error::other)?.as_bytes(), true)
+    }
+}
+
 /// Replaces a file in one step. `durably` makes it survive a power failure.
-fn replace(path: &Path, bytes: &[u8], durably: bool) -> io::Result<()> {
+pub(crate) fn replace(path: &Path, bytes: &[u8], durably: bool) -> io::Result<()> {
     let new = path.with_extension("new");
     let mut file = File::create(&new)?;
     file.write_all(bytes)?;

@@ -14,6 +14,7 @@
 // This crate runs real processes on real machines.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod backup;
 pub mod certs;
 pub mod cli;
 pub mod cluster;

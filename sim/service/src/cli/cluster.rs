@@ -1,16 +1,18 @@
 //! `stormproof cluster`: starts, shows and stops the nodes of a cluster file on this machine.
 
+use super::backup::{self, RestoreArgs};
+use super::check::{self, CheckArgs, Guard, RemovalCheck};
 use super::machine::{self, State};
 use super::{USAGE, failed, parse};
 use crate::cluster::{Cluster, Node};
 use crate::{Catalog, folder};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use rustix::process::Signal;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
@@ -20,7 +22,8 @@ pub const ABOUT: &str = "Starts, shows and stops the nodes of a cluster on this 
 const AFTER: &str = "A word that ends with .toml is the cluster file, by default cluster.toml; other words are nodes.
 
 Exit codes:
-  0 done, and all nodes are ready · 1 a node does not run, is not ready, or did not stop
+  0 done, and all nodes are ready · 1 a node does not run, is not ready, or did not stop;
+  `check` says no; a backup or restore failed
   2 usage or a bad cluster file";
 
 /// The cluster file unless one is named.
@@ -80,9 +83,49 @@ enum Command {
         signal: Sent,
     },
     /// Restarts the nodes one at a time, each when all others are ready. Use it after an upgrade of the program.
-    Restart(Words),
+    Restart(Stopping),
     /// Stops all nodes, or some.
-    Down(Words),
+    Down(Stopping),
+    /// Says whether a node and its disk can be taken away now, and why. It also works across machines.
+    #[command(after_help = "Examples:
+  stormproof cluster check
+  stormproof cluster check bookie-1 --wait && stormproof cluster kill bookie-1
+  stormproof cluster check territory-0 --keep-disk")]
+    Check {
+        #[command(flatten)]
+        words: Words,
+        #[command(flatten)]
+        args: CheckArgs,
+    },
+    /// Copies the data of the stopped cluster, with checksums.
+    #[command(after_help = "Examples:
+  stormproof cluster backup monday
+  stormproof cluster backup monday rcs-0 bookie-0     on each of several machines, with its nodes")]
+    Backup {
+        /// A new or empty folder.
+        folder: PathBuf,
+        #[command(flatten)]
+        words: Words,
+    },
+    /// Takes the stopped cluster back to a backup. The present data is moved aside.
+    #[command(after_help = "Examples:
+  stormproof cluster restore monday
+  stormproof cluster restore monday rcs-0 bookie-0 --at 1798362000     on each of several machines")]
+    Restore {
+        #[command(flatten)]
+        args: RestoreArgs,
+        #[command(flatten)]
+        words: Words,
+    },
+}
+
+#[derive(Args)]
+struct Stopping {
+    #[command(flatten)]
+    words: Words,
+    /// Also stops a node whose memory is the only copy of some data.
+    #[arg(long)]
+    force: bool,
 }
 
 #[derive(Args)]
@@ -103,16 +146,26 @@ enum Sent {
 impl Command {
     fn words(&self) -> &[String] {
         match self {
-            Command::Up(words) | Command::Status(words) | Command::Restart(words) | Command::Down(words) => {
-                &words.words
-            }
-            Command::Logs { words, .. } | Command::Kill { words, .. } => &words.words,
+            Command::Up(words)
+            | Command::Status(words)
+            | Command::Restart(Stopping { words, .. })
+            | Command::Down(Stopping { words, .. })
+            | Command::Check { words, .. }
+            | Command::Backup { words, .. }
+            | Command::Restore { words, .. }
+            | Command::Logs { words, .. }
+            | Command::Kill { words, .. } => &words.words,
         }
     }
 }
 
 /// Runs the command. `args` are those of the program.
 pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
+    main_with(catalog, check::unknown, args)
+}
+
+/// Runs the command for a program that can tell whether a node may be taken away.
+pub fn main_with(catalog: &Catalog, check: RemovalCheck, args: &[OsString]) -> ExitCode {
     let Arguments { command, record } = match parse(args) {
         Ok(arguments) => arguments,
         Err(code) => return code,
@@ -132,21 +185,30 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
     let nodes: Vec<&Node> = match nodes {
         Err(why) => return failed(USAGE, why),
         Ok(nodes) if nodes.is_empty() => cluster.nodes.iter().collect(),
-        Ok(nodes) => nodes.into_iter().map(|node| &cluster.nodes[node]).collect(),
+        Ok(nodes) => distinct(nodes).map(|node| &cluster.nodes[node]).collect(),
     };
+    let guard = |force| Guard { cluster: &cluster, check: if force { check::unknown } else { check } };
     let done = match command {
         Command::Up(_) => up(&cluster, &nodes),
         Command::Status(_) => status(&cluster, &nodes),
         Command::Logs { follow, lines, grep, .. } => logs(&cluster, &nodes, lines, &grep, follow),
         Command::Kill { .. } if names.is_empty() => return failed(USAGE, "name the nodes to kill"),
         Command::Kill { signal, .. } => kill(&cluster, &nodes, signal),
-        Command::Restart(_) => restart(&cluster, &nodes),
-        Command::Down(_) => down(&cluster, &nodes),
+        Command::Restart(Stopping { force, .. }) => restart(&guard(force), &nodes),
+        Command::Down(Stopping { force, .. }) => down(&guard(force), &nodes),
+        Command::Check { args, .. } => guard(false).report(&nodes, &args),
+        Command::Backup { folder, .. } => backup::back_up(&cluster, &nodes, &folder),
+        Command::Restore { args, .. } => backup::restore(&cluster, &nodes, &args),
     };
     output::finish(match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => failed(NOT_READY, why),
     })
+}
+
+fn distinct(nodes: Vec<usize>) -> impl Iterator<Item = usize> {
+    let mut seen = BTreeSet::new();
+    nodes.into_iter().filter(move |node| seen.insert(*node))
 }
 
 /// Starts those that do not run, all at once: one alone may never become ready.
@@ -203,7 +265,15 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
             node.address.to_string()
         ));
     }
+    let reporting: Vec<&str> = under_replicated(cluster, nodes).map(|node| &*node.name).collect();
+    if !reporting.is_empty() {
+        eprintln!("warning: under-replicated data, reported by {}: see `cluster check`", reporting.join(", "));
+    }
     if bad.is_empty() { Ok(()) } else { Err(format!("not ready: {}", bad.join(", "))) }
+}
+
+fn under_replicated<'a>(cluster: &Cluster, nodes: &[&'a Node]) -> impl Iterator<Item = &'a Node> {
+    nodes.iter().copied().filter(|node| machine::look(cluster, node).is_under_replicated())
 }
 
 /// A number of seconds in its two largest units.
@@ -304,7 +374,8 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: Sent) -> Result<(), String> {
     if down.is_empty() { Ok(()) } else { Err(format!("did not run: {}", down.join(", "))) }
 }
 
-fn restart(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<(), String> {
+    let cluster = guard.cluster;
     for node in nodes {
         for other in cluster.nodes.iter().filter(|other| other.name != node.name) {
             if !machine::becomes_ready(cluster, other) {
@@ -312,13 +383,17 @@ fn restart(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
                 return Err(format!("not ready: {broken}. Without {name} too, the cluster could stand still"));
             }
         }
+        guard.may_stop(node)?;
         machine::stop(cluster, node)?;
         up(cluster, &[node])?;
     }
     Ok(())
 }
 
-fn down(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+fn down(guard: &Guard<'_>, nodes: &[&Node]) -> Result<(), String> {
+    let cluster = guard.cluster;
+    // Other nodes are not checked: a broken cluster cannot answer, and must still be able to stop.
+    under_replicated(cluster, nodes).try_for_each(|node| guard.may_stop(node))?;
     nodes.iter().try_for_each(|node| machine::ask_to_stop(cluster, node))?;
     nodes.iter().try_for_each(|node| machine::wait_down(cluster, node))
 }

@@ -36,6 +36,12 @@ impl State {
     pub(super) fn is_ready(&self) -> bool {
         matches!(self, State::Up(_, status) if status.ready)
     }
+
+    /// Whether a gauge with `under_replicated` in its name is above 0.
+    pub(super) fn is_under_replicated(&self) -> bool {
+        let (State::Up(_, status) | State::Paused(_, status)) = self else { return false };
+        status.says.split(' ').any(|gauge| gauge.contains("under_replicated") && !gauge.ends_with("=0"))
+    }
 }
 
 /// The log of a node that was started here.

@@ -1,13 +1,16 @@
 //! The commands that run, manage, watch and secure the nodes of a cluster file.
 
+mod backup;
 mod certs;
+mod check;
 mod cluster;
 mod machine;
 mod node;
 mod top;
 
 pub use certs::{ABOUT as CERTS_ABOUT, main as certs};
-pub use cluster::{ABOUT as CLUSTER_ABOUT, main as cluster};
+pub use check::{Removal, RemovalCheck};
+pub use cluster::{ABOUT as CLUSTER_ABOUT, main as cluster, main_with as cluster_with};
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
 

@@ -1,0 +1,150 @@
+//! Whether a node of a shipped role can be taken away now: the rules behind `cluster check` and `cluster restart`.
+//!
+//! The services are asked over the network, so the answer is the same on every machine. If they do not reply, it is no.
+
+use service::Cluster;
+use service::cli::Removal;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use territories::Phase;
+use tokio::runtime::Runtime;
+
+/// The timeout of one request.
+const DEADLINE: Duration = Duration::from_secs(5);
+/// Roles that have no data of their own.
+const STATELESS: [&str; 8] = ["rls", "dss_controller", "manager", "egress", "proxy", "observer", "shadow", "team"];
+
+/// The reason for a yes, or for a no.
+type Answer = Result<String, String>;
+
+pub(crate) fn check(cluster: &Cluster, node: usize, removal: Removal) -> Answer {
+    let (role, node) = (cluster.plan.nodes[node].role, &*cluster.nodes[node].name);
+    let rule: fn(&Survey<'_>) -> Answer = match (role, removal) {
+        _ if cluster.has_engine(role) || (role == "bookie" && cluster.has_engine("rls")) => {
+            return Ok(format!("its engine has the data{}", outage(cluster, role)));
+        }
+        _ if STATELESS.contains(&role) => return Ok(format!("it has no data{}", outage(cluster, role))),
+        ("territory", _) => host,
+        ("rcs", Removal::Stop | Removal::Wipe) => member,
+        ("bookie", Removal::Stop | Removal::Wipe) => bookie,
+        (_, Removal::Restart | Removal::Stop) => return Ok(format!("it keeps its disk{}", outage(cluster, role))),
+        ("dss_store", _) => store,
+        ("edge", _) => edge,
+        _ => return Err("its data has no other copy: stop it, and move its folder to the new disk".to_owned()),
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unknown)?;
+    let _entered = runtime.enter();
+    rule(&Survey { cluster, node, peers: rcs::Cluster::read(&cluster.path).map_err(unknown)?, runtime: &runtime })
+}
+
+fn count(cluster: &Cluster, role: &str) -> usize {
+    cluster.plan.nodes.iter().filter(|node| node.role == role).count()
+}
+
+fn outage(cluster: &Cluster, role: &str) -> &'static str {
+    if count(cluster, role) == 1 { ", but no other node does its work" } else { "" }
+}
+
+fn unknown(error: impl std::fmt::Display) -> String {
+    format!("cannot tell: {error}")
+}
+
+fn member(survey: &Survey<'_>) -> Answer {
+    let client = rcs::Client::new(&survey.peers).map_err(unknown)?;
+    survey.runtime.block_on(client.may_lose(survey.node))?;
+    Ok("the other members are up to date, and a majority".to_owned())
+}
+
+/// Every record must keep all its copies but one. So a bookie that is down or empty may go, but no other beside it.
+fn bookie(survey: &Survey<'_>) -> Answer {
+    let Some(quorum) = survey.cluster.setting("rls", "write_quorum") else {
+        return Err(unknown("the cluster file has no `rls` node"));
+    };
+    let wanted = count(survey.cluster, "bookie").min(quorum as usize);
+    if wanted == 1 {
+        return Err("the only bookie has the only copy".to_owned());
+    }
+    let shortfalls = survey.runtime.block_on(logbook::copies(&survey.peers, wanted, DEADLINE)).map_err(unknown)?;
+    let others = |holders: &[String]| holders.iter().filter(|holder| *holder != survey.node).count();
+    match shortfalls.iter().find(|shortfall| others(&shortfall.holders) + 1 < shortfall.wanted.max(2)) {
+        Some(shortfall) => Err(format!("{shortfall}: start or replace the bookies that are down, and wait")),
+        None => Ok("without it, no record lacks more than one copy".to_owned()),
+    }
+}
+
+fn edge(survey: &Survey<'_>) -> Answer {
+    let status = survey.runtime.block_on(custody::Client::new(&survey.peers).map_err(unknown)?.status(&[]));
+    let holder = status.nodes.into_iter().find(|holder| holder.node.name == survey.node);
+    let held = holder.ok_or_else(|| unknown("the cluster file has changed"))?.held.map_err(unknown)?;
+    match held.iter().map(|(_, records)| records).sum::<u64>() {
+        0 => Ok("it has delivered all records; stop its clients first, as it still accepts new ones".to_owned()),
+        records => Err(format!("it has the only copy of {records} records: stop its clients, and let it deliver")),
+    }
+}
+
+fn host(survey: &Survey<'_>) -> Answer {
+    let served = survey.territories()?;
+    let Some(Territory { name, .. }) = served.iter().find(|it| it.host == survey.node && it.loaded != Some(false))
+    else {
+        return Ok("it serves no territory".to_owned());
+    };
+    match survey.runtime.block_on(survey.snapshots()?.read(name, None, |_, _| Ok(()))) {
+        Ok(_) => Ok(format!("{name} can recover from its snapshot")),
+        // A log is trimmed only behind a committed snapshot.
+        Err(snapshots::Error::Absent { .. }) => Ok(format!("{name} can recover from its log")),
+        Err(error) => Err(format!("its memory may be the only copy of {name}, until it has a new snapshot: {error}")),
+    }
+}
+
+fn store(survey: &Survey<'_>) -> Answer {
+    let stored = survey.runtime.block_on(survey.snapshots()?.list(None)).map_err(unknown)?;
+    let mut sole: BTreeSet<String> = stored.into_iter().map(|snapshot| snapshot.territory_id).collect();
+    if sole.is_empty() {
+        return Ok("it has no snapshots".to_owned());
+    }
+    if count(survey.cluster, territories::ROLE) > 0 {
+        survey.territories()?.iter().filter(|it| it.loaded == Some(true)).for_each(|it| _ = sole.remove(&it.name));
+    }
+    if sole.is_empty() {
+        return Ok("the hosts will take new snapshots; until then, their memory is the only copy".to_owned());
+    }
+    let names = Vec::from_iter(sole).join(", ");
+    Err(format!("it has the only copy of {names}: stop it, and move its folder to the new disk"))
+}
+
+/// The node in question, and the means to ask about it.
+struct Survey<'a> {
+    cluster: &'a Cluster,
+    node: &'a str,
+    peers: rcs::Cluster,
+    runtime: &'a Runtime,
+}
+
+struct Territory {
+    /// As the snapshot store knows it.
+    name: String,
+    host: String,
+    /// Whether the host has it in memory; `None` if it does not reply.
+    loaded: Option<bool>,
+}
+
+impl Survey<'_> {
+    fn snapshots(&self) -> Result<snapshots::Client, String> {
+        Ok(snapshots::Client::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE))
+    }
+
+    /// What each host says that it serves or, if it does not reply, what it was assigned.
+    fn territories(&self) -> Result<Vec<Territory>, String> {
+        let graph = territories::Graph::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE);
+        let (view, hosts) = self.runtime.block_on(graph.status()).map_err(unknown)?;
+        let served = hosts.into_iter().enumerate().filter_map(|(index, (node, status))| {
+            let number = match &status {
+                Ok(status) => status.report.serves?.0,
+                Err(_) => *view.posts.iter().find(|(_, post)| post.record.host as usize == index)?.0,
+            };
+            let loaded = status.ok().map(|status| matches!(status.phase, Phase::Replaying | Phase::Up));
+            Some(Territory { name: format!("territory-{number}"), host: node.name, loaded })
+        });
+        Ok(served.collect())
+    }
+}

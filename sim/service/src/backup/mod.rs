@@ -1,0 +1,105 @@
+//! Backups of stopped nodes.
+//!
+//! | file | content |
+//! |---|---|
+//! | `backup-cluster.toml` | the cluster file; written first, so that an interrupted backup is not taken for a plain copy |
+//! | `NODE/node.toml`, `NODE/disk/` | as in the [node's folder](crate::folder) |
+//! | `backup-checksums.txt` | a header, and a line for each file and directory of the nodes; written last |
+
+mod files;
+mod restore;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use restore::restore;
+
+use crate::cluster::{Cluster, Node};
+use crate::folder;
+use files::{At, Listing};
+use std::fs::File;
+use std::net::TcpStream;
+use std::path::Path;
+use std::time::Duration;
+
+const CLUSTER_FILE: &str = "backup-cluster.toml";
+const CHECKSUMS: &str = "backup-checksums.txt";
+/// The first line of the checksums, with the format's version.
+const HEADER: &str = "stormproof backup 1";
+/// How long a node on another machine may take to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Copies `nodes` into the new or empty folder `target`.
+pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<(), String> {
+    check_apart(cluster, target)?;
+    if target.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(format!("{} is not empty: name a new folder", target.display()));
+    }
+    if let Some(node) = nodes.iter().find(|node| !has_data(cluster, node)) {
+        let (name, data) = (&node.name, cluster.data.display());
+        return Err(format!("{name} has no data in {data}: start it once, or name only the nodes of this machine"));
+    }
+    let _locks = lock_stopped(cluster, nodes)?;
+    for node in nodes {
+        let path = cluster.folder(node);
+        if let Some(flaw) = folder::flaw(&path, &cluster.name, &node.name) {
+            return Err(format!("{} {flaw}", path.display()));
+        }
+    }
+    let written = write(cluster, nodes, target);
+    written.map_err(|why| format!("{why}\n  the backup is incomplete: remove {} and try again", target.display()))
+}
+
+fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<(), String> {
+    files::make_folder(target)?;
+    files::write(&target.join(CLUSTER_FILE), cluster.source.as_bytes())?;
+    let mut listing = Listing::new();
+    for node in nodes {
+        listing.extend(files::copy_node(&cluster.folder(node), &target.join(&node.name), &node.name)?);
+    }
+    // Our locks do not keep the nodes of other machines from starting.
+    check_others(cluster, nodes)?;
+    let text = listing.iter().fold(format!("{HEADER}\n"), |text, line| text + line + "\n");
+    files::write(&target.join(CHECKSUMS), text.as_bytes())
+}
+
+fn has_data(cluster: &Cluster, node: &Node) -> bool {
+    cluster.folder(node).join("disk").exists()
+}
+
+/// Refuses a backup that is the data directory, or is inside a node's folder.
+fn check_apart(cluster: &Cluster, backup: &Path) -> Result<(), String> {
+    let absolute = std::path::absolute(backup).at(backup)?;
+    let existing = absolute.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
+    let mut folders = cluster.nodes.iter().filter_map(|node| cluster.folder(node).canonicalize().ok());
+    let is_data = backup.exists() && cluster.data.canonicalize().is_ok_and(|data| data == existing);
+    if is_data || folders.any(|folder| existing.starts_with(folder)) {
+        return Err(format!("{} is part of the cluster's data: name a folder outside it", backup.display()));
+    }
+    Ok(())
+}
+
+/// Checks that the whole cluster is stopped. `nodes` cannot start until the result is dropped.
+fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>, String> {
+    check_others(cluster, nodes)?;
+    let lock = |node: &&Node| {
+        let path = cluster.folder(node);
+        files::make_folder(&path)?;
+        let in_use = || format!("{} is in use: stop all nodes first, with `cluster down`", node.name);
+        folder::reserve(&path).at(&path)?.ok_or_else(in_use)
+    };
+    nodes.iter().map(lock).collect()
+}
+
+/// Checks that all but `nodes` are on other machines, and do not run.
+fn check_others(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+    for other in cluster.nodes.iter().filter(|other| !nodes.contains(other)) {
+        let Node { name, address, .. } = other;
+        if has_data(cluster, other) {
+            return Err(format!("{name} has data here too, and all nodes must be from the same moment: name it too"));
+        }
+        if TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok() {
+            return Err(format!("{name} runs at {address}: stop the nodes on all machines first"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,172 @@
+//! Restores a backup.
+//!
+//! It is first copied beside each node's data and verified. Then all nodes are marked, switched, and unmarked. A marked
+//! node does not start, so an interruption never lets old and restored nodes run together. Renames stay inside a node's
+//! folder, which may be a file system of its own.
+
+use super::files::{self, At, Listing};
+use super::{CHECKSUMS, CLUSTER_FILE, HEADER, check_apart, lock_stopped};
+use crate::cluster::{Cluster, Node};
+use crate::folder::{self, RESTORING};
+use component::operator::{RESTORED, restore_record, restored_at};
+use contract::Wall;
+use contract::disk::Disk;
+use host::storage::DirStorage;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// Where the backup waits in a node's folder.
+const STAGED: &str = "staged";
+
+/// The result of a restore.
+#[derive(Debug)]
+pub(crate) struct Restored {
+    /// False for a plain copy, which has no checksums.
+    pub(crate) verified: bool,
+    /// The subfolder of each node that has its previous data, if there was any.
+    pub(crate) kept: Option<String>,
+}
+
+/// Puts the backup in `source` in the place of the data of `nodes`, and records the time `at` on their disks.
+pub(crate) fn restore(cluster: &Cluster, nodes: &[&Node], source: &Path, at: Wall) -> Result<Restored, String> {
+    check_apart(cluster, source)?;
+    let checksums = read_checksums(cluster, source)?;
+    nodes.iter().try_for_each(|node| check_source(cluster, node, source))?;
+    let _locks = lock_stopped(cluster, nodes)?;
+    let folders: Vec<PathBuf> = nodes.iter().map(|node| cluster.folder(node)).collect();
+    let resumed = folders.iter().any(|folder| folder.join(RESTORING).exists());
+    let restore = Restore { cluster, source, checksums, at, resumed };
+    if let Err(why) = nodes.iter().try_for_each(|node| restore.stage(node)) {
+        // The next restore removes what remains.
+        folders.iter().for_each(|folder| _ = fs::remove_dir_all(folder.join(STAGED)));
+        return Err(format!("{why}\n  nothing was changed"));
+    }
+    let kept = switch(&folders).map_err(|why| format!("{why}\n  the restore is unfinished: run it again"))?;
+    Ok(Restored { verified: restore.checksums.is_some(), kept })
+}
+
+/// `None` for a plain copy of the data directory.
+fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>, String> {
+    source.read_dir().at(source).map_err(|why| format!("{why}: name the folder of a backup"))?;
+    let (path, shown) = (source.join(CHECKSUMS), source.display());
+    if !path.exists() {
+        let incomplete = format!("{shown} is incomplete, as {CHECKSUMS} is missing: use another backup");
+        return if source.join(CLUSTER_FILE).exists() { Err(incomplete) } else { Ok(None) };
+    }
+    let text = String::from_utf8_lossy(&fs::read(&path).at(&path)?).into_owned();
+    let mut lines = text.lines();
+    if lines.next() != Some(HEADER) {
+        return Err(format!("{shown} is damaged or from a newer program: use another backup, or that program"));
+    }
+    let mut names = lines.clone().filter_map(|line| line.split('/').next());
+    if let Some(name) = names.find(|name| cluster.node(name).is_err()) {
+        return Err(format!("{shown} has a node {name:?}, but the cluster file does not: see {shown}/{CLUSTER_FILE}"));
+    }
+    Ok(Some(lines.map(str::to_owned).collect()))
+}
+
+fn check_source(cluster: &Cluster, node: &Node, source: &Path) -> Result<(), String> {
+    let path = source.join(&node.name);
+    if let Some(missing) = ["node.toml", "disk"].map(|name| path.join(name)).iter().find(|path| !path.exists()) {
+        let remedy = "use a complete backup with the [nodes] of its time, or name only the nodes of this machine";
+        return Err(format!("{} is missing: {remedy}", missing.display()));
+    }
+    let flaw = folder::flaw(&path, &cluster.name, &node.name);
+    flaw.map_or(Ok(()), |flaw| Err(format!("{} {}: use another backup", path.display(), flaw.what)))
+}
+
+struct Restore<'a> {
+    cluster: &'a Cluster,
+    source: &'a Path,
+    checksums: Option<Listing>,
+    at: Wall,
+    /// Whether an earlier attempt was interrupted, which may have recorded the same time.
+    resumed: bool,
+}
+
+impl Restore<'_> {
+    fn stage(&self, node: &Node) -> Result<(), String> {
+        let present = self.cluster.folder(node);
+        self.check_present(node, &present)?;
+        let staged = present.join(STAGED);
+        if staged.exists() {
+            fs::remove_dir_all(&staged).at(&staged)?;
+        }
+        self.verify(node, &files::copy_node(&self.source.join(&node.name), &staged, &node.name)?)?;
+        let last = last_restore(&staged).max(last_restore(&present));
+        if let Some(last) = last.filter(|&last| last > self.at || (last == self.at && !self.resumed)) {
+            let remedy =
+                "correct the clock or --at; if the first time is wrong, give a day more with --at and --ignore-clock";
+            let [last, at] = [last, self.at].map(|time| time.0 / 1_000_000_000);
+            return Err(format!("{} was restored at {last}, and {at} is not later: {remedy}", node.name));
+        }
+        files::write(&staged.join("disk").join(RESTORED), &restore_record(self.at))?;
+        folder::inherit_starts(&staged, &present).at(&staged)?;
+        self.set_owner(&present)
+    }
+
+    fn check_present(&self, node: &Node, present: &Path) -> Result<(), String> {
+        if let Some(flaw) = folder::flaw(present, &self.cluster.name, &node.name).filter(|flaw| flaw.foreign) {
+            return Err(format!("{} {flaw}", present.display()));
+        }
+        let (disk, device) = (present.join("disk"), present.metadata().at(present)?.dev());
+        if disk.metadata().is_ok_and(|found| found.dev() != device) {
+            return Err(format!("{} is on another file system: put the node's whole folder there", disk.display()));
+        }
+        Ok(())
+    }
+
+    fn verify(&self, node: &Node, found: &Listing) -> Result<(), String> {
+        let Some(all) = &self.checksums else { return Ok(()) };
+        let prefix = format!("{}/", node.name);
+        let expected: Listing = all.iter().filter(|line| line.starts_with(&prefix)).cloned().collect();
+        let Some(line) = expected.symmetric_difference(found).next() else { return Ok(()) };
+        let (shown, file) = (self.source.display(), line.split('\t').next().unwrap_or(line));
+        Err(format!("{shown} is damaged, as {file} was changed, removed or added: use another backup"))
+    }
+
+    /// Root may restore for a service's user, who must be able to write the files.
+    fn set_owner(&self, present: &Path) -> Result<(), String> {
+        let mut owners = [present, &self.cluster.data].into_iter().filter_map(|path| path.metadata().ok());
+        match owners.find(|owner| owner.uid() != 0) {
+            Some(owner) if rustix::process::geteuid().is_root() => files::set_owner(&present.join("."), &owner),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// When the node in `folder` was last restored, if its disk still says so.
+pub(super) fn last_restore(folder: &Path) -> Option<Wall> {
+    let disk = Some(folder.join("disk")).filter(|disk| disk.exists())?;
+    restored_at(&mut Disk::new(&mut DirStorage::open_dir(&disk, 1).ok()?)).ok()?
+}
+
+/// Puts the staged data in place, and returns where the previous data is kept.
+fn switch(folders: &[PathBuf]) -> Result<Option<String>, String> {
+    let exists = |name: &str| folders.iter().any(|folder| folder.join(name).exists());
+    let kept = (1..u32::MAX).map(|number| format!("replaced-{number}")).find(|name| !exists(name));
+    let kept = kept.ok_or("too many restores: remove the folders replaced-*")?;
+    folders.iter().try_for_each(|folder| files::write(&folder.join(RESTORING), b""))?;
+    for folder in folders {
+        let staged = folder.join(STAGED);
+        move_data(folder, &folder.join(&kept))?;
+        move_data(&staged, folder)?;
+        fs::remove_dir(&staged).at(&staged)?;
+    }
+    for folder in folders {
+        fs::remove_file(folder.join(RESTORING)).at(folder)?;
+        files::sync(folder)?;
+    }
+    Ok(exists(&kept).then_some(kept))
+}
+
+fn move_data(from: &Path, to: &Path) -> Result<(), String> {
+    // Recordings describe the history that the restore discards.
+    for name in ["disk", "node.toml", "recordings"].into_iter().filter(|name| from.join(name).exists()) {
+        files::make_folder(to)?;
+        fs::rename(from.join(name), to.join(name)).at(&from.join(name))?;
+        files::sync(to)?;
+    }
+    files::sync(from)
+}

@@ -1,0 +1,154 @@
+use super::restore::last_restore;
+use super::*;
+use crate::folder::{Folder, FolderError, RESTORING};
+use contract::Wall;
+use host::ReservedPort;
+use std::fs;
+use std::path::PathBuf;
+
+/// Two nodes with a file each, which says "old" in the backup and "new" in the data.
+struct Fixture {
+    root: PathBuf,
+    cluster: Cluster,
+    _ports: [ReservedPort; 2],
+}
+
+impl Fixture {
+    fn new(test: &str) -> Fixture {
+        let root = std::env::temp_dir().join(format!("stormproof-backup-{test}-{}", std::process::id()));
+        let ports = [(); 2].map(|()| ReservedPort::on_loopback().unwrap());
+        let [first, second] = ports.each_ref().map(ReservedPort::address);
+        let text = format!("name = 'n'\n[nodes]\nstore-0 = '{first}'\nstore-1 = '{second}'");
+        let mut cluster = crate::cluster::tests::parse(&text).unwrap();
+        cluster.data = root.join("data");
+        let fixture = Fixture { root, cluster, _ports: ports };
+        fixture.run("old");
+        fixture.back_up(2, "backup").unwrap();
+        fixture.run("new");
+        fixture
+    }
+
+    fn claim(&self, node: &str) -> Result<Folder, FolderError> {
+        Folder::claim(&self.cluster.data.join(node), "n", node)
+    }
+
+    fn run(&self, content: &str) {
+        for node in &self.cluster.nodes {
+            let mut folder = self.claim(&node.name).unwrap();
+            folder.begin().unwrap();
+            fs::create_dir_all(folder.disk().join("empty")).unwrap();
+            fs::write(folder.disk().join("file"), content).unwrap();
+        }
+    }
+
+    fn back_up(&self, nodes: usize, to: &str) -> Result<(), String> {
+        back_up(&self.cluster, &Vec::from_iter(&self.cluster.nodes[..nodes]), &self.root.join(to))
+    }
+
+    fn restore(&self, at: i64) -> Result<restore::Restored, String> {
+        restore(&self.cluster, &Vec::from_iter(&self.cluster.nodes), &self.root.join("backup"), Wall(at))
+    }
+
+    fn contents(&self, disk: &str) -> [String; 2] {
+        [0, 1].map(|index| fs::read_to_string(self.root.join(format!("data/store-{index}/{disk}/file"))).unwrap())
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, reason: &str) {
+        let why = self.restore(5).unwrap_err();
+        assert!(why.contains(reason), "{why}");
+        assert_eq!(self.contents("disk"), ["new", "new"]);
+        self.claim("store-0").unwrap();
+    }
+}
+
+impl Drop for Fixture {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.root);
+    }
+}
+
+#[test]
+fn a_restore_keeps_the_present_data_and_records_a_rising_time() {
+    let it = Fixture::new("keeps");
+    assert!(it.restore(5).unwrap().verified);
+    assert!(it.root.join("data/store-1/disk/empty").is_dir());
+    assert_eq!(it.claim("store-0").unwrap().begin(), Ok(3));
+    assert!([4, 5].iter().all(|at| it.restore(*at).unwrap_err().contains("is not later")));
+    assert_eq!(it.restore(6).unwrap().kept.unwrap(), "replaced-2");
+    assert_eq!([it.contents("disk"), it.contents("replaced-1/disk")], [["old", "old"], ["new", "new"]]);
+    assert!(it.cluster.nodes.iter().all(|node| last_restore(&it.cluster.folder(node)) == Some(Wall(6))));
+}
+
+#[test]
+fn a_changed_or_missing_file_is_refused() {
+    let it = Fixture::new("damaged");
+    for file in ["store-1/disk/file", "store-1/node.toml", CHECKSUMS] {
+        let path = it.root.join("backup").join(file);
+        let whole = fs::read(&path).unwrap();
+        for at in (0..whole.len()).step_by(37) {
+            let mut flipped = whole.clone();
+            flipped[at] ^= 0x81;
+            for damaged in [&flipped, &whole[..at.min(whole.len() - 2)]] {
+                fs::write(&path, damaged).unwrap();
+                it.assert_refused("backup");
+            }
+        }
+        fs::remove_file(&path).unwrap();
+        it.assert_refused(file);
+        fs::write(&path, whole).unwrap();
+    }
+    fs::write(it.root.join("backup/store-1/disk/more"), "").unwrap();
+    it.assert_refused("store-1/disk/more");
+}
+
+#[test]
+fn another_cluster_is_neither_restored_nor_replaced() {
+    let it = Fixture::new("foreign");
+    for (folder, remedy) in [("data", "correct `data`"), ("backup", "use another backup")] {
+        let identity = "format = 1\ncluster = 'other'\nnode = 'store-1'\nincarnation = 1";
+        fs::write(it.root.join(folder).join("store-1/node.toml"), identity).unwrap();
+        it.assert_refused(remedy);
+    }
+}
+
+#[test]
+fn a_plain_copy_is_restored_without_a_data_directory() {
+    let it = Fixture::new("plain");
+    fs::remove_dir_all(it.root.join("backup")).unwrap();
+    fs::rename(&it.cluster.data, it.root.join("backup")).unwrap();
+    let restored = it.restore(5).unwrap();
+    assert_eq!((restored.verified, restored.kept), (false, None));
+    assert_eq!(it.contents("disk"), ["new", "new"]);
+}
+
+#[test]
+fn an_interrupted_restore_blocks_the_node_and_can_be_repeated() {
+    let it = Fixture::new("interrupted");
+    it.restore(5).unwrap();
+    let node = it.root.join("data/store-1");
+    fs::write(node.join(RESTORING), "").unwrap();
+    fs::create_dir(node.join("staged")).unwrap();
+    fs::rename(node.join("node.toml"), node.join("staged/node.toml")).unwrap();
+    assert!(it.claim("store-1").unwrap_err().0.contains("run `cluster restore` again"));
+    assert!(it.back_up(2, "second").unwrap_err().contains("interrupted restore"));
+    it.restore(5).unwrap();
+    it.claim("store-1").unwrap();
+    assert_eq!([it.contents("disk"), it.contents("replaced-1/disk")], [["old", "old"], ["new", "new"]]);
+}
+
+#[test]
+fn a_backup_needs_a_new_folder_and_all_nodes_stopped() {
+    let it = Fixture::new("stopped");
+    assert!(it.back_up(2, "backup").unwrap_err().contains("not empty"));
+    assert!(it.back_up(2, "data/store-0/disk/a/b").unwrap_err().contains("outside"));
+    assert!(it.back_up(1, "second").unwrap_err().contains("store-1 has data here too"));
+    let running = it.claim("store-1").unwrap();
+    assert!(it.back_up(2, "second").unwrap_err().contains("store-1 is in use"));
+    fs::remove_dir_all(running.path()).unwrap();
+    let remote = std::net::TcpListener::bind(it.cluster.nodes[1].address).unwrap();
+    assert!(it.back_up(1, "second").unwrap_err().contains("store-1 runs at"));
+    drop(remote);
+    assert!(it.back_up(2, "second").unwrap_err().contains("store-1 has no data"));
+    it.back_up(1, "second").unwrap();
+}

@@ -1,0 +1,67 @@
+//! `stormproof cluster backup` and `restore`.
+
+use crate::backup;
+use crate::cluster::{Cluster, Node};
+use clap::Args;
+use contract::Wall;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+/// How far `--at` may be from this machine's clock. Counters are derived from it, so a typing error would last.
+const AT_TOLERANCE: Duration = Duration::from_secs(86_400);
+/// The start of the year 2200. Later restores need room above the recorded time.
+const AT_MAX: Duration = Duration::from_secs(7_258_118_400);
+
+#[derive(Args)]
+pub(super) struct RestoreArgs {
+    /// A folder that `backup` wrote, or a copy of the stopped cluster's data directory.
+    folder: PathBuf,
+    /// The time of the restore, from `date +%s`. With several machines, give the same on each.
+    #[arg(long, value_name = "SECONDS")]
+    at: Option<u64>,
+    /// Accepts an `--at` that is far from the clock, after a restore whose clock was ahead.
+    #[arg(long, requires = "at")]
+    ignore_clock: bool,
+    /// Confirms that the services under `[engines]` were restored to the same moment, or hold no data of the cluster.
+    #[arg(long)]
+    engines_restored: bool,
+}
+
+pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<(), String> {
+    backup::back_up(cluster, nodes, folder)?;
+    output::say(format_args!("{} has {} of {} nodes", folder.display(), nodes.len(), cluster.nodes.len()));
+    for role in cluster.engines.keys() {
+        eprintln!("warning: the backup lacks the data of the engine for `{role}`: back it up before any node starts");
+    }
+    Ok(())
+}
+
+pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) -> Result<(), String> {
+    if let Some(role) = cluster.engines.keys().next().filter(|_| !args.engines_restored) {
+        let remedy = "restore it to the same moment, then add --engines-restored";
+        return Err(format!("the backup lacks the data of the engine for `{role}`: {remedy}"));
+    }
+    if nodes.len() < cluster.nodes.len() && args.at.is_none() {
+        let remedy = "name no nodes, or run this on each machine with the same --at";
+        return Err(format!("all nodes must be restored together: {remedy}"));
+    }
+    let restored = backup::restore(cluster, nodes, &args.folder, time(args)?)?;
+    if !restored.verified {
+        eprintln!("warning: {} is a plain copy, so its files could not be verified", args.folder.display());
+    }
+    output::say(format_args!("restored {} of {} nodes", nodes.len(), cluster.nodes.len()));
+    if let Some(kept) = restored.kept {
+        output::say(format_args!("their previous data is in {}/*/{kept}", cluster.data.display()));
+    }
+    Ok(())
+}
+
+fn time(args: &RestoreArgs) -> Result<Wall, String> {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let at = args.at.map_or(now, Duration::from_secs);
+    if at.abs_diff(now) > AT_TOLERANCE && !args.ignore_clock {
+        return Err(format!("--at must be within a day of the present time, {}", now.as_secs()));
+    }
+    let nanos = i64::try_from(at.as_nanos()).ok().filter(|_| !at.is_zero() && at < AT_MAX);
+    nanos.map(Wall).ok_or_else(|| "the time is not between 1970 and 2200: correct the clock or --at".to_owned())
+}
