@@ -14,7 +14,6 @@
 
 use super::records::{Record, Records};
 use crate::fact::Fact;
-use crate::objects::owner;
 use component::Judge;
 use component::oracle::Violation;
 use consensus::rcs::schema::snapshot::State;
@@ -41,6 +40,22 @@ struct Reader {
     snapshot: String,
     lsn: u64,
     event: u64,
+}
+
+/// The key `{territory}/{snapshot}.{generation}/{part}`. With the controller's parser, the oracle would overlook the same objects.
+struct PartKey<'k> {
+    territory: &'k str,
+    snapshot: &'k str,
+    generation: u64,
+}
+
+impl<'k> PartKey<'k> {
+    fn parse(key: &'k str) -> Option<Self> {
+        let number = |text: &str| text.parse::<u64>().ok().filter(|number| number.to_string() == text);
+        let [territory, upload, part] = key.split('/').collect::<Vec<_>>()[..] else { return None };
+        let (snapshot, generation) = upload.rsplit_once('.')?;
+        number(part).and(number(generation)).map(|generation| PartKey { territory, snapshot, generation })
+    }
 }
 
 impl Snapshots {
@@ -104,7 +119,7 @@ impl Snapshots {
     fn deleted(&mut self, keys: &[String]) -> Result<(), Violation> {
         for key in keys {
             self.objects.remove(key);
-            let Some((territory, snapshot, _)) = owner(key) else { continue };
+            let Some(PartKey { territory, snapshot, .. }) = PartKey::parse(key) else { continue };
             let reads = |reader: &&Reader| reader.territory == territory && reader.snapshot == snapshot;
             if let Some(reader) = self.readers.values().find(reads) {
                 let facts = format!("{key} was deleted while process {} reads that snapshot", reader.process.0);
@@ -141,7 +156,7 @@ impl Snapshots {
     /// Whether the object belongs to the upload that created this record.
     fn has_record(&self, key: &str) -> bool {
         // Objects that are not parts of snapshots are not collected.
-        let Some((territory, snapshot, generation)) = owner(key) else { return true };
+        let Some(PartKey { territory, snapshot, generation }) = PartKey::parse(key) else { return true };
         let record = self.territories.get(territory).and_then(|records| records.all.get(snapshot));
         record.is_some_and(|record| record.generation == generation)
     }

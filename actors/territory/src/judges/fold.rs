@@ -1,9 +1,8 @@
 //! Folds the logs of all territories once more, in the simplest way.
 
-use super::decay::Decay;
+use super::decay::{Decay, splitmix64};
 use crate::event::{Change, Edit, Weight};
 use crate::fact::Fact;
-use crate::graph::Edge;
 use contract::{Observed, Value};
 use std::collections::BTreeMap;
 
@@ -51,7 +50,8 @@ impl Line {
 
     /// Changes an edge in the next version.
     fn set(&mut self, (from, to): (u32, u32), weight: u32) {
-        let digest = |weight| if weight == 0 { 0 } else { Edge { from, to, weight }.digest() };
+        let hash = splitmix64((u64::from(from) << 32) + u64::from(to));
+        let digest = |weight: u32| if weight == 0 { 0 } else { splitmix64(hash ^ u64::from(weight)) };
         let ends = (from, to);
         let before = if weight == 0 { self.edges.remove(&ends) } else { self.edges.insert(ends, weight) }.unwrap_or(0);
         let change = digest(weight).wrapping_sub(digest(before));
@@ -98,6 +98,11 @@ impl Logs {
     /// If no log can say that.
     pub fn see(&mut self, fact: &Fact) -> Result<(), Fault> {
         self.fold(fact, true)
+    }
+
+    /// The last known entry of each territory's log.
+    pub(super) fn ends(&self) -> BTreeMap<u32, u64> {
+        self.lasts.iter().map(|(territory, (lsn, _))| (*territory, *lsn)).collect()
     }
 
     fn fold(&mut self, fact: &Fact, is_stochastic: bool) -> Result<(), Fault> {

@@ -1,7 +1,7 @@
 //! The judges of what territories and their managers promise.
 
-use component::judge;
 use component::oracle::OracleKind;
+use rewind::rewinding;
 
 mod decay;
 pub mod fold;
@@ -10,6 +10,7 @@ pub mod hubs;
 pub mod managers;
 pub mod policies;
 mod recoverable;
+mod rewind;
 pub mod shadows;
 pub mod territories;
 #[cfg(test)]
@@ -19,13 +20,13 @@ pub mod topology;
 /// The judges that scenario files can name.
 pub fn judges() -> Vec<OracleKind> {
     vec![
-        judge::<territories::Territories>(),
-        judge::<managers::Managers>(),
-        judge::<hubs::Hubs>(),
-        judge::<growths::Growths>(),
-        judge::<policies::Policies>(),
-        judge::<shadows::Shadows>(),
-        judge::<topology::Topology>(),
-        judge::<recoverable::Recoverable>(),
+        rewinding::<territories::Territories>(),
+        rewinding::<managers::Managers>(),
+        rewinding::<hubs::Hubs>(),
+        rewinding::<growths::Growths>(),
+        rewinding::<policies::Policies>(),
+        rewinding::<shadows::Shadows>(),
+        rewinding::<topology::Topology>(),
+        rewinding::<recoverable::Recoverable>(),
     ]
 }

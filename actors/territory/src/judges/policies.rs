@@ -4,7 +4,6 @@
 //! - **PE3** The newest policy that can be read is soon in force everywhere, whatever else was ordained.
 
 use crate::fact::Fact;
-use crate::policy::Rules;
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
@@ -21,6 +20,12 @@ pub struct Policies {
     up: BTreeSet<u32>,
 }
 
+/// Whether the text is a JSON object with exactly the two limits, both positive 32-bit numbers.
+fn is_valid(text: &str) -> bool {
+    serde_json::from_str::<BTreeMap<String, u32>>(text)
+        .is_ok_and(|limits| limits.keys().eq(["synapses", "weight"]) && limits.values().all(|limit| *limit > 0))
+}
+
 impl Judge for Policies {
     type Fact = Fact;
     const NAME: &'static str = "policies";
@@ -35,7 +40,7 @@ impl Judge for Policies {
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Up { territory, .. } => _ = self.up.insert(territory),
-            Fact::Ordained { epoch, rules } if Rules::read(&rules).is_ok() => self.newest = self.newest.max(epoch),
+            Fact::Ordained { epoch, rules } if is_valid(&rules) => self.newest = self.newest.max(epoch),
             Fact::Ruled { territory, lsn, epoch } => {
                 let before = self.ruled.range((territory, 0)..(territory, lsn)).next_back();
                 if let Some((_, before)) = before.filter(|(_, before)| **before > epoch) {

@@ -9,7 +9,7 @@ use crate::fact::Fact;
 use crate::judges::fold::Logs;
 use component::Judge;
 use component::oracle::Violation;
-use contract::Observed;
+use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 /// The judge.
@@ -18,6 +18,8 @@ pub struct Territories {
     logs: Logs,
     /// The next entry when a host had the log, by territory and epoch.
     opened: BTreeMap<(u32, u64), u64>,
+    /// Where the logs ended when each process last stopped. A later bound would be wrong, since the log's reply may be delayed.
+    durable: BTreeMap<ProcessId, BTreeMap<u32, u64>>,
 }
 
 impl Territories {
@@ -55,7 +57,14 @@ impl Judge for Territories {
             Fact::Holds { territory, lsn, subgraph, version, digest } => {
                 self.compare((territory, lsn), subgraph, version, digest)?;
             }
-            Fact::Opened { territory, epoch, next } => _ = self.opened.insert((territory, epoch), next),
+            Fact::Opened { territory, epoch, next } => {
+                let durable = self.durable.get(&seen.process).and_then(|ends| ends.get(&territory));
+                if let Some(lsn) = durable.filter(|lsn| next <= **lsn) {
+                    let facts = format!("territory {territory} had entry {lsn}, and its log continues at {next}");
+                    return Err(Self::broken("R1", "a log has lost entries", facts));
+                }
+                self.opened.insert((territory, epoch), next);
+            }
             Fact::Up { territory, epoch, lsn }
                 if self.opened.get(&(territory, epoch)).is_some_and(|next| lsn + 1 < *next) =>
             {
@@ -78,6 +87,10 @@ impl Judge for Territories {
             _ => {}
         }
         Ok(())
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        self.durable.insert(process, self.logs.ends());
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -6,8 +6,8 @@
 //!   graph is in one part, unless the observer does not reach some host.
 
 use crate::fact::Fact;
+use crate::judges::decay::splitmix64;
 use crate::judges::fold::Logs;
-use crate::observer::sketch::Parts;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};
@@ -45,14 +45,11 @@ impl Topology {
     /// How many parts the graph has, and the weight of the edges that lead from one territory to another.
     fn truth(&self) -> (u64, u64) {
         let edges = || self.logs.lines.values().flat_map(|line| line.edges.iter());
-        let mut parts = Parts::new(edges().flat_map(|((from, to), _)| [*from, *to]).collect());
-        edges().for_each(|((from, to), _)| parts.join(*from, *to));
-        let subgraphs = self.logs.lines.len() as u32;
-        let owner =
-            |vertex| self.logs.lines.get(&crate::graph::subgraph_of(vertex, subgraphs)).and_then(|line| line.owner);
+        let subgraph = |vertex: u32| (splitmix64(vertex.into()) % self.logs.lines.len() as u64) as u32;
+        let owner = |vertex| self.logs.lines.get(&subgraph(vertex)).and_then(|line| line.owner);
         let crossing =
             edges().filter(|((from, to), _)| owner(*from) != owner(*to)).map(|(_, weight)| u64::from(*weight));
-        (parts.sizes().len() as u64, crossing.sum())
+        (components(edges().map(|(ends, _)| *ends)), crossing.sum())
     }
 
     /// The graph has not changed since the observer has looked.
@@ -73,6 +70,23 @@ impl Topology {
         }
         Ok(())
     }
+}
+
+/// Counts connected components by depth-first search; the observer uses union-find.
+fn components(edges: impl Iterator<Item = (u32, u32)>) -> u64 {
+    let mut unvisited = BTreeMap::<u32, Vec<u32>>::new();
+    for (from, to) in edges {
+        unvisited.entry(from).or_default().push(to);
+        unvisited.entry(to).or_default().push(from);
+    }
+    let mut count = 0;
+    while let Some((_, mut stack)) = unvisited.pop_first() {
+        count += 1;
+        while let Some(vertex) = stack.pop() {
+            stack.extend(unvisited.remove(&vertex).unwrap_or_default());
+        }
+    }
+    count
 }
 
 impl Judge for Topology {

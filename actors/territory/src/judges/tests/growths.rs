@@ -71,6 +71,8 @@ fn policies_go_forward_and_bad_ones_stop_nobody() {
         host0 territory.up territory=0 epoch=1 lsn=4
         manager0 territory.ordained epoch=1 rules={\"synapses\":1,\"weight\":1}
         manager0 territory.ordained epoch=2 rules=nonsense
+        manager0 territory.ordained epoch=4 rules={\"synapses\":0,\"weight\":1}
+        manager0 territory.ordained epoch=5 rules={\"synapses\":1}
         pending territory 0 has policy 0, and 1 is the newest good one
         host0 territory.ruled territory=0 lsn=5 epoch=1
         pending nothing

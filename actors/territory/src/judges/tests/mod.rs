@@ -4,6 +4,7 @@ mod growths;
 mod hubs;
 mod managers;
 mod recoverable;
+mod rewind;
 mod shadows;
 mod territories;
 mod topology;
