@@ -27,7 +27,7 @@ pub enum Ask {
         key: String,
         /// The offset of the first byte.
         from: u64,
-        /// The number of bytes; fewer are returned at the end of the object.
+        /// The number of bytes; fewer are returned at the end of the object, or if they do not fit into a message.
         len: u64,
     },
     /// Lists keys in order. What was created or deleted a moment ago may still be missing or there.

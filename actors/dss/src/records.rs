@@ -19,6 +19,15 @@ pub fn usable<'r>(records: impl IntoIterator<Item = &'r Found<Snapshot>> + Clone
     committed.into_iter().chain(fallback).collect()
 }
 
+/// Whether a snapshot is usable, given the records of any territories. `snapshot verify` fails only for these: a lost snapshot
+/// that was replaced keeps its record for the controller's `grace`.
+pub fn is_needed(snapshot: &Snapshot, all: &[Snapshot]) -> bool {
+    let retires = |other: &Snapshot| {
+        other.territory_id == snapshot.territory_id && other.state == State::Superseded && other.lsn > snapshot.lsn
+    };
+    snapshot.state >= State::Committed && !all.iter().any(retires)
+}
+
 /// The revision in which a superseded snapshot was retired, or a later one; `None` if it is not retired.
 pub fn retired_at(found: &Found<Snapshot>, records: &[Found<Snapshot>]) -> Option<u64> {
     assert!(found.record.state == State::Superseded, "only a snapshot that was committed is retired");
@@ -89,7 +98,7 @@ impl Listing {
 
 #[cfg(test)]
 mod tests {
-    use super::{log_needed_from, retired_at, usable};
+    use super::{is_needed, log_needed_from, retired_at, usable};
     use consensus::rcs::schema::snapshot::State;
     use consensus::rcs::schema::{Found, Snapshot};
 
@@ -127,6 +136,8 @@ mod tests {
             let records = records(all);
             let found: Vec<u64> = usable(&records).iter().map(|found| found.record.lsn).collect();
             assert_eq!((&found[..], log_needed_from(&records)), (lsns, from), "{all:?}");
+            let plain: Vec<Snapshot> = records.into_iter().map(|found| found.record).collect();
+            assert!(plain.iter().all(|it| is_needed(it, &plain) == lsns.contains(&it.lsn)), "{all:?}");
         }
     }
 }

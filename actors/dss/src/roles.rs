@@ -6,6 +6,7 @@ use crate::model::host::Host;
 use crate::model::log::Log;
 use crate::model::migrant::Migrant;
 use crate::store::Store;
+use crate::verify::Verify;
 use component::client::Driver;
 
 component::roles! {
@@ -20,5 +21,8 @@ component::roles! {
         "client" => Driver<Client>,
         "log" => Log,
         "migrant"[migrants = count(1, 0..=16, "migrating hosts")] => Migrant,
+    }
+    client "snapshot_verify": "the command `snapshot verify`, repeated until it passes" only 1 node, {
+        "verify" => Verify,
     }
 }

@@ -34,6 +34,10 @@ const TURN_FILES: usize = 8;
 const WAITING_MAX: usize = 100;
 /// The distance between the two records of a file: one device fault cannot destroy both.
 const SECTOR: usize = 512;
+/// What a reply needs besides its keys or bytes, at most.
+const ENVELOPE_BYTES: usize = 64;
+/// The longest encoding of a key's length.
+const LENGTH_BYTES: usize = 5;
 
 /// The key of an object, and its contents.
 type Content = (String, Blob);
@@ -105,10 +109,11 @@ impl Store {
     fn serve(&mut self, heard: component::Ask<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         assert!(self.new.is_empty(), "the store knows its files before it answers");
         let component::Ask { call, question } = heard;
+        let payload_bytes = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES).max(1);
         match question {
             Ask::Put { key, bytes } => self.put(call, key, &bytes, ctx)?,
-            Ask::Get { key, from, len } => self.get(call, &key, from, len, ctx)?,
-            Ask::List { after } => call.answer(self.list(after), ctx),
+            Ask::Get { key, from, len } => self.get(call, &key, from, len.min(payload_bytes as u64), ctx)?,
+            Ask::List { after } => call.answer(self.list(after, payload_bytes), ctx),
             Ask::Delete { keys } => self.delete(call, keys, ctx)?,
         }
         Ok(())
@@ -230,9 +235,15 @@ impl Store {
         Ok(())
     }
 
-    fn list(&self, after: String) -> Answer {
+    fn list(&self, after: String, payload_bytes: usize) -> Answer {
         let mut keys = self.objects.range((Bound::Excluded(after), Bound::Unbounded)).map(|(key, _)| key.clone());
-        let page: Vec<String> = keys.by_ref().take(self.config.list_keys).collect();
+        let mut bytes = 0;
+        let fits = |key: &String| {
+            bytes += key.len() + LENGTH_BYTES;
+            bytes <= payload_bytes
+        };
+        let fitting = keys.clone().take(self.config.list_keys).take_while(fits).count();
+        let page: Vec<String> = keys.by_ref().take(fitting.max(1)).collect();
         assert!(page.is_sorted(), "keys are listed in order");
         Answer::Keys { keys: page, more: keys.next().is_some() }
     }

@@ -4,6 +4,7 @@ use super::show::object;
 use super::{PutArgs, RestoreArgs, Which, connect};
 use crate::{Error, Progress, Snapshot, State};
 use client::cli::Failure;
+use dss::records::is_needed;
 use serde_json::json;
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
@@ -50,7 +51,7 @@ pub(super) async fn verify(args: &Which) -> Result<ExitCode, Failure> {
             Err(error @ Error::Unusable { .. }) => Some(error.to_string()),
             Err(error) => return Err(error.into()),
         };
-        unusable += usize::from(why.is_some());
+        unusable += usize::from(why.is_some() && is_needed(it, &all));
         let mut json = object(it);
         json["error"] = json!(why);
         let text = format!("{} {} {}", it.territory_id, it.snapshot_uuid, why.as_deref().unwrap_or("correct"));
