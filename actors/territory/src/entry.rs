@@ -59,7 +59,8 @@ impl Entry {
             }
             event => (Rounding::Down, event),
         };
-        let foreign = |why| Halt::new(format!("entry {lsn} of the log is not one of a territory: {why}"));
+        let remedy = if lsn == 1 { ": if the log has another user, set `territories` back" } else { "" };
+        let foreign = |why| Halt::new(format!("entry {lsn} of the log is not one of a territory: {why}{remedy}"));
         Ok(Entry { event: codec::decode(event).map_err(foreign)?, rounding })
     }
 
@@ -105,6 +106,17 @@ mod tests {
         let weights = |payload| replayed(payload).subgraphs[&0].graph.edges().map(|it| it.weight).collect::<Vec<_>>();
         assert_eq!(weights(VERSION_1), [1; 8]);
         assert_eq!(weights(VERSION_2), [2, 2, 2, 2, 2, 1, 1, 1]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn damaged_bytes_are_refused_or_survive_a_round_trip(at in 0..VERSION_2.len(), byte: u8, cut in 0..3_usize) {
+            let mut bytes = VERSION_2.to_vec();
+            bytes[at] = byte;
+            if let Ok(entry) = Entry::decode(1, &bytes[..bytes.len() - cut]) {
+                proptest::prop_assert_eq!(Entry::decode(1, &entry.encode()).unwrap(), entry);
+            }
+        }
     }
 
     #[test]

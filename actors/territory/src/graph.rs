@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A page with more edges is split.
-const PAGE_EDGES: usize = 256;
+pub(crate) const PAGE_EDGES: usize = 256;
 
 /// An edge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ pub enum Reply {
     Done(u64),
     /// The request came too late to know whether its change was made before. It was not made now.
     TooLate(u64),
-    /// The change has more than [`EDITS_MAX`](crate::event::EDITS_MAX) edits. It was not made.
+    /// The change has more than [`EDITS_MAX`](crate::event::EDITS_MAX) edits, or does not fit into a log entry. It was not made.
     TooLong,
     /// The policy allows no further synapse at that vertex.
     Refused,
@@ -260,7 +260,7 @@ component::question!(Relocate => Relocated = "territory.relocate/1");
 pub enum Relocated {
     /// It is there.
     Done,
-    /// Another operator is moving it elsewhere.
+    /// Another operator is moving it elsewhere, or there is no such territory.
     Taken,
     /// Another manager is the elected one.
     NotElected,

@@ -1,6 +1,6 @@
 //! The metrics of running hosts and managers.
 
-use component::metrics::{Role, count, last, level};
+use component::metrics::{Role, count, last, level, switch};
 use std::collections::BTreeSet;
 
 /// The metrics, by role.
@@ -20,6 +20,12 @@ pub const METRICS: &[Role] = &[
                 "territory_snapshots_lost",
                 "audits that found a snapshot missing or damaged",
                 &["dss.snapshot_lost"],
+            ),
+            switch(
+                "territory_under_replicated",
+                "whether a snapshot of its territory is unusable and not replaced yet",
+                &["dss.snapshot_lost", "dss.unusable"],
+                &["territory.snapshots_intact", "territory.gone"],
             ),
         ],
     },

@@ -8,6 +8,7 @@ use crate::manager::Manager;
 use crate::observer::Observer;
 use crate::shadow::Shadow;
 use crate::workload::appraiser::Appraiser;
+use crate::workload::check::Check;
 use crate::workload::client::{Client, Random};
 use crate::workload::gardener::Gardener;
 use crate::workload::operator::Operator;
@@ -43,5 +44,8 @@ component::roles! {
         "client"[clients = count(2, 0..=64, "clients")] => Client<Random>,
         "gardener"[gardeners = count(0, 0..=16, "gardeners, who want edges to grow between subgraphs")] => Gardener,
         "operator"[operators = count(1, 0..=16, "operators")] => Operator,
+    }
+    client "territory_check": "a command that waits until every territory is up, and reads the whole graph" only 1 node, {
+        "check" => Check,
     }
 }

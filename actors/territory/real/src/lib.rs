@@ -243,7 +243,9 @@ impl Graph {
             match asking.next().await? {
                 Relocated::Done => return Ok(()),
                 Relocated::Taken => {
-                    return Err(Error::Invalid("it is on its way to another territory: wait for that".to_owned()));
+                    let why =
+                        "it is on its way to another territory: wait for that; or `territories` excludes this one";
+                    return Err(Error::Invalid(why.to_owned()));
                 }
                 Relocated::NotElected => asking.elsewhere(None),
             }

@@ -6,7 +6,7 @@
 use super::{Host, Phase, Seat, name};
 use crate::event::Event;
 use component::Ctx;
-use contract::Duration;
+use contract::{Duration, mark};
 use dss::access::Reply;
 use dss::audit::{Audit, Finding};
 
@@ -24,6 +24,8 @@ pub(super) struct Auditor {
     pub owes_release: bool,
     /// An upload has failed, and the next one waits for the timer.
     pub is_backing_off: bool,
+    /// The last audit found every snapshot.
+    is_intact: bool,
 }
 
 impl Seat {
@@ -54,11 +56,15 @@ impl Seat {
         self.auditor.running = None;
         match finding {
             Finding::Intact { fallback } => {
+                if !std::mem::replace(&mut self.auditor.is_intact, true) {
+                    ctx.mark(mark!("territory.snapshots_intact", territory = self.duty.territory));
+                }
                 if std::mem::take(&mut self.auditor.owes_release) {
                     self.release(fallback, ctx);
                 }
             }
             Finding::Lost { committed } => {
+                self.auditor.is_intact = false;
                 let is_new = self.auditor.replace_after.replace(committed) != Some(committed);
                 if is_new && self.state.lsn <= committed {
                     // Commits only go forward, so an idle log needs another entry.

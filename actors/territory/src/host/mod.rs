@@ -7,6 +7,7 @@
 //!      +------- another order, or another host has the log now -----------------------------+
 //! ```
 
+mod applying;
 mod auditing;
 mod growing;
 mod moving;
@@ -14,10 +15,10 @@ mod reading;
 mod storing;
 
 use crate::entry::Entry;
-use crate::event::{Change, Event, Outage};
+use crate::event::{Event, Outage};
 use crate::fact::Fact;
-use crate::growth::Step;
 use crate::hubs::message::Barrier;
+use crate::limits::Limits;
 use crate::loading::Loading;
 use crate::locator::Locator;
 use crate::message::{self, Duty, Fetch, Inspect, Mandate, Mandated, Order, Read, Reply, Report, Request, Status};
@@ -26,7 +27,7 @@ use crate::planted::{Defect, Planted};
 use crate::policy::Rules;
 use crate::shadow::message::Reflect;
 use crate::shadow::mirror::Mirror;
-use crate::state::{Made, State, Subgraph};
+use crate::state::{State, Subgraph};
 use component::{Answer, Ask, Backoff, Call, Ctx, Service, To};
 use contract::{Duration, Halt, Time, codec, mark};
 use dss::access::{self, Access, Transfer};
@@ -36,8 +37,8 @@ use moving::{Copy, Pull};
 use rls::client::{self, Client};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storing::Capture;
 pub use storing::name;
+use storing::{Capture, Retained};
 
 /// Requests for subgraphs that are about to join; clients retry those that do not fit.
 const QUEUE: usize = 1_000;
@@ -109,6 +110,7 @@ pub struct Host {
     seat: Option<Seat>,
     /// What reaches the stores, while no territory uses it.
     access: Option<Access>,
+    retained: Option<Retained>,
 }
 
 /// A territory in a host.
@@ -155,6 +157,8 @@ struct Seat {
     /// How each host is asked: directly (0), or through which manager. After a silence, it is the next way.
     ways: BTreeMap<u32, usize>,
     fetch_backoff: Backoff,
+    /// The longest entry that it has copied from a source's log.
+    followed_bytes: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -177,7 +181,14 @@ impl Service for Host {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let access = Some(Access::new(&config.access, ctx));
-        Ok(Host { config: Arc::clone(config), incarnation: ctx.random(), heard: (0, 0), seat: None, access })
+        Ok(Host {
+            config: Arc::clone(config),
+            incarnation: ctx.random(),
+            heard: (0, 0),
+            seat: None,
+            access,
+            retained: None,
+        })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -194,7 +205,7 @@ impl Service for Host {
                 // The reader asks again.
                 if seat.is_up {
                     seat.mirror.read(ctx);
-                    call.answer(seat.read(question), ctx);
+                    call.answer(seat.read(question, Limits::of(ctx)), ctx);
                 }
             }
             Heard::Inspect(Ask { call, .. }) => {
@@ -218,13 +229,14 @@ impl Service for Host {
             Heard::Survey(Ask { call, question }) => {
                 // The observer asks again. A host that does not reach its log may have been replaced.
                 if seat.is_up && !seat.log.is_lost(ctx.now()) {
-                    call.answer(Some(seat.survey(&question)), ctx);
+                    call.answer(Some(seat.survey(&question, Limits::of(ctx))), ctx);
                 }
             }
             Heard::Fetch(ask) => seat.on_fetch(ask, ctx),
             Heard::Fetched(answer) => seat.on_fetched(answer, ctx),
             Heard::Log(answer) => {
-                if let Some(answer) = seat.on_tail(answer, ctx) {
+                if let Some(answer) = seat.on_tail(answer, ctx)? {
+                    seat.check_followed(&answer)?;
                     let events = seat.log.hear(answer, ctx);
                     if !seat.on_events(events, ctx)? {
                         self.leave(ctx);
@@ -234,11 +246,11 @@ impl Service for Host {
             }
             Heard::Service(answer) => {
                 let reply = seat.access.hear_service(answer, ctx);
-                seat.on_store(reply, ctx)?;
+                seat.on_store(reply, &mut self.retained, ctx)?;
             }
             Heard::Objects(answer) => {
                 let reply = seat.access.hear_objects(answer);
-                seat.on_store(reply, ctx)?;
+                seat.on_store(reply, &mut self.retained, ctx)?;
             }
         }
         seat.save(ctx);
@@ -333,6 +345,9 @@ impl Host {
             seat.pulls.values().for_each(|pull| pull.close(ctx));
             ctx.cancel_timer(());
             self.access = Some(seat.access);
+            if matches!(seat.phase, Phase::Replaying(_) | Phase::Complete) {
+                self.retained = Some(Retained { territory: seat.duty.territory, state: seat.state });
+            }
         }
     }
 }
@@ -367,6 +382,7 @@ impl Seat {
             pulls: BTreeMap::new(),
             ways: BTreeMap::new(),
             fetch_backoff: Backoff::default(),
+            followed_bytes: 0,
         }
     }
 
@@ -418,6 +434,7 @@ impl Seat {
         match (version, change) {
             (Some(version), None) => call.answer(Reply::Done(version), ctx),
             (Some(_), Some(change)) => match self.state.admit(change) {
+                Ok(change) if change.edits.len() > Limits::of(ctx).entry_edges() => call.answer(Reply::TooLong, ctx),
                 Ok(change) => {
                     self.mirror.write(subgraph, &change, ctx);
                     if self.calls.insert(change.id, call).is_none() {
@@ -473,7 +490,13 @@ impl Seat {
                 }
                 client::Event::Replaced | client::Event::Trimmed(_) => return Ok(false),
                 client::Event::TooLong(entry) => self.give_up(&entry, ctx)?,
-                client::Event::Refused(reply) => return Err(Halt::new(format!("there is no such log: {reply:?}"))),
+                client::Event::Refused(reply) => {
+                    let territory = self.duty.territory;
+                    return Err(Halt::new(format!(
+                        "there is no such log: {reply:?}: raise `logs` of the role `rls` above {territory}, \
+                         or set `territories` of the role `manager` back"
+                    )));
+                }
             }
         }
         Ok(true)
@@ -485,8 +508,7 @@ impl Seat {
             Ok(Event::Changed(_, change)) => self.calls.remove(&change.id),
             _ => None,
         };
-        let why = "an entry of a territory is too long for the log: raise `record_bytes` of the role `rls` to 64 KiB";
-        call.ok_or_else(|| Halt::new(why))?.answer(Reply::TooLong, ctx);
+        call.ok_or_else(|| too_long(entry.len()))?.answer(Reply::TooLong, ctx);
         Ok(())
     }
 
@@ -507,93 +529,12 @@ impl Seat {
         }
         self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
     }
+}
 
-    fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
-        ctx.mark(entry.mark(self.duty.territory, lsn));
-        let Entry { event, rounding } = entry;
-        let is_outage = matches!(event, Event::Recovered(_));
-        let arrived = if let Event::Arrived { subgraph, epoch, .. } = event { Some((subgraph, epoch)) } else { None };
-        let (mut changed, mut is_here) = (None, false);
-        match event {
-            Event::Changed(subgraph, change) => {
-                changed = Some(subgraph);
-                self.change(lsn, subgraph, change, ctx);
-            }
-            Event::Passed(id) => {
-                self.barriers.remove(&id).into_iter().for_each(|call| call.answer(Some(lsn), ctx));
-                self.state.apply(lsn, event, self.config.planted);
-            }
-            Event::Ruled(..) => {
-                self.state.apply(lsn, event, self.config.planted);
-                let (territory, epoch) = (self.duty.territory, self.state.policies.epoch());
-                ctx.state(Fact::Ruled { territory, lsn, epoch });
-            }
-            event => {
-                if let Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) = event {
-                    (changed, is_here) = (Some(subgraph), true);
-                }
-                self.apply_other(lsn, Entry { event, rounding }, ctx);
-            }
-        }
-        if !self.is_up {
-            return;
-        }
-        if is_outage {
-            self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
-        }
-        changed.into_iter().for_each(|subgraph| self.tell_state(subgraph, ctx));
-        if let Some(arrived) = arrived.filter(|it| matches!(self.pulls.get(it), Some(Pull::Appending))) {
-            self.pulls.remove(&arrived);
-            self.move_on(ctx);
-        }
-        if is_here {
-            std::mem::take(&mut self.queue).into_iter().for_each(|ask| self.on_request(ask, ctx));
-        }
-    }
-
-    /// Applies a change, and tells whoever waits for it what came of it.
-    fn change(&mut self, lsn: u64, subgraph: u32, mut change: Change, ctx: &mut Ctx<'_, Host>) {
-        if let (Some((_, Step::Reserve { most, .. })), true) = (&mut change.step, self.decides_anew()) {
-            let newest = self.duty.policies.iter().rev().find_map(|(_, text)| Rules::read(text).ok());
-            *most = newest.map_or(*most, |rules| rules.synapses);
-        }
-        let (id, step) = (change.id, change.step);
-        let before = self.state.subgraphs.get(&subgraph).map(|it| it.head.version);
-        let event = Event::Changed(subgraph, change);
-        let Some(made) = self.state.apply(lsn, event, self.config.planted) else { unreachable!("it was a change") };
-        if let Some((growth, step)) = step {
-            // A repeated one has been stated before.
-            let is_new = matches!(made, Made::Yes(version) if before != Some(version));
-            if is_new || !matches!(made, Made::Yes(_)) {
-                self.stepped(subgraph, growth, step, is_new, ctx);
-            }
-        }
-        let Some(call) = self.calls.remove(&id) else { return };
-        self.mirror.answered(id, ctx);
-        let holds =
-            |growth| self.state.subgraphs.get(&subgraph).is_some_and(|it| it.head.growing.held.contains_key(growth));
-        match made {
-            Made::Yes(_) if matches!(&step, Some((growth, Step::Reserve { .. })) if !holds(growth)) => {
-                call.answer(Reply::Refused, ctx);
-            }
-            Made::Yes(version) => {
-                ctx.state(Fact::Told { subgraph, id });
-                call.answer(Reply::Done(version), ctx);
-            }
-            Made::TooLate(version) => call.answer(Reply::TooLate(version), ctx),
-            Made::Elsewhere => call.answer(Reply::Elsewhere, ctx),
-        }
-    }
-
-    /// Whether defect P48 decides an old reservation by the newest policy.
-    fn decides_anew(&self) -> bool {
-        self.config.planted.has(Defect::P48) && matches!(self.phase, Phase::Replaying(_))
-    }
-
-    fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
-        let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
-        let (territory, lsn) = (self.duty.territory, self.state.lsn);
-        let (version, digest) = (found.head.version, found.graph.digest());
-        ctx.state(Fact::Holds { territory, lsn, subgraph, version, digest });
-    }
+/// The log refuses an entry that the territory cannot do without.
+fn too_long(bytes: usize) -> Halt {
+    let kib = bytes.div_ceil(1024).max(64);
+    Halt::new(format!(
+        "an entry of a territory is too long for the log: raise `record_bytes` of the role `rls` to {kib} KiB"
+    ))
 }

@@ -1,6 +1,7 @@
 //! Snapshots: the one that a host starts from, and those that it takes.
 
 use super::{Host, Phase, Seat};
+use crate::limits::Limits;
 use crate::loading::{Loaded, Loading};
 use crate::planted::Defect;
 use crate::state::State;
@@ -13,6 +14,14 @@ use rls::message::Holder;
 /// The name of a territory in the routing service and in the snapshot store.
 pub fn name(territory: u32) -> String {
     format!("territory-{territory}")
+}
+
+/// The state of the territory that a host served last, kept until it has loaded a snapshot. A manager's restart or a short
+/// partition takes a territory from its host, and if the store has just lost its disk, this is the only copy.
+#[derive(Clone, Debug)]
+pub(super) struct Retained {
+    pub territory: u32,
+    pub state: State,
 }
 
 /// A state that is being uploaded.
@@ -47,22 +56,31 @@ impl Seat {
     }
 
     /// Handles an answer of the routing service or the object store.
-    pub(super) fn on_store(&mut self, reply: Option<Reply>, ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
+    pub(super) fn on_store(
+        &mut self,
+        reply: Option<Reply>,
+        retained: &mut Option<Retained>,
+        ctx: &mut Ctx<'_, Host>,
+    ) -> Result<(), Halt> {
         let Some(reply) = reply else { return Ok(()) };
         if let Phase::Loading(Some(loading)) = &mut self.phase {
-            let lsn = match loading.hear(reply, &mut self.state, &mut self.access, ctx)? {
+            match loading.hear(reply, &mut self.state, &mut self.access, ctx)? {
                 None => return Ok(()),
-                Some(Loaded::Until(lsn)) => lsn,
+                Some(Loaded::Until(lsn)) => (self.covered, self.saved, *retained) = ([lsn; 2], lsn, None),
                 Some(Loaded::Failed) => {
-                    self.phase = Phase::Loading(None);
-                    ctx.set_timer_about((), self.config.again_after);
-                    return Ok(());
+                    let Some(Retained { state, .. }) = retained.take_if(|it| it.territory == self.duty.territory)
+                    else {
+                        self.phase = Phase::Loading(None);
+                        ctx.set_timer_about((), self.config.again_after);
+                        return Ok(());
+                    };
+                    ctx.mark(mark!("territory.resumed", lsn = state.lsn));
+                    self.state = state;
                 }
-            };
-            (self.covered, self.saved) = ([lsn; 2], lsn);
+            }
             self.phase = Phase::Replaying(loading.clone());
             self.steps.push(ctx.now());
-            let events = self.log.read_from(lsn + 1, ctx);
+            let events = self.log.read_from(self.state.lsn + 1, ctx);
             self.on_events(events, ctx)?;
         } else if let Some(upload) = &mut self.upload {
             match upload.hear(reply, &mut self.access, ctx) {
@@ -122,7 +140,8 @@ impl Seat {
         if is_first && self.config.planted.has(Defect::P21) {
             (state.lsn, state.outage) = self.began;
         }
-        let capture = Capture { name: name(self.duty.territory), state, part_pieces: self.config.part_pieces };
+        let part_pieces = self.config.part_pieces.min(state.pieces_within(Limits::of(ctx).payload_bytes()));
+        let capture = Capture { name: name(self.duty.territory), state, part_pieces };
         self.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
     }
 }

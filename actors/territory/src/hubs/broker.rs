@@ -3,6 +3,7 @@
 //! Everything that it keeps is in memory too. For more, use a real one.
 
 use crate::hubs::message::{Batch, Consume, Publish};
+use crate::limits::Limits;
 use component::{Ask, Call, Ctx, Service};
 use contract::{Blob, Halt, mark};
 use journal::{Failure, Log};
@@ -154,7 +155,9 @@ impl Broker {
         if question.from.is_some() && from >= it.next {
             return self.waiting.push((call, question));
         }
-        let records = it.records.iter().skip((from - start) as usize).take(LIMIT).cloned().collect();
+        let unread = it.records.iter().skip((from - start) as usize).take(LIMIT);
+        let fitting = Limits::of(ctx).batch_len(unread.clone().map(|record| record.len()));
+        let records = unread.take(fitting).cloned().collect();
         call.answer(Batch { from, records }, ctx);
     }
 }

@@ -15,6 +15,7 @@ use crate::fact::Fact;
 use crate::follower::{self, Follower};
 use crate::graph::Edge;
 use crate::hubs::message::{Barrier, Consume, Publish, Pulse, Record, What};
+use crate::limits::Limits;
 use crate::loading::Loaded;
 use crate::locator::HOST_TIMEOUT_MAX;
 use crate::planted::{Defect, Planted};
@@ -213,7 +214,8 @@ impl Egress {
         while !self.queue.is_empty() && (self.sending.is_empty() || planted.has(Defect::P43) && self.sending.len() < 4)
         {
             let (mut records, mut bytes, mut last) = (Vec::new(), 0, 0);
-            while records.len() < BATCH
+            let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|(_, record)| record.len()));
+            while records.len() < fitting
                 && bytes < BATCH_BYTES
                 && let Some((lsn, record)) = self.queue.pop_front()
             {

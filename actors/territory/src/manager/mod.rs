@@ -163,7 +163,7 @@ impl Service for Manager {
                 let is_leading = matches!(self.phase, Phase::Leading(..));
                 if !is_leading {
                     call.answer(Relocated::NotElected, ctx);
-                } else if *self.view.wanted.entry(subgraph).or_insert(to) == to {
+                } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
                     self.operators.insert(subgraph, call);
                 } else {
                     call.answer(Relocated::Taken, ctx);
@@ -217,7 +217,7 @@ impl Service for Manager {
             }
             Heard::Service(answer) => {
                 if let Some(ended) = self.service.hear(answer, ctx) {
-                    self.on_ended(ended, ctx);
+                    self.on_ended(ended, ctx)?;
                 }
             }
         }
@@ -252,12 +252,13 @@ impl Manager {
         self.phase = Phase::Standing(self.service.write(operation, 0, ctx));
     }
 
-    fn on_ended(&mut self, Ended { ticket, outcome, .. }: Ended, ctx: &mut Ctx<'_, Self>) {
+    fn on_ended(&mut self, Ended { ticket, outcome, .. }: Ended, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let answer = if let Outcome::Answered(answer) = outcome { Some(answer) } else { None };
         let is_lost = matches!(answer, Some(message::Answer::Refused(message::Refusal::NoLease)));
         if is_lost && !self.config.planted.has(Defect::P36) {
             (self.lease, self.phase) = (0, Phase::Standing(0));
-            return ctx.set_timer_about(Timer::Next, self.config.tell_every);
+            ctx.set_timer_about(Timer::Next, self.config.tell_every);
+            return Ok(());
         }
         match (&mut self.phase, answer) {
             (Phase::Standing(open), answer) if *open == ticket => match answer {
@@ -280,6 +281,7 @@ impl Manager {
                 if listing.take(page) {
                     self.view.learn(&listing.rows);
                     let token = *token;
+                    self.retire_territories()?;
                     self.lead(token, ctx);
                 } else {
                     *open = self.service.read(listing.next(), ctx);
@@ -287,7 +289,7 @@ impl Manager {
             }
             (Phase::Reading(_, open, _), _) if *open == ticket => self.stand(ctx),
             (Phase::Leading(token, open), answer) => {
-                let Some((_, record)) = open.take_if(|(open, _)| *open == ticket) else { return };
+                let Some((_, record)) = open.take_if(|(open, _)| *open == ticket) else { return Ok(()) };
                 match answer {
                     Some(message::Answer::Done { revision, done: Done::Transacted { held: true, .. } }) => {
                         let token = *token;
@@ -308,6 +310,19 @@ impl Manager {
             }
             _ => {}
         }
+        Ok(())
+    }
+
+    /// Forgets the territories beyond the setting, unless that would leave a subgraph without a host.
+    fn retire_territories(&mut self) -> Result<(), Halt> {
+        let (wanted, used) = (self.config.territories, self.view.territories_in_use());
+        if used > wanted {
+            return Err(Halt::new(format!(
+                "`territories` is {wanted}, but the graph uses {used}: set it back to {used}, and migrate the subgraphs first"
+            )));
+        }
+        self.view.posts.retain(|territory, _| *territory < wanted);
+        Ok(())
     }
 
     /// Reads all records, which former managers may have changed until now.

@@ -127,6 +127,14 @@ impl View {
         self.routes.last_key_value().map(|(last, _)| last + 1)
     }
 
+    /// How many territories it takes to include all that have a subgraph or take part in a migration.
+    pub(crate) fn territories_in_use(&self) -> u32 {
+        let routed = self.routes.values().filter_map(|route| number(&route.record.primary_territory_id));
+        let open = self.migrations.values().filter(|found| found.record.state != State::Committed);
+        let moving = open.filter_map(|found| ends(&found.record)).map(|(from, to)| from.max(to));
+        routed.chain(moving).max().map_or(0, |last| last.saturating_add(1))
+    }
+
     /// The host of a subgraph, by its index.
     pub fn host_of(&self, subgraph: u32) -> Option<u32> {
         let route = self.routes.get(&subgraph)?;

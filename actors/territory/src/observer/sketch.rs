@@ -82,6 +82,11 @@ pub fn least(level: u32) -> u64 {
 
 /// Sketches one of so many subgraphs.
 pub fn sketch(graph: &Graph, subgraphs: u32) -> Sketch {
+    sketch_within(graph, subgraphs, MOST)
+}
+
+/// Like [`sketch`], with at most so many vertices.
+pub(crate) fn sketch_within(graph: &Graph, subgraphs: u32, vertices: usize) -> Sketch {
     let mut parts = Parts::new(graph.edges().flat_map(|edge| [edge.from, edge.to]).collect());
     let mut weights = BTreeMap::<u32, u64>::new();
     for edge in graph.edges() {
@@ -89,7 +94,7 @@ pub fn sketch(graph: &Graph, subgraphs: u32) -> Sketch {
         *weights.entry(subgraph_of(edge.to, subgraphs)).or_default() += u64::from(edge.weight);
     }
     let count = |level| parts.vertices.iter().filter(|vertex| is_kept(**vertex, level)).count();
-    let level = (0..u64::BITS).find(|level| count(*level) <= MOST).unwrap_or(0);
+    let level = (0..u64::BITS).find(|level| count(*level) <= MOST.min(vertices)).unwrap_or(0);
     let mut groups = BTreeMap::<usize, Group>::new();
     let mut sources = graph.edges().map(|edge| edge.from).peekable();
     for vertex in parts.vertices.clone() {

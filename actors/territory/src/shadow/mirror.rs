@@ -1,6 +1,7 @@
 //! The host's part: it remembers its last requests for as long as a shadow asks for them.
 
 use crate::event::Change;
+use crate::limits::{EDGE_BYTES, Limits};
 use crate::shadow::message::{Reflect, Reflected};
 use component::{Call, Ctx, Service};
 use contract::Time;
@@ -8,6 +9,8 @@ use std::collections::BTreeMap;
 
 /// What a shadow does not fetch in time is lost, and the host stops to remember more until it is asked again.
 const MOST: usize = 1_000;
+/// An upper bound for the encoding of a request without its edits.
+const REQUEST_BYTES: usize = 80;
 
 /// Requests for a shadow.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +64,12 @@ impl Mirror {
         if !self.recent.is_empty()
             && let Some(call) = self.waiting.take()
         {
-            call.answer(Some(std::mem::take(&mut self.recent)), ctx);
+            let size = |request: &Reflected| match request {
+                Reflected::Write(_, change) => REQUEST_BYTES + change.edits.len() * EDGE_BYTES,
+                _ => REQUEST_BYTES,
+            };
+            let fitting = Limits::of(ctx).batch_len(self.recent.iter().map(size));
+            call.answer(Some(self.recent.drain(..fitting).collect()), ctx);
         }
     }
 }

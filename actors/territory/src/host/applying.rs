@@ -1,0 +1,104 @@
+//! Applies the log's entries, and replies to the clients that wait for them.
+
+use super::moving::Pull;
+use super::{Host, Phase, Seat};
+use crate::entry::Entry;
+use crate::event::{Change, Event};
+use crate::fact::Fact;
+use crate::growth::Step;
+use crate::message::Reply;
+use crate::planted::Defect;
+use crate::policy::Rules;
+use crate::state::Made;
+use component::Ctx;
+
+impl Seat {
+    pub(super) fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
+        ctx.mark(entry.mark(self.duty.territory, lsn));
+        let Entry { event, rounding } = entry;
+        let is_outage = matches!(event, Event::Recovered(_));
+        let arrived = if let Event::Arrived { subgraph, epoch, .. } = event { Some((subgraph, epoch)) } else { None };
+        let (mut changed, mut is_here) = (None, false);
+        match event {
+            Event::Changed(subgraph, change) => {
+                changed = Some(subgraph);
+                self.change(lsn, subgraph, change, ctx);
+            }
+            Event::Passed(id) => {
+                self.barriers.remove(&id).into_iter().for_each(|call| call.answer(Some(lsn), ctx));
+                self.state.apply(lsn, event, self.config.planted);
+            }
+            Event::Ruled(..) => {
+                self.state.apply(lsn, event, self.config.planted);
+                let (territory, epoch) = (self.duty.territory, self.state.policies.epoch());
+                ctx.state(Fact::Ruled { territory, lsn, epoch });
+            }
+            event => {
+                if let Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) = event {
+                    (changed, is_here) = (Some(subgraph), true);
+                }
+                self.apply_other(lsn, Entry { event, rounding }, ctx);
+            }
+        }
+        if !self.is_up {
+            return;
+        }
+        if is_outage {
+            self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
+        }
+        changed.into_iter().for_each(|subgraph| self.tell_state(subgraph, ctx));
+        if let Some(arrived) = arrived.filter(|it| matches!(self.pulls.get(it), Some(Pull::Appending))) {
+            self.pulls.remove(&arrived);
+            self.move_on(ctx);
+        }
+        if is_here {
+            std::mem::take(&mut self.queue).into_iter().for_each(|ask| self.on_request(ask, ctx));
+        }
+    }
+
+    /// Applies a change, and tells whoever waits for it what came of it.
+    fn change(&mut self, lsn: u64, subgraph: u32, mut change: Change, ctx: &mut Ctx<'_, Host>) {
+        if let (Some((_, Step::Reserve { most, .. })), true) = (&mut change.step, self.decides_anew()) {
+            let newest = self.duty.policies.iter().rev().find_map(|(_, text)| Rules::read(text).ok());
+            *most = newest.map_or(*most, |rules| rules.synapses);
+        }
+        let (id, step) = (change.id, change.step);
+        let before = self.state.subgraphs.get(&subgraph).map(|it| it.head.version);
+        let event = Event::Changed(subgraph, change);
+        let Some(made) = self.state.apply(lsn, event, self.config.planted) else { unreachable!("it was a change") };
+        if let Some((growth, step)) = step {
+            // A repeated one has been stated before.
+            let is_new = matches!(made, Made::Yes(version) if before != Some(version));
+            if is_new || !matches!(made, Made::Yes(_)) {
+                self.stepped(subgraph, growth, step, is_new, ctx);
+            }
+        }
+        let Some(call) = self.calls.remove(&id) else { return };
+        self.mirror.answered(id, ctx);
+        let holds =
+            |growth| self.state.subgraphs.get(&subgraph).is_some_and(|it| it.head.growing.held.contains_key(growth));
+        match made {
+            Made::Yes(_) if matches!(&step, Some((growth, Step::Reserve { .. })) if !holds(growth)) => {
+                call.answer(Reply::Refused, ctx);
+            }
+            Made::Yes(version) => {
+                ctx.state(Fact::Told { subgraph, id });
+                call.answer(Reply::Done(version), ctx);
+            }
+            Made::TooLate(version) => call.answer(Reply::TooLate(version), ctx),
+            Made::Elsewhere => call.answer(Reply::Elsewhere, ctx),
+        }
+    }
+
+    /// Whether defect P48 decides an old reservation by the newest policy.
+    fn decides_anew(&self) -> bool {
+        self.config.planted.has(Defect::P48) && matches!(self.phase, Phase::Replaying(_))
+    }
+
+    pub(super) fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
+        let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
+        let (territory, lsn) = (self.duty.territory, self.state.lsn);
+        let (version, digest) = (found.head.version, found.graph.digest());
+        ctx.state(Fact::Holds { territory, lsn, subgraph, version, digest });
+    }
+}
