@@ -8,7 +8,7 @@ use super::{Member, Phase};
 use crate::raft::{Change, Configuration, MemberId, NotTaken};
 use crate::rcs::limits::ITEM_BYTES;
 use component::{Call, Ctx};
-use contract::{Blob, Halt, Time};
+use contract::{Blob, Halt, Time, mark};
 use serde::{Deserialize, Serialize};
 
 /// Requests.
@@ -20,7 +20,7 @@ pub enum Ask {
     AddLearner(MemberId),
     /// Promote this learner to voter; refused until it has caught up.
     Promote(MemberId),
-    /// Remove this voter or learner.
+    /// Remove this voter or learner; refused unless a majority of the other voters answers.
     Remove(MemberId),
     /// Transfer leadership to this voter.
     Transfer(MemberId),
@@ -102,6 +102,11 @@ impl Serving {
             Ask::Lease(number) => return Ok(Answer::Lease(self.lease_status(number, ctx.now()))),
             Ask::AddLearner(member) => Change::AddLearner(member),
             Ask::Promote(member) => Change::Promote(member),
+            Ask::Remove(member) if self.is_needed(member, ctx.now()) => {
+                ctx.mark(mark!("member.removal_refused"));
+                let why = "no majority of the other voters answers: start or remove the silent ones first";
+                return Ok(Answer::Refused(why.to_owned()));
+            }
             Ask::Remove(member) => Change::Remove(member),
             Ask::Transfer(member) => {
                 let done = self.io(ctx, |core, io| core.transfer(member, io))?;
@@ -110,6 +115,14 @@ impl Serving {
         };
         let done = self.io(ctx, |core, io| core.change(change, io))?;
         Ok(self.told(done.map(drop)))
+    }
+
+    /// Whether this leader would have no majority without that voter, so that the removal could not even be undone.
+    fn is_needed(&self, member: MemberId, now: Time) -> bool {
+        let core = &self.core;
+        let mut rest = core.configuration().clone();
+        let answers = |voter: &&MemberId| **voter == core.me() || core.hears_slot(voter.slot, now);
+        core.leads() && rest.voters.remove(&member) && rest.voters.iter().filter(answers).count() < rest.majority()
     }
 
     fn lease_status(&self, number: u64, now: Time) -> Option<LeaseStatus> {

@@ -120,12 +120,15 @@ impl Founders {
 }
 
 impl Member {
-    /// Sends hellos to all others until this member is in the configuration.
+    /// Sends hellos to all others until this member is in the configuration and hears a leader.
     pub(super) fn say_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
         for slot in (0..self.config.peers.len() as u32).filter(|slot| *slot != self.config.me) {
             let hello = match &self.phase {
                 Phase::Founding(founders) => founders.hello(slot),
-                Phase::Serving(serving) if !serving.is_member() => serving.hello(0),
+                // A member that was replaced while it was away is not told, and only notices the silence.
+                Phase::Serving(serving) if !serving.is_member() || !serving.core.hears_leader(ctx.now()) => {
+                    serving.hello(0)
+                }
                 _ => {
                     // This replica may be removed later, and must then introduce itself again.
                     ctx.set_timer(Timer::Hello, self.config.tuning.longest_election() * 4);

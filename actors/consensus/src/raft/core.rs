@@ -231,7 +231,7 @@ impl Raft {
     }
 
     /// Whether this member leads, or heard a leader too recently to vote for another one.
-    pub(super) fn hears_leader(&self, now: Time) -> bool {
+    pub(crate) fn hears_leader(&self, now: Time) -> bool {
         matches!(self.role, Role::Leader(_)) || now < self.heard + self.tuning.election
     }
 

@@ -213,6 +213,13 @@ impl Raft {
         }
     }
 
+    /// Whether this member leads, and the member in `slot` has answered within an election timeout.
+    pub(crate) fn hears_slot(&self, slot: u32, now: Time) -> bool {
+        let Role::Leader(leadership) = &self.role else { return false };
+        let patience = self.tuning.longest_election();
+        leadership.progress.iter().any(|(member, progress)| member.slot == slot && progress.is_there(now, patience))
+    }
+
     fn progress_of(&mut self, member: MemberId) -> Option<(&mut Progress, u64)> {
         let Role::Leader(leadership) = &mut self.role else { return None };
         let round = leadership.round;

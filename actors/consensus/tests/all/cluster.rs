@@ -95,10 +95,11 @@ fn stormy_clusters_pass_the_examination() {
 }
 
 /// Marks of rare code paths.
-const RARE: [&str; 19] = [
+const RARE: [&str; 20] = [
     "member.began_anew",
     "member.busy",
     "member.promoted",
+    "member.removal_refused",
     "raft.conflict",
     "raft.handed_over",
     "raft.leader_removed",
