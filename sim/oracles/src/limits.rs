@@ -1,14 +1,20 @@
-//! Limits: no process sends a message that a real host would drop for its size. Every retry would fail in the same way.
+//! Limits: no message is dropped for its size, and no process halts for that of a log entry. Every retry would fail in
+//! the same way.
 
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
+
+/// What `journal::Failure::TooLong` says.
+const ENTRY_TOO_LONG: &str = "an entry is too long for the log";
 
 component::facts! {
     /// What hosts report.
     pub enum Fact {
         /// A message was too large to send. `why` begins with its protocol.
         Unsendable { to: u32, why: String } = "system.unsendable",
+        /// A process has ended; if it halted, the mark says `why`.
+        Exit {} = "system.exit",
     }
 }
 
@@ -19,13 +25,26 @@ pub struct Limits;
 impl Judge for Limits {
     type Fact = Fact;
     const NAME: &'static str = "limits";
-    const ABOUT: &'static str = "no message is too large for a real host; always on";
+    const ABOUT: &'static str = "no message or log entry is too large for a real host; always on";
     const INVARIANTS: &'static [&'static str] = &["SIZE", Violation::MARKS];
 
-    fn see(&mut self, Fact::Unsendable { to, why }: Fact, seen: &Observed) -> Result<(), Violation> {
-        let protocol = why.split(':').next().unwrap_or_default();
-        let facts = format!("a message from process {} to process {to} was dropped: {why}", seen.process.0);
-        Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        let process = seen.process.0;
+        match fact {
+            Fact::Unsendable { to, why } => {
+                let protocol = why.split(':').next().unwrap_or_default();
+                let facts = format!("a message from process {process} to process {to} was dropped: {why}");
+                Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
+            }
+            Fact::Exit {} => match seen.mark.text("why").filter(|why| why.contains(ENTRY_TOO_LONG)) {
+                Some(why) => Err(Self::broken("SIZE", ENTRY_TOO_LONG, format!("process {process} halted: {why}"))),
+                None => Ok(()),
+            },
+        }
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        matches!(fact, Fact::Unsendable { .. })
     }
 }
 

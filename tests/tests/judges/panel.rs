@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 40] = [
+const NAMES: [&str; 41] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -32,6 +32,7 @@ const NAMES: [&str; 40] = [
     "streams",
     "audits",
     "names",
+    "limits",
     "leadership",
     "agreement",
     "durability",
@@ -290,7 +291,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     }
     (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
     assert_eq!(facts, 520_003);
-    let of_records = ["custody", "exactly_once", "outbound", "confirmed", "bounded_growth"];
+    let of_records = ["custody", "exactly_once", "outbound", "confirmed", "revisions", "limits", "bounded_growth"];
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle, of_records, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));

@@ -189,6 +189,12 @@ fn an_oversized_message_fails_the_run_whichever_oracles_are_named() {
 }
 
 #[test]
+fn so_does_a_halt_for_an_oversized_log_entry() {
+    let verdict = Run::of(&format!("{BASE}knobs.store.entry = \"1MiB\"")).verdict;
+    assert_eq!(verdict.signature.unwrap(), "limits/SIZE: an entry is too long for the log");
+}
+
+#[test]
 fn mailboxes_and_open_files_are_bounded() {
     let pause = r#"fault = [{ kind = "pause", target = "store-0", at = "2ms", lasts = "9s" }]"#;
     assert!(!Run::passing(pause).verdict.coverage.contains_key("system.overflow"));

@@ -21,6 +21,7 @@ config! {
         warm_up: Duration = millis(700, 1..=1_000_000, "time until it is ready"),
         shards: u64 = count(1, 1..=9, "refused above 4"),
         cache: u64 = count(1, 1..=9, "panics above 4, on stored data"),
+        entry: usize = bytes(0, 0..=2 << 20, "of an entry that it logs at the start"),
         files: usize = count(0, 0..=1_000, "files that it keeps open"),
     }
 }
@@ -37,6 +38,9 @@ impl Service for Store {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         if config.shards > 4 {
             return Err(Halt::new("set `shards` back to 1"));
+        }
+        if config.entry > 0 {
+            Log::open("store.log", ctx, |_: String| {})?.append(&"x".repeat(config.entry), ctx)?;
         }
         let mut disk = ctx.disk();
         let file = disk.open("starts", Open::Create)?;
