@@ -38,7 +38,7 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 pub enum Done {
     /// A request was served.
     Served(Addr<Answered<Request>>, Answered<Request>),
-    /// S2 could not be used.
+    /// S2 could not be used, or is set to delete records.
     Failed(String),
 }
 message!(Done = "rls.done/1");
@@ -93,6 +93,9 @@ async fn serve(Config { url, logs, door }: Config, mut waiting: Receiver<Asked<R
         }
         tokio::time::sleep(PAUSE).await;
     };
+    for warning in streams.retention_warnings().await {
+        _ = door.put(Done::Failed(warning));
+    }
     while let Some(Asked { id, reply_to, question }) = waiting.recv().await {
         let (streams, door) = (streams.clone(), door.clone());
         tokio::spawn(async move {

@@ -7,14 +7,17 @@
 //!
 //! Whoever writes says where the stream must end. So a former owner writes nothing more, and neither does a write that was
 //! given up and arrives late.
+//!
+//! New streams keep their records for ever, and existing ones keep their configuration. So items may have expired. S2 skips
+//! those without an error, and only the sequence numbers of the others show it.
 
 use contract::codec;
 use rls::message::{Action, Batch, Claim, Record, Reply, Request, Status};
-use rls::producers::Producers;
-use s2_sdk::error::{AppendError, ReadError};
+use rls::producers::{PRODUCERS_MAX, Producers};
+use s2_sdk::error::{AppendError, ErrorCode, ReadError, RequestError};
 use s2_sdk::types::{
-    AppendInput, AppendRecord, AppendRecordBatch, BasinName, EnsureBasinInput, EnsureStreamInput, ReadFrom, ReadInput,
-    ReadLimits, ReadStart, ReadStop, S2Config, S2Endpoints, StreamName,
+    AppendInput, AppendRecord, AppendRecordBatch, BasinName, CreateBasinInput, CreateStreamInput, ReadFrom, ReadInput,
+    ReadLimits, ReadStart, ReadStop, RetentionPolicy, S2Config, S2Endpoints, StreamConfig, StreamName,
 };
 use s2_sdk::{S2, S2Basin, S2Stream};
 use serde::{Deserialize, Serialize};
@@ -27,6 +30,10 @@ use tokio::time::{Instant, sleep};
 const PAGE: (usize, usize) = (500, 256 << 10);
 /// How long a read waits for its first record, and how often it looks.
 const WAIT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(10));
+
+/// Why a log cannot be opened without its last item.
+const EXPIRED: &str = "the last record of the stream has expired, so the log's next LSN is unknown: \
+                       delete the stream to start an empty log";
 
 /// An item of a stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +55,21 @@ enum Content {
         producers: Producers,
     },
     Record(Record),
+}
+
+/// Consecutive items of a stream; at least one.
+struct Page {
+    /// The sequence number of the first.
+    place: u64,
+    items: Vec<Item>,
+}
+
+impl Page {
+    /// The LSN of the first record from here on.
+    fn lsn(&self) -> u64 {
+        let Item { epoch, content, .. } = &self.items[0];
+        (self.place + 1 + u64::from(matches!(content, Content::Opened { .. }))).saturating_sub(*epoch)
+    }
 }
 
 /// A log that this program may write.
@@ -89,10 +111,30 @@ impl Streams {
     pub async fn connect(url: &str, logs: u32) -> Result<Streams, String> {
         let basin = basin(url).await?;
         for log in 0..logs {
-            let made = basin.ensure_stream(EnsureStreamInput::new(stream_name(log))).await;
-            made.map_err(|error| format!("{url}: {error}"))?;
+            let config = StreamConfig::new().with_retention_policy(RetentionPolicy::Infinite);
+            let made = basin.create_stream(CreateStreamInput::new(stream_name(log)).with_config(config)).await;
+            or_exists(made).map_err(|error| format!("{url}: {error}"))?;
         }
         Ok(Streams { basin, logs: (0..logs).map(|_| Mutex::default()).collect() })
+    }
+
+    /// A warning for each stream whose records expire, or whose configuration cannot be read.
+    pub async fn retention_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for name in (0..self.logs.len() as u32).map(stream_name) {
+            let age = match self.basin.get_stream_config(name.clone()).await.map(|config| config.retention_policy) {
+                Ok(Some(RetentionPolicy::Infinite)) => continue,
+                Ok(Some(RetentionPolicy::Age(seconds))) => format!("{seconds} s"),
+                Ok(None) => "7 days".to_owned(),
+                Err(error) => {
+                    warnings.push(format!("the retention of stream {name} is unknown: {error}"));
+                    continue;
+                }
+            };
+            warnings
+                .push(format!("stream {name} deletes records after {age}, needed or not: make its retention infinite"));
+        }
+        warnings
     }
 
     /// Answers a request; `None` if it makes no sense, or came too early.
@@ -118,9 +160,16 @@ impl Streams {
                     return Ok(reply);
                 }
             },
-            // S2 deletes old records by the age that the stream's configuration states.
+            // Nothing is freed: S2 records a trim in the stream, which would shift all later LSNs.
             Action::Release { .. } => Reply::Released,
-            Action::Status => Reply::Status(self.status(state.as_ref())),
+            Action::Status => {
+                let mut status = self.status(state.as_ref());
+                drop(state);
+                if status.open {
+                    status.start = page(&stream, 0, 1).await?.map_or(status.next, |page| page.lsn());
+                }
+                Reply::Status(status)
+            }
             Action::Read { .. } => unreachable!("reads do not wait for writes"),
         }))
     }
@@ -129,7 +178,7 @@ impl Streams {
         let logs = self.logs.len() as u32;
         let Some(open) = open else { return Status { logs, ..Status::default() } };
         let (epoch, owner, next) = (open.epoch, open.owner, open.next());
-        Status { logs, open: true, epoch, owner, start: 1, next, ..Status::default() }
+        Status { logs, open: true, epoch, owner, next, ..Status::default() }
     }
 }
 
@@ -141,8 +190,16 @@ pub async fn basin(url: &str) -> Result<S2Basin, String> {
     let (endpoints, name) = address(url)?;
     let failed = |error| format!("{url}: {error}");
     let s2 = S2::new(S2Config::new("unused").with_endpoints(endpoints)).map_err(failed)?;
-    s2.ensure_basin(EnsureBasinInput::new(name.clone())).await.map_err(failed)?;
+    or_exists(s2.create_basin(CreateBasinInput::new(name.clone())).await).map_err(failed)?;
     Ok(s2.basin(name))
+}
+
+/// Accepts that a basin or stream exists already. S2's "ensure" calls would overwrite its configuration instead.
+fn or_exists<T>(created: Result<T, RequestError>) -> Result<(), RequestError> {
+    match created {
+        Err(RequestError::Server(error)) if error.known_code() == Some(ErrorCode::ResourceAlreadyExists) => Ok(()),
+        created => created.map(drop),
+    }
 }
 
 /// Reads an address.
@@ -175,15 +232,23 @@ async fn open(stream: &S2Stream, state: &mut Option<Open>, id: u64, claim: Claim
     if let Some(open) = state.as_ref().filter(|open| open.by == id || claim == Claim::Reader) {
         return Ok(opened(open));
     }
-    *state = None;
     loop {
-        let mut open = last(stream).await?;
+        let end = stream.check_tail().await.map_err(|error| error.to_string())?.seq_num;
+        // What this process remembers outlasts expired items.
+        *state = state.take().filter(|open| open.tail == end);
+        let mut open = match state {
+            Some(open) => open.clone(),
+            None => last(stream, end, claim).await?,
+        };
         match claim.grant((open.owner, open.since), open.epoch + 1) {
             Some(granted) => (open.owner, open.since) = granted,
             None => return Ok(Reply::Replaced { epoch: open.epoch }),
         }
         (open.by, open.epoch, open.begun) = (id, open.epoch + 1, open.tail);
         let Open { owner, since, .. } = open;
+        // The table must fit into a read.
+        open.producers.forget(PRODUCERS_MAX);
+        *state = None;
         let content = Content::Opened { owner, since, producers: open.producers.clone() };
         if write(stream, &mut open, vec![content]).await? {
             return Ok(opened(state.insert(open)));
@@ -192,19 +257,24 @@ async fn open(stream: &S2Stream, state: &mut Option<Open>, id: u64, claim: Claim
     }
 }
 
-/// How the log is now, according to its last epoch.
-async fn last(stream: &S2Stream) -> Result<Open, Failure> {
+/// The state of a log whose stream ends at `end`, according to what is left of its last epoch.
+async fn last(stream: &S2Stream, end: u64, claim: Claim) -> Result<Open, Failure> {
     let nobody = Open { by: 0, epoch: 0, begun: 0, owner: 0, since: 0, tail: 0, producers: Producers::default() };
-    let end = stream.check_tail().await.map_err(|error| error.to_string())?.seq_num;
     let Some(before) = end.checked_sub(1) else { return Ok(nobody) };
-    let items = items(stream, before, 1).await?;
-    let Some(Item { epoch, begun, .. }) = items.first() else { return Err("the last record is gone".to_owned()) };
-    let mut open = Open { epoch: *epoch, begun: *begun, tail: *begun, ..nobody };
+    let Item { epoch, begun, .. } = page(stream, before, 1).await?.ok_or(EXPIRED)?.items[0];
+    // The item that names the owner may have expired. Whoever had the log in this very epoch is still its owner.
+    let owner = match claim {
+        Claim::Again { owner, epoch: last } if last == epoch => owner,
+        _ => 0,
+    };
+    let mut open = Open { epoch, begun, owner, since: epoch, tail: begun, ..nobody };
     while open.tail < end {
-        for item in self::items(stream, open.tail, PAGE.0).await? {
+        let Page { place, items } = page(stream, open.tail, PAGE.0).await?.ok_or(EXPIRED)?;
+        open.tail = place;
+        for item in items {
             match item.content {
                 // Somebody else has it by now. Whoever writes next learns that.
-                Content::Opened { .. } if item.epoch != open.epoch => return Ok(open),
+                _ if item.epoch != open.epoch => return Ok(open),
                 Content::Opened { owner, since, producers } => {
                     (open.owner, open.since, open.producers) = (owner, since, producers);
                 }
@@ -271,12 +341,12 @@ async fn write(stream: &S2Stream, open: &mut Open, contents: Vec<Content>) -> Re
 /// Returns records from an LSN on, or none if there are none for a while.
 async fn read(stream: &S2Stream, state: &Mutex<Option<Open>>, from: u64, limit: u64) -> Result<Reply, Failure> {
     let began = Instant::now();
-    let epoch = loop {
+    let (epoch, next) = loop {
         let Some((epoch, next)) = state.lock().await.as_ref().map(|open| (open.epoch, open.next())) else {
             return Ok(Reply::NotOpen);
         };
         if from < next {
-            break epoch;
+            break (epoch, next);
         }
         if began.elapsed() > WAIT.0 {
             let mut state = state.lock().await;
@@ -290,29 +360,38 @@ async fn read(stream: &S2Stream, state: &Mutex<Option<Open>>, from: u64, limit: 
     // It is there if no epoch has begun since. If one has, what is found there says how many had begun before it.
     let mut place = from - 1 + epoch;
     loop {
-        let items = items(stream, place, PAGE.0.min(limit as usize)).await?;
-        let Some(first) = items.first() else { return Err("a committed record is gone".to_owned()) };
-        let begun = first.epoch - u64::from(matches!(first.content, Content::Opened { .. }));
-        if from - 1 + begun == place {
+        let Some(page) = page(stream, place, PAGE.0.min(limit as usize)).await? else {
+            return Ok(Reply::Trimmed { start: next });
+        };
+        let start = page.lsn();
+        let ahead = start.checked_sub(from).ok_or("the stream holds items of another log")?;
+        if ahead == 0 {
             let record = |item: Item| if let Content::Record(record) = item.content { Some(record) } else { None };
-            return Ok(Reply::Rows { from, records: items.into_iter().filter_map(record).collect() });
+            return Ok(Reply::Rows { from, records: page.items.into_iter().filter_map(record).collect() });
         }
-        assert!(from - 1 + begun < place, "epochs only begin");
-        place = from - 1 + begun;
+        match page.place.checked_sub(ahead) {
+            Some(earlier) if earlier < place => place = earlier,
+            _ => return Ok(Reply::Trimmed { start }),
+        }
     }
 }
 
-/// Some items from a place on.
-async fn items(stream: &S2Stream, from: u64, most: usize) -> Result<Vec<Item>, Failure> {
+/// The first items that are left from a place on, up to the next gap.
+async fn page(stream: &S2Stream, from: u64, most: usize) -> Result<Option<Page>, Failure> {
     let limits = ReadLimits::new().with_count(most.max(1)).with_bytes(2 * PAGE.1);
     let start = ReadStart::new().with_from(ReadFrom::SeqNum(from));
     let input = ReadInput::new().with_start(start).with_stop(ReadStop::new().with_limits(limits));
     match stream.read(input).await {
         Ok(batch) => {
-            let decode = |record: &s2_sdk::types::SequencedRecord| codec::decode(&record.body);
-            batch.records.iter().map(decode).collect::<Result<_, _>>().map_err(|error| error.to_string())
+            let Some(place) = batch.records.first().map(|record| record.seq_num) else { return Ok(None) };
+            let consecutive = (place..).zip(&batch.records).take_while(|(place, record)| record.seq_num == *place);
+            let items = consecutive.map(|(place, record)| {
+                let item = codec::decode(&record.body).ok().filter(|_| !record.is_command_record());
+                item.ok_or_else(|| format!("record {place} of the stream was not written by a log"))
+            });
+            Ok(Some(Page { place, items: items.collect::<Result<_, _>>()? }))
         }
-        Err(ReadError::ReadUnwritten(_)) => Ok(Vec::new()),
+        Err(ReadError::ReadUnwritten(_)) => Ok(None),
         Err(error) => Err(error.to_string()),
     }
 }
