@@ -216,3 +216,19 @@ fn threads_without_a_runtime_have_the_same_client() {
         assert_eq!(&*done.join().unwrap()[0].payload, b"hello");
     });
 }
+
+#[test]
+fn trimming_beyond_the_end_spares_later_records() {
+    in_system(async {
+        let rig = system(&[("ledger_records", 4)]);
+        let log = Log::new(&rig.cluster(), 0).unwrap();
+        let owner = log.open().await.unwrap();
+        for holder in Holder::ALL {
+            log.release(holder, 1_000_000).await.unwrap();
+        }
+        for _ in 0..14 {
+            owner.append("needed").await.unwrap();
+        }
+        assert_eq!(all(&log).await.len(), 14);
+    });
+}

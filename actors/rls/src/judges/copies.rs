@@ -202,7 +202,7 @@ impl Judge for Copies {
             let open = degraded.chain(acked.map(|lsn| (last.ledger, lsn)));
             let mut due = ended.flat_map(|part| records(std::slice::from_ref(part))).chain(open);
             let (ledger, lsn) = due.find(|record| self.count(record) < copies)?;
-            Some(format!("LSN {lsn} of ledger {ledger:?} has {} of {copies} copies", self.count(&(ledger, lsn))))
+            Some(format!("LSN {lsn} of ledger {ledger:?} has less than {copies} copies"))
         })
     }
 

@@ -6,7 +6,7 @@ use kit::Rig;
 const REQUESTS: u64 = 100;
 
 /// Three replicas of the routing service, which stay healthy, then four bookies and two servers.
-fn rig() -> Rig {
+pub fn rig() -> Rig {
     Rig {
         roles: [consensus::roles(), rls::roles()].concat(),
         counts: vec![("rcs", 3), ("bookie", 4), ("rls", 2), ("rls_client", 1)],

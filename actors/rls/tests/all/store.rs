@@ -191,3 +191,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn compaction_does_not_join_large_groups_into_one_that_is_too_long() {
+    let mut disk = FakeDisk::default();
+    let (mut store, _) = open(5, &mut disk);
+    let record = Record { producer: 7, number: 1, payload: vec![1; 180 << 10].into() };
+    let large = |lsn| Item::Record { ledger: ledger(1), lsn, confirmed: lsn, record: record.clone() };
+    write(&mut store, &mut disk, &[1, 2].map(large));
+    write(&mut store, &mut disk, &[3, 4, 5, 6].map(large));
+    write(&mut store, &mut disk, &vec![Item::Rest; 64]);
+    assert_eq!(store.compact(&mut Disk::new(&mut disk)), Ok(true));
+    assert_eq!(restart(6, &mut disk).0.stretches(), [stretch(1, 1, 7)]);
+}

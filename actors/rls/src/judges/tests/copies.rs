@@ -1,12 +1,10 @@
 //! Histories of bookies.
 
-use crate::judges::copies::Copies;
-use crate::judges::operator::Operated;
-use component::judge;
+use super::kind;
 use component::trial::check;
 
 fn copies(story: &str) {
-    check(judge::<Operated<Copies>>(), story);
+    check(kind("copies"), story);
 }
 
 #[test]
@@ -87,7 +85,7 @@ fn acknowledged_records_need_all_copies_unless_a_restore_undoes_them() {
         log operator.backed_up
         bookie1 rls.kept disk=1 has=[[0 1 0 2 3]]
         host rls.acked log=0 epoch=1 lsn=2
-        pending has 1 of 2 copies
+        pending LSN 2
         log operator.restored
         bookie1#2 rls.found disk=1 has=[[0 1 0 1 2]]
         pending nothing

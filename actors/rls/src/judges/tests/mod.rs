@@ -2,3 +2,8 @@
 
 mod copies;
 mod territory_log;
+
+/// The oracle that scenarios get under this name.
+fn kind(name: &str) -> component::oracle::OracleKind {
+    super::judges().into_iter().find(|kind| kind.name == name).unwrap()
+}

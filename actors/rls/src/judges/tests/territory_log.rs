@@ -1,12 +1,10 @@
 //! Histories of territories' logs.
 
-use crate::judges::operator::Operated;
-use crate::judges::territory_log::TerritoryLog;
-use component::judge;
+use super::kind;
 use component::trial::check;
 
 fn log(story: &str) {
-    check(judge::<Operated<TerritoryLog>>(), story);
+    check(kind("territory_log"), story);
 }
 
 #[test]
