@@ -1,3 +1,5 @@
+//! Backups and restores of two small node folders, with damage and interruptions.
+
 use super::restore::last_restore;
 use super::*;
 use crate::folder::{Folder, FolderError, RESTORING};
