@@ -123,7 +123,7 @@ impl World {
         for (path, bytes) in files {
             match bytes {
                 Some(bytes) => {
-                    disk.open(path, Open::Create, doer).and_then(|(ino, _)| disk.write(ino, 0, bytes, doer))?
+                    disk.open(path, Open::Create, doer).and_then(|(ino, _)| disk.write(ino, 0, bytes, doer))?;
                 }
                 None => disk.mkdir(path, doer)?,
             }
