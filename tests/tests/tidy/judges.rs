@@ -18,7 +18,9 @@ fn judges(file: &TextFile) -> Vec<&str> {
 
 /// Whether this is a test in which that judge, selected by type or name, must reject something.
 fn rejects(file: &TextFile, judge: &str, name: &str) -> bool {
-    let of_it = [format!("judge::<{judge}>"), format!("kind(\"{name}\")")];
+    // An oracle that wraps others is built by a function of its own name.
+    let wrapper = format!("check({}::<", judge.to_lowercase());
+    let of_it = [format!("judge::<{judge}>"), format!("kind(\"{name}\")"), wrapper];
     file.path.contains("/tests/") && file.text.contains("<- ") && of_it.iter().any(|it| file.text.contains(it))
 }
 

@@ -1,4 +1,4 @@
-//! Histories with a backup and a restore.
+//! Histories with a backup and a restore, for `Rewinding` around the oracle `territories`.
 
 use crate::judges::rewind::rewinding;
 use crate::judges::territories::Territories;
