@@ -152,6 +152,18 @@ fn a_request_is_reduced_its_answer_streams_and_the_ledger_proves_it() {
 }
 
 #[test]
+fn headers_that_connection_names_end_at_the_gateway() {
+    let site = Site::new("outbound-hops", &ONE, "headers = ['x-hop', 'x-end']");
+    let (gateway, headers) = (site.gateway(&ONE), "connection: te, X-Hop\r\nx-hop: 1\r\nx-end: 2\r\n");
+    let mut reply = gateway.post("/model", headers, "text");
+    let (request, mut stream) = site.next();
+    write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n{headers}\r\n").unwrap();
+    for head in [request, until(&mut reply, "\r\n\r\n")] {
+        assert_eq!([header(&head, "x-hop"), header(&head, "x-end")], ["", "2"]);
+    }
+}
+
+#[test]
 fn nothing_finds_a_way_around_the_policy() {
     let site =
         Site::new("outbound-refusals", &ONE, "purposes = ['unnamed']\n[destinations.gone]\nurl = 'http://127.0.0.1:1'");
@@ -169,6 +181,9 @@ fn nothing_finds_a_way_around_the_policy() {
             "{path} {headers}"
         );
     }
+    let mut waiting = TcpStream::connect(gateway.port.address()).unwrap();
+    waiting.write_all(b"POST /model HTTP/1.1\r\ncontent-length: 100000000\r\nexpect: 100-continue\r\n\r\n").unwrap();
+    assert!(until(&mut BufReader::new(waiting), "\r\n").contains(" 413 "));
     // Longer than a message between nodes may be.
     let large = "many words ".repeat(200_000);
     let mut answer = gateway.post("/model", "", &large);

@@ -17,17 +17,23 @@
 
 pub mod boundary;
 pub mod chunks;
+mod content;
 pub mod cost;
+mod cursor;
 pub mod evidence;
 mod json;
 pub mod judge;
 pub mod message;
+mod multipart;
+pub mod opaque;
 mod patterns;
 pub mod policy;
 pub mod purse;
 pub mod reduction;
 pub mod reply;
 pub mod request;
+mod schema;
+mod walk;
 pub mod workload;
 pub mod world;
 

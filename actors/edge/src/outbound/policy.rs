@@ -3,6 +3,7 @@
 //! A destination that the file does not name gets nothing.
 
 use super::cost::{Account, Amount, MONEY_UNIT, Price};
+use super::opaque::Opaque;
 use contract::Wall;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -51,6 +52,8 @@ pub struct Destination {
     pub key_env: Option<String>,
     /// The output tokens to reserve for a request that sets no limit.
     pub output_tokens: Option<u64>,
+    /// The kinds of opaque content that may leave. Without a list, the trust class decides.
+    pub(super) uninspected: Option<Vec<Opaque>>,
     purposes: Only,
     senders: Only,
     #[serde(default)]

@@ -1,13 +1,18 @@
 //! Takes out of a payload what must not leave: secrets, named fields, and addresses of people. The rest keeps its bytes.
 
-use super::json::{Document, Edit, Joined, apply};
-use super::patterns::{Seen, is_secret_field};
+use super::content::Opened;
+use super::cursor::Cursor;
+use super::json::{Edit, apply};
+use super::opaque::Uninspected;
+use super::patterns::Seen;
 use super::policy::Trust;
+use super::schema::Place;
+use super::walk;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// What is left of a secret.
-const REMOVED: &str = "[removed]";
+pub(super) const REMOVED: &str = "[removed]";
 /// How every placeholder begins.
 pub const PLACEHOLDER: &str = "person-";
 
@@ -31,12 +36,22 @@ pub struct Reducer<'p> {
     pub removed: Removed,
     /// The placeholder of each address.
     pub placeholders: BTreeMap<String, String>,
+    /// What it has passed without inspection.
+    pub uninspected: Uninspected,
+    pub(super) opened: Opened,
 }
 
 impl<'p> Reducer<'p> {
     /// A reducer for a destination of that class, with the policy's salt.
     pub fn new(trust: Trust, salt: Option<&'p str>) -> Self {
-        Reducer { trust, salt, removed: Removed::default(), placeholders: BTreeMap::new() }
+        Reducer {
+            trust,
+            salt,
+            removed: Removed::default(),
+            placeholders: BTreeMap::new(),
+            uninspected: Uninspected::default(),
+            opened: Opened::default(),
+        }
     }
 
     /// Reduces any text.
@@ -46,32 +61,12 @@ impl<'p> Reducer<'p> {
 
     /// Reduces a JSON text and drops the fields with these paths; `None` if it is not JSON.
     pub fn json(&mut self, json: &[u8], drop: &[String]) -> Option<Vec<u8>> {
-        let Document { texts, dropped: mut edits } = Document::read(json, drop)?;
-        self.removed.fields += edits.len() as u64;
-        // A document that was cut into parts may have been cut in the middle of a key.
-        let mut by_path: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (number, text) in texts.iter().enumerate() {
-            text.path.iter().for_each(|path| by_path.entry(path).or_default().push(number));
-        }
-        let mut known = vec![Vec::new(); texts.len()];
-        for parts in by_path.values().filter(|parts| parts.len() > 1) {
-            let mut joined = Joined::default();
-            parts.iter().for_each(|number| joined.push(*number, &texts[*number].value));
-            for secret in Seen::read(joined.text.as_bytes()).secrets() {
-                joined.spread((secret, REMOVED.to_owned())).into_iter().for_each(|(part, edit)| known[part].push(edit));
-            }
-        }
-        for (text, mut known) in texts.iter().zip(known) {
-            if !text.value.is_empty() && is_secret_field(text.field()) {
-                known.push((0..text.value.len(), REMOVED.to_owned()));
-            }
-            edits.extend(text.edited(self.edits(text.value.as_bytes(), known)));
-        }
+        let edits = walk::edits(self, Cursor::new(json)?, Place::Root, drop)?;
         Some(apply(json, edits))
     }
 
     /// Adds the secrets and addresses in a text to the secrets that are known already.
-    fn edits(&mut self, text: &[u8], mut found: Vec<Edit>) -> Vec<Edit> {
+    pub(super) fn edits(&mut self, text: &[u8], mut found: Vec<Edit>) -> Vec<Edit> {
         let seen = Seen::read(text);
         found.extend(seen.secrets().into_iter().map(|secret| (secret, REMOVED.to_owned())));
         found.sort_by_key(|(range, _)| range.start);

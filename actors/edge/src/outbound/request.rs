@@ -6,7 +6,8 @@ use super::chunks::Sample;
 use super::cost::{Account, Usage};
 use super::evidence::Declaration;
 use super::message::{Release, Transmit};
-use super::policy::{Destination, NAME_BYTES, Policy, Trust};
+use super::opaque::Uninspected;
+use super::policy::{Destination, NAME_BYTES, Policy};
 use super::reduction::Reducer;
 use crate::planted::{Defect, Planted};
 use component::To;
@@ -70,8 +71,23 @@ struct Limits {
     stream: Option<bool>,
 }
 
-/// Applies a policy to a request.
+/// A [`Prepared`] request, with further details for its evidence.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Examined {
+    /// The request.
+    pub prepared: Prepared,
+    /// What leaves without inspection.
+    pub uninspected: Uninspected,
+}
+
+/// Like [`examine`], without the details.
 pub fn prepare(policy: &Policy, request: &Request<'_>, planted: Planted) -> Prepared {
+    examine(policy, request, planted).prepared
+}
+
+/// Applies a policy to a request.
+pub fn examine(policy: &Policy, request: &Request<'_>, planted: Planted) -> Examined {
     let declaration = Box::new(Declaration {
         at: request.at,
         sender: cut(request.sender),
@@ -82,15 +98,16 @@ pub fn prepare(policy: &Policy, request: &Request<'_>, planted: Planted) -> Prep
         wanted: request.payload.len() as u64,
         ..Declaration::default()
     });
-    let mut prepared = Prepared {
+    let prepared = Prepared {
         declaration,
         accounts: Ok(Vec::new()),
         payload: Vec::new(),
         placeholders: BTreeMap::new(),
         adds_usage: false,
     };
-    prepared.accounts = prepared.admit(policy, request, planted);
-    prepared
+    let mut examined = Examined { prepared, uninspected: Uninspected::default() };
+    examined.prepared.accounts = examined.admit(policy, request, planted);
+    examined
 }
 
 fn cut(name: &str) -> String {
@@ -102,29 +119,21 @@ impl Prepared {
     pub fn release(self, via: To<Transmit>) -> Release {
         Release { declaration: self.declaration, accounts: self.accounts, payload: self.payload.into(), via }
     }
+}
 
+impl Examined {
     fn admit(&mut self, policy: &Policy, request: &Request<'_>, planted: Planted) -> Result<Vec<Account>, String> {
-        let declared = &mut *self.declaration;
+        let declared = &mut *self.prepared.declaration;
         let rules = policy.rules(&declared.destination, &declared.sender, &declared.purpose)?;
         let accounts = policy.accounts(&declared.destination, &declared.sender, &declared.purpose, request.at)?;
         let mut reducer = Reducer::new(rules.trust, policy.salt.as_deref());
-        let mut payload = match reducer.json(request.payload, &rules.drop) {
-            Some(reduced) => reduced,
-            // The destination's parser may be more lenient than ours, and find the fields.
-            None if !rules.drop.is_empty() && !request.payload.is_empty() => {
-                return Err("the policy drops JSON fields for this destination, and the payload is not JSON".to_owned());
-            }
-            None if rules.trust == Trust::Public && !is_text(request.payload) => {
-                return Err("a binary payload cannot be inspected: it needs trust = \"contracted\"".to_owned());
-            }
-            None => reducer.text(request.payload),
-        };
+        let mut payload = reducer.payload(request.payload, rules)?;
         declared.url = url(rules, request.path, &mut reducer)?;
         let limits: Limits = serde_json::from_slice(&payload).unwrap_or_default();
         let endpoint = request.path.split('?').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
         let is_metered =
             limits.model.as_ref().and_then(|model| rules.price(model)).is_some() || metered(&accounts).is_some();
-        self.adds_usage =
+        self.prepared.adds_usage =
             is_metered && endpoint == "completions" && limits.stream == Some(true) && add_usage(&mut payload);
         let evident = if planted.has(Defect::P73) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();
@@ -135,7 +144,8 @@ impl Prepared {
             (declared.most.tokens, declared.most.money) = (0, 0);
         }
         declared.chunks = Sample::of(&payload);
-        (self.payload, self.placeholders) = (payload, reducer.placeholders);
+        self.uninspected = reducer.uninspected;
+        (self.prepared.payload, self.prepared.placeholders) = (payload, reducer.placeholders);
         Ok(accounts)
     }
 }
@@ -153,11 +163,6 @@ fn add_usage(payload: &mut Vec<u8>) -> bool {
         *payload = [fields, br#","stream_options":{"include_usage":true}}"#].concat();
     }
     is_missing
-}
-
-/// UTF-16 is valid UTF-8 with zeros in it.
-fn is_text(payload: &[u8]) -> bool {
-    str::from_utf8(payload).is_ok() && !payload.contains(&0)
 }
 
 fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<String, String> {

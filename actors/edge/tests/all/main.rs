@@ -7,4 +7,5 @@ mod cluster;
 mod delivery;
 mod ledger;
 mod outbound;
+mod outbound_content;
 mod support;

@@ -1,6 +1,6 @@
 //! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the answer back.
 
-use super::headers::{self, ID, NOT_RETURNED};
+use super::headers::{self, ID};
 use super::now;
 use super::permits::{Permit, Permits};
 use edge::outbound::message::{Outcome, Refusal};
@@ -101,6 +101,15 @@ impl Gateway {
 
     async fn pass(&self, request: Request<Incoming>) -> Result<Answer, Rejection> {
         let ((head, body), policy) = (request.into_parts(), Arc::clone(&self.policy.borrow()));
+        // Reading would invite the body (RFC 9110, 10.1.1). Other clients are already sending, and an early close
+        // could keep them from seeing the reply.
+        if head.headers.contains_key(header::EXPECT) {
+            screen(&head)?;
+            headers::identify(&policy, &head.headers)?;
+            if body.size_hint().lower() > PAYLOAD_BYTES as u64 {
+                return Err(too_long());
+            }
+        }
         let late = Rejection::new(StatusCode::REQUEST_TIMEOUT, "the payload did not arrive in time");
         let (payload, room) = tokio::time::timeout(PAYLOAD_PATIENCE, self.read(body)).await.map_err(|_| late)??;
         let mut prepared = apply(&policy, &head, &payload)?;
@@ -133,8 +142,7 @@ impl Gateway {
             let bytes =
                 frame.map_err(|error| Rejection::new(StatusCode::BAD_REQUEST, error))?.into_data().unwrap_or_default();
             if payload.len() + bytes.len() > PAYLOAD_BYTES {
-                let why = format!("the payload is longer than {} MiB", PAYLOAD_BYTES >> 20);
-                return Err(Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, why));
+                return Err(too_long());
             }
             room.merge(take(bytes.len())?);
             payload.extend_from_slice(&bytes);
@@ -169,7 +177,7 @@ impl Gateway {
             let why = format!("the destination redirects to {location}: put that address into the policy");
             return Err(Rejection(StatusCode::BAD_GATEWAY, why));
         }
-        NOT_RETURNED.iter().for_each(|name| _ = head.headers.remove(*name));
+        headers::strip_reply(&mut head.headers);
         if reply.restores() {
             head.headers.remove(header::CONTENT_LENGTH);
         }
@@ -178,8 +186,12 @@ impl Gateway {
     }
 }
 
-/// Applies the policy. The first part of the path is the destination.
-fn apply(policy: &Policy, head: &Parts, payload: &[u8]) -> Result<Prepared, Rejection> {
+fn too_long() -> Rejection {
+    Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the payload is longer than {} MiB", PAYLOAD_BYTES >> 20))
+}
+
+/// Rejects what no policy allows.
+fn screen(head: &Parts) -> Result<(), Rejection> {
     // Any web page could otherwise use a gateway on localhost, with its keys and budgets.
     if head.headers.contains_key(header::ORIGIN) || head.headers.contains_key("sec-fetch-site") {
         return Err(Rejection::new(StatusCode::FORBIDDEN, "the gateway does not serve web browsers"));
@@ -188,6 +200,12 @@ fn apply(policy: &Policy, head: &Parts, payload: &[u8]) -> Result<Prepared, Reje
         let why = "a compressed payload cannot be inspected: switch off the client's compression";
         return Err(Rejection::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
     }
+    Ok(())
+}
+
+/// Applies the policy. The first part of the path is the destination.
+fn apply(policy: &Policy, head: &Parts, payload: &[u8]) -> Result<Prepared, Rejection> {
+    screen(head)?;
     let (sender, purpose) = &headers::identify(policy, &head.headers)?;
     let target = head.uri.path_and_query().map_or("", |target| target.as_str()).trim_start_matches('/');
     let (destination, path) = target.split_at(target.find(['/', '?']).unwrap_or(target.len()));

@@ -5,7 +5,7 @@ use super::gateway::Rejection;
 use edge::outbound::policy::{Destination, Policy, is_name};
 use edge::outbound::reduction::Reducer;
 use hyper::StatusCode;
-use hyper::header::{self, HeaderMap, HeaderValue};
+use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use sha2::{Digest, Sha256};
 
 /// Names the transmission, towards the destination and towards the client.
@@ -25,8 +25,21 @@ const PASSED: [&str; 9] = [
     "openai-project",
 ];
 /// Headers of an answer that describe the connection, or would lead the client around the gateway.
-pub(super) const NOT_RETURNED: [&str; 6] =
-    ["connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "alt-svc"];
+const NOT_RETURNED: [&str; 8] =
+    ["connection", "proxy-connection", "keep-alive", "te", "transfer-encoding", "upgrade", "trailer", "alt-svc"];
+
+/// The headers that `Connection` names. They end at a proxy (RFC 9110, 7.6.1).
+fn hop_by_hop(headers: &HeaderMap) -> Vec<HeaderName> {
+    let names = headers.get_all(header::CONNECTION).iter().flat_map(|list| list.as_bytes().split(|it| *it == b','));
+    names.filter_map(|name| HeaderName::from_bytes(name.trim_ascii()).ok()).collect()
+}
+
+/// Removes the headers of a reply that are not for the client.
+pub(super) fn strip_reply(headers: &mut HeaderMap) {
+    for name in hop_by_hop(headers).iter().map(HeaderName::as_str).chain(NOT_RETURNED) {
+        headers.remove(name);
+    }
+}
 
 pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
@@ -78,6 +91,7 @@ pub(super) fn outgoing(policy: &Policy, rules: &Destination, given: &HeaderMap) 
         };
         HeaderValue::try_from(value).into_iter().for_each(|value| _ = headers.append(name, value));
     }
+    hop_by_hop(given).iter().for_each(|name| _ = headers.remove(name));
     // The answer has to be readable, for its tokens and its placeholders.
     headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
     headers

@@ -1,0 +1,171 @@
+//! Visits every string of a JSON text, duplicate fields and field names included, and collects the edits.
+
+use super::cursor::{Cursor, Literal};
+use super::json::Edit;
+use super::patterns::Seen;
+use super::reduction::{REMOVED, Reducer};
+use super::schema::{Class, Place, Tag};
+use std::borrow::Cow;
+use std::cell::OnceCell;
+use std::ops::Range;
+
+/// Bounds the recursion. Deeper strings are still inspected.
+const DEPTH_MAX: usize = 64;
+
+/// The edits that reduce a JSON text; `None` if it is too deep to find the fields to drop.
+pub fn edits(reducer: &mut Reducer<'_>, cursor: Cursor<'_>, place: Place, drop: &[String]) -> Option<Vec<Edit>> {
+    let mut walk = Walk { reducer, cursor, drop, path: String::new(), edits: Vec::new() };
+    walk.value("", place, 0)?;
+    Some(walk.edits)
+}
+
+struct Walk<'w, 'p> {
+    reducer: &'w mut Reducer<'p>,
+    cursor: Cursor<'w>,
+    drop: &'w [String],
+    /// The names of the enclosing fields, each followed by a dot.
+    path: String,
+    edits: Vec<Edit>,
+}
+
+impl Walk<'_, '_> {
+    fn value(&mut self, field: &str, place: Place, depth: usize) -> Option<()> {
+        match self.cursor.peek() {
+            b'[' | b'{' if depth >= DEPTH_MAX => self.drop.is_empty().then(|| self.flat())?,
+            b'[' => self.list(field, place, depth)?,
+            b'{' => self.object(place, depth, None)?,
+            b'"' => self.string(field, Class::Text),
+            _ => self.cursor.skip(|_| {}),
+        }
+        Some(())
+    }
+
+    fn string(&mut self, field: &str, class: Class) {
+        let literal = self.cursor.string();
+        self.inspect(&literal, field, class, Vec::new());
+    }
+
+    fn inspect(&mut self, literal: &Literal<'_>, field: &str, class: Class, known: Vec<Edit>) {
+        let mut edits = self.reducer.field(field, &literal.value, class, known);
+        literal.locate(&mut edits);
+        match self.edits.is_empty() {
+            true => self.edits = edits,
+            false => self.edits.append(&mut edits),
+        }
+    }
+
+    /// Inspects a value without recursion.
+    fn flat(&mut self) {
+        let (mut cursor, mut field) = (self.cursor, Cow::from(""));
+        cursor.skip(|mut at| {
+            let literal = at.string();
+            self.inspect(&literal, if at.is_after_name() { "" } else { &field }, Class::Text, Vec::new());
+            if at.is_after_name() {
+                field = literal.value;
+            }
+        });
+        self.cursor = cursor;
+    }
+
+    fn list(&mut self, field: &str, place: Place, depth: usize) -> Option<()> {
+        let (mut lines, mut parts) = (Vec::new(), Vec::new());
+        let has_messages = matches!(place, Place::Message | Place::Item);
+        self.cursor.at += 1;
+        loop {
+            match self.cursor.peek() {
+                b']' => break,
+                b'"' => self.defer(&mut lines),
+                b'{' if !has_messages => self.object(place, depth + 1, Some(&mut parts))?,
+                _ => self.value(field, place, depth + 1)?,
+            }
+        }
+        self.cursor.at += 1;
+        self.pieces(&lines, field, "\n");
+        self.pieces(&parts, "text", "");
+        Some(())
+    }
+
+    fn defer(&mut self, starts: &mut Vec<usize>) {
+        starts.push(self.cursor.at);
+        self.cursor.skip(|_| {});
+    }
+
+    /// Inspects the strings of one list, each alone and all joined: a file may have been cut in the middle of a key.
+    fn pieces(&mut self, starts: &[usize], field: &str, separator: &str) {
+        let cursor = self.cursor;
+        let literals = || starts.iter().map(|start| cursor.to(*start).string());
+        let secrets = match starts.len() {
+            0 | 1 => Vec::new(),
+            _ => disjoint_secrets(&literals().fold(String::new(), |all, piece| all + &piece.value + separator)),
+        };
+        let (mut secrets, mut start) = (&secrets[..], 0);
+        for literal in literals() {
+            let end = start + literal.value.len();
+            secrets = &secrets[secrets.iter().take_while(|secret| secret.end <= start).count()..];
+            let known = secrets.iter().take_while(|secret| secret.start < end && start < end).map(|secret| {
+                let instead = if secret.start < start { "" } else { REMOVED };
+                (secret.start.saturating_sub(start)..secret.end.min(end) - start, instead.to_owned())
+            });
+            self.inspect(&literal, field, Class::Text, known.collect());
+            start = end + separator.len();
+        }
+    }
+
+    /// With `parts`, the field `text` is left to the enclosing list.
+    fn object(&mut self, place: Place, depth: usize, mut parts: Option<&mut Vec<usize>>) -> Option<()> {
+        self.cursor.at += 1;
+        let (first, tag, outer) = (self.cursor, OnceCell::new(), self.path.len());
+        let (mut has_kept, mut previous_end) = (false, first.at);
+        while self.cursor.peek() != b'}' {
+            let (start, name) = (self.cursor.at, self.cursor.string());
+            let field = &*name.value;
+            self.path.push_str(field);
+            if self.drop.contains(&self.path) {
+                self.cursor.skip(|_| {});
+                // A comma goes with the field: the one before it, unless it is the first that is left.
+                let mut next = self.cursor;
+                let end = if has_kept || next.peek() == b'}' { self.cursor.at } else { next.at };
+                self.edits.push((if has_kept { previous_end } else { start }..end, String::new()));
+                self.reducer.removed.fields += 1;
+            } else {
+                has_kept = true;
+                self.path.push('.');
+                self.inspect(&name, "", Class::Text, Vec::new());
+                match (self.cursor.peek(), &mut parts) {
+                    (b'"', Some(parts)) if field == "text" => self.defer(parts),
+                    (b'"', _) => self.string(field, place.class(field, || tag.get_or_init(|| read_tag(first)))),
+                    _ => self.value(field, place.child(field), depth + 1)?,
+                }
+            }
+            self.path.truncate(outer);
+            previous_end = self.cursor.at;
+        }
+        self.cursor.at += 1;
+        Some(())
+    }
+}
+
+fn disjoint_secrets(text: &str) -> Vec<Range<usize>> {
+    let mut secrets = Seen::read(text.as_bytes()).secrets();
+    secrets.sort_by_key(|secret| secret.start);
+    secrets.dedup_by(|next, last| {
+        let overlaps = next.start < last.end;
+        last.end = if overlaps { last.end.max(next.end) } else { last.end };
+        overlaps
+    });
+    secrets
+}
+
+/// Looks ahead through an object. Parsers disagree about two `type` fields, so such an object has no tag.
+fn read_tag(mut cursor: Cursor<'_>) -> Tag {
+    let (mut tag, mut has_type) = (Tag::default(), false);
+    while cursor.peek() != b'}' {
+        match (&*cursor.string().value, cursor.peek()) {
+            ("type", _) if std::mem::replace(&mut has_type, true) => return Tag::default(),
+            ("type", b'"') => tag.kind = cursor.string().value.into_owned(),
+            ("signature", b'"') => tag.is_signed = !cursor.string().value.is_empty(),
+            _ => cursor.skip(|_| {}),
+        }
+    }
+    tag
+}
