@@ -82,18 +82,20 @@ fn edge(survey: &Survey<'_>) -> Answer {
     }
 }
 
+/// A host retains the state of a territory that it has lost, so it may have any that no other host has loaded.
 fn host(survey: &Survey<'_>) -> Answer {
-    let served = survey.territories()?;
-    let Some(Territory { name, .. }) = served.iter().find(|it| it.host == survey.node && it.loaded != Some(false))
-    else {
-        return Ok("it serves no territory".to_owned());
-    };
-    match survey.runtime.block_on(survey.snapshots()?.read(name, None, |_, _| Ok(()))) {
-        Ok(_) => Ok(format!("{name} can recover from its snapshot")),
-        // A log is trimmed only behind a committed snapshot.
-        Err(snapshots::Error::Absent { .. }) => Ok(format!("{name} can recover from its log")),
-        Err(error) => Err(format!("its memory may be the only copy of {name}, until it has a new snapshot: {error}")),
+    let (territories, store) = (survey.territories()?, survey.snapshots()?);
+    let own = territories.iter().find(|it| it.loaded_by.iter().any(|host| host == survey.node));
+    for Territory { name, .. } in territories.iter().filter(|it| it.loaded_by.is_empty()).chain(own) {
+        match survey.runtime.block_on(store.read(name, None, |_, _| Ok(()))) {
+            // A log is trimmed only behind a committed snapshot.
+            Ok(_) | Err(snapshots::Error::Absent { .. }) => {}
+            Err(error) => {
+                return Err(format!("its memory may be the only copy of {name}, until a new snapshot: {error}"));
+            }
+        }
     }
+    Ok(format!("{} can recover without it", own.map_or("every territory", |it| &it.name)))
 }
 
 fn store(survey: &Survey<'_>) -> Answer {
@@ -103,7 +105,7 @@ fn store(survey: &Survey<'_>) -> Answer {
         return Ok("it has no snapshots".to_owned());
     }
     if count(survey.cluster, territories::ROLE) > 0 {
-        survey.territories()?.iter().filter(|it| it.loaded == Some(true)).for_each(|it| _ = sole.remove(&it.name));
+        survey.territories()?.iter().filter(|it| !it.loaded_by.is_empty()).for_each(|it| _ = sole.remove(&it.name));
     }
     if sole.is_empty() {
         return Ok("the hosts will take new snapshots; until then, their memory is the only copy".to_owned());
@@ -123,9 +125,8 @@ struct Survey<'a> {
 struct Territory {
     /// As the snapshot store knows it.
     name: String,
-    host: String,
-    /// Whether the host has it in memory; `None` if it does not reply.
-    loaded: Option<bool>,
+    /// The hosts that say that they have its whole state.
+    loaded_by: Vec<String>,
 }
 
 impl Survey<'_> {
@@ -133,18 +134,17 @@ impl Survey<'_> {
         Ok(snapshots::Client::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE))
     }
 
-    /// What each host says that it serves or, if it does not reply, what it was assigned.
     fn territories(&self) -> Result<Vec<Territory>, String> {
         let graph = territories::Graph::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE);
         let (view, hosts) = self.runtime.block_on(graph.status()).map_err(unknown)?;
-        let served = hosts.into_iter().enumerate().filter_map(|(index, (node, status))| {
-            let number = match &status {
-                Ok(status) => status.report.serves?.0,
-                Err(_) => *view.posts.iter().find(|(_, post)| post.record.host as usize == index)?.0,
+        let territory = |number: &u32| {
+            let has_it = |status: &territories::Status| {
+                status.phase == Phase::Up && status.report.serves.is_some_and(|(served, _)| served == *number)
             };
-            let loaded = status.ok().map(|status| matches!(status.phase, Phase::Replaying | Phase::Up));
-            Some(Territory { name: format!("territory-{number}"), host: node.name, loaded })
-        });
-        Ok(served.collect())
+            let holders = hosts.iter().filter(|(_, status)| status.as_ref().is_ok_and(has_it));
+            let loaded_by = holders.map(|(node, _)| node.name.clone()).collect();
+            Territory { name: format!("territory-{number}"), loaded_by }
+        };
+        Ok(view.posts.keys().map(territory).collect())
     }
 }
