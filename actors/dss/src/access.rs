@@ -84,6 +84,17 @@ impl Access {
         self.awaited = ctx.ask(self.config.store, question, retry);
     }
 
+    /// Whether this id is that of the awaited read or object request. It tells the replies for several `Access`es apart.
+    pub fn awaits(&self, id: u64) -> bool {
+        self.awaited == id
+    }
+
+    /// Cancels the awaited read or object request, so that its reply reaches no other `Access`.
+    pub fn close<S: User>(self, ctx: &mut Ctx<'_, S>) {
+        ctx.forget::<Ask>(self.awaited);
+        ctx.forget::<objects::Ask>(self.awaited);
+    }
+
     /// Handles an answer of the routing service; returns it if it is the awaited one.
     pub fn hear_service<S: User>(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Reply> {
         let ended = self.service.hear(heard, ctx)?;

@@ -7,17 +7,20 @@ use super::{Host, Phase, Seat, name};
 use crate::event::Event;
 use component::Ctx;
 use contract::{Duration, mark};
-use dss::access::Reply;
+use dss::access::{Access, Reply};
 use dss::audit::{Audit, Finding};
 
 /// The average time between audits.
 const AUDIT_EVERY: Duration = Duration::from_secs(2);
 
 /// The state of a host's audits.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Auditor {
-    /// Never runs beside an upload: they share an `Access`, which awaits one reply at a time.
+    /// Its own, so that audits go on while an upload waits for a full store.
+    pub access: Access,
     pub running: Option<Audit>,
+    /// A snapshot was committed during the running audit.
+    pub is_outdated: bool,
     /// A snapshot is lost, and its replacement needs a higher LSN than this.
     pub replace_after: Option<u64>,
     /// A snapshot was committed since the log was last released.
@@ -26,6 +29,20 @@ pub(super) struct Auditor {
     pub is_backing_off: bool,
     /// The last audit found every snapshot.
     is_intact: bool,
+}
+
+impl Auditor {
+    pub fn new(access: Access) -> Auditor {
+        Auditor {
+            access,
+            running: None,
+            is_outdated: false,
+            replace_after: None,
+            owes_release: false,
+            is_backing_off: false,
+            is_intact: false,
+        }
+    }
 }
 
 impl Seat {
@@ -37,23 +54,26 @@ impl Seat {
         self.audit(ctx);
     }
 
-    /// Starts an audit unless the store is in use, and schedules the next one.
+    /// Starts an audit unless one is running, and schedules the next one.
     pub(super) fn audit(&mut self, ctx: &mut Ctx<'_, Host>) {
         if !matches!(self.phase, Phase::Complete) {
             return;
         }
         ctx.set_timer_about((), AUDIT_EVERY);
-        if self.upload.is_none() && self.auditor.running.is_none() {
-            let audit = Audit::begin(&name(self.duty.territory), &mut self.access, ctx);
+        if self.auditor.running.is_none() {
+            let audit = Audit::begin(&name(self.duty.territory), &mut self.auditor.access, ctx);
             self.auditor.running = Some(audit.unwrap_or_else(|why| unreachable!("the name is valid: {why}")));
         }
     }
 
     /// Handles a reply for the running audit.
-    pub(super) fn on_audit(&mut self, reply: Reply, ctx: &mut Ctx<'_, Host>) {
-        let Some(audit) = &mut self.auditor.running else { return };
-        let Some(finding) = audit.hear(reply, &mut self.access, ctx) else { return };
+    pub(super) fn on_audit(&mut self, reply: Option<Reply>, ctx: &mut Ctx<'_, Host>) {
+        let (Some(audit), Some(reply)) = (&mut self.auditor.running, reply) else { return };
+        let Some(finding) = audit.hear(reply, &mut self.auditor.access, ctx) else { return };
         self.auditor.running = None;
+        if std::mem::take(&mut self.auditor.is_outdated) {
+            return self.audit(ctx);
+        }
         match finding {
             Finding::Intact { fallback } => {
                 if !std::mem::replace(&mut self.auditor.is_intact, true) {

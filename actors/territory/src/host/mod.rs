@@ -212,13 +212,7 @@ impl Service for Host {
                 call.answer(self.status(ctx.now()), ctx);
                 return Ok(());
             }
-            Heard::Barrier(Ask { call, question: Barrier { territory } }) => {
-                if territory != seat.duty.territory {
-                    call.answer(None, ctx);
-                } else if seat.is_up && seat.barriers.insert(call.id, call).is_none() {
-                    seat.append(&Event::Passed(call.id), ctx);
-                }
-            }
+            Heard::Barrier(ask) => seat.on_barrier(ask, ctx),
             Heard::Reflect(Ask { call, question: Reflect { territory } }) => {
                 if territory == seat.duty.territory {
                     seat.mirror.on_reflect(call, ctx);
@@ -243,6 +237,14 @@ impl Service for Host {
                         return Ok(());
                     }
                 }
+            }
+            Heard::Service(answer) if seat.auditor.access.awaits(answer.id) => {
+                let reply = seat.auditor.access.hear_service(answer, ctx);
+                seat.on_audit(reply, ctx);
+            }
+            Heard::Objects(answer) if seat.auditor.access.awaits(answer.id) => {
+                let reply = seat.auditor.access.hear_objects(answer);
+                seat.on_audit(reply, ctx);
             }
             Heard::Service(answer) => {
                 let reply = seat.access.hear_service(answer, ctx);
@@ -342,6 +344,7 @@ impl Host {
         if let Some(seat) = self.seat.take() {
             ctx.mark(mark!("territory.gone", territory = seat.duty.territory));
             seat.log.close(ctx);
+            seat.auditor.access.close(ctx);
             seat.pulls.values().for_each(|pull| pull.close(ctx));
             ctx.cancel_timer(());
             self.access = Some(seat.access);
@@ -366,7 +369,7 @@ impl Seat {
             upload: None,
             covered: [0; 2],
             saved: 0,
-            auditor: auditing::Auditor::default(),
+            auditor: auditing::Auditor::new(Access::new(&config.access, ctx)),
             steps: vec![ctx.now()],
             began: (0, 0),
             calls: BTreeMap::new(),
@@ -451,6 +454,14 @@ impl Seat {
                 }
             }
             (None, _) => call.answer(Reply::Elsewhere, ctx),
+        }
+    }
+
+    fn on_barrier(&mut self, Ask { call, question: Barrier { territory } }: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
+        if territory != self.duty.territory {
+            call.answer(None, ctx);
+        } else if self.is_up && self.barriers.insert(call.id, call).is_none() {
+            self.append(&Event::Passed(call.id), ctx);
         }
     }
 

@@ -89,6 +89,7 @@ impl Seat {
                     self.upload = None;
                     self.covered = [self.covered[1], lsn];
                     (self.auditor.replace_after, self.auditor.owes_release) = (None, true);
+                    self.auditor.is_outdated = self.auditor.running.is_some();
                     self.audit(ctx);
                 }
                 Some(upload::Ended::GivenUp) => {
@@ -97,8 +98,6 @@ impl Seat {
                     ctx.set_timer_about((), self.config.again_after);
                 }
             }
-        } else {
-            self.on_audit(reply, ctx);
         }
         Ok(())
     }
