@@ -128,11 +128,12 @@ fn a_request_is_reduced_its_answer_streams_and_the_ledger_proves_it() {
     let mut answer = gateway.post("/model/v1?x=1", "authorization: Bearer test\r\ncookie: mine\r\n", payload);
     let (request, mut stream) = site.next();
     let (head, body) = request.split_once("\r\n\r\n").unwrap();
-    assert_eq!(body, r#"{"model":"m","input":"ask person-1@people.invalid about [removed]"}"#);
+    let [_, person, _, secret] = body.split(' ').collect::<Vec<_>>()[..] else { panic!("{body}") };
+    assert!(person.ends_with("@people.invalid") && secret.starts_with("REDACTED_"), "{body}");
     assert!(head.starts_with("POST /v1?x=1 "), "{head}");
     assert_eq!([header(head, "authorization"), header(head, "cookie")], ["Bearer real-key", ""]);
 
-    let events = "data: {\"delta\":\"person-1@peo\"}\n\ndata: {\"delta\":\"ple.invalid\"}\n\n";
+    let events = [&person[..9], &person[9..]].map(|piece| format!("data: {{\"delta\":\"{piece}\"}}\n\n")).concat();
     write!(stream, "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{events}").unwrap();
     let id = header(head, "x-outbound-id");
     assert_eq!(header(&until(&mut answer, "bob@b.test"), "x-outbound-id"), id, "before the destination has finished");
@@ -147,7 +148,7 @@ fn a_request_is_reduced_its_answer_streams_and_the_ledger_proves_it() {
     assert!(site.running.feed(&show, payload, 1).contains("NOT this payload"));
     site.running.feed(&[&show[..], &["--policy", "policy.toml"]].concat(), payload, 0);
     site.running.check(&["outbound", "show", "1"], 1);
-    assert!(site.running.feed(&["outbound", "check", "policy.toml"], payload, 0).starts_with(body));
+    assert!(site.running.feed(&["outbound", "check", "policy.toml", "--sender", "anna"], payload, 0).starts_with(body));
     assert!(site.running.check(&["outbound", "report", "--by", "sender", "--csv"], 0).contains("\n\"anna\",1,0,0,"));
 }
 
@@ -224,4 +225,46 @@ fn two_gateways_keep_to_one_budget_through_a_kill() {
     statuses.sort();
     assert_eq!(statuses, ["200", "402", "402", "402"]);
     assert_eq!(site.total(8)["bytes_sent"], 20);
+}
+
+/// What one request and its reply became.
+struct Turn {
+    left: String,
+    back: String,
+}
+
+#[test]
+fn a_client_gets_its_own_values_back_from_another_gateway_and_after_a_kill() {
+    let site = Site::new("outbound-restore", &[&ONE[..], &["boundary-1"]].concat(), "");
+    let turn = |gateway: &Gateway, headers: &str, payload: &str, reply: &str| {
+        let mut answer = gateway.post("/model", headers, payload);
+        let (request, mut stream) = site.next();
+        let head = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-type: application/json";
+        write!(stream, "{head}\r\ncontent-length: {}\r\n\r\n[\"{reply}\"]", reply.len() + 4).unwrap();
+        let back = until(&mut answer, "\"]").split('"').nth(1).unwrap().to_owned();
+        Turn { left: request.split_once("\r\n\r\n").unwrap().1.to_owned(), back }
+    };
+    let (first, second, anna) = (site.gateway(&ONE), site.gateway(&["boundary-1"]), "x-api-key: anna\r\n");
+    let secret = format!("Zq{:x}W", u64::MAX / 7_919);
+    let text = format!("ada@firm.example has password={secret}");
+    turn(&second, anna, "bob@rival.example", "");
+    let stored = turn(&first, anna, &text, "").left;
+    assert!(!stored.contains("@firm") && !stored.contains(&secret), "{stored}");
+    assert_eq!(turn(&second, anna, "eve@rival.example", &stored).back, text);
+
+    drop(first);
+    let first = site.gateway(&ONE);
+    assert_eq!(turn(&first, anna, "go on", &stored).back, text);
+    for gateway in [&first, &second] {
+        assert!(turn(gateway, anna, &secret, "").left.starts_with("REDACTED_"));
+        assert_eq!(turn(gateway, anna, &text, "").left, stored);
+        for other in ["x-api-key: bob\r\n", "x-api-key: anna\r\nx-outbound-sender: bob\r\n", ""] {
+            assert_eq!(turn(gateway, other, &stored, &stored).back, stored);
+        }
+    }
+    for file in std::fs::read_dir(site.running.folder.join("data/placeholders")).unwrap() {
+        let path = file.unwrap().path();
+        assert_eq!(std::os::unix::fs::MetadataExt::mode(&path.metadata().unwrap()) & 0o077, 0);
+        assert!(!String::from_utf8_lossy(&std::fs::read(path).unwrap()).contains(&secret));
+    }
 }

@@ -38,7 +38,7 @@ def install():
 
 
 def converse(sender):
-    """Returns how many answers were complete. Each must have the address, and not the secret."""
+    """Returns how many answers were complete. Each must have the address and the secret back."""
     interface, registry = sender.split("-")
     requests, expected, history = "", [], []
     for number in range(REQUESTS):
@@ -47,7 +47,7 @@ def converse(sender):
         question = f"Tell {ADDRESS} that {SECRET if number % 10 == 0 else number} is wrong"
         messages = [*history, {"role": "user", "content": question}]
         requests += json.dumps({"model": "model", "max_tokens": 100, "metadata": {"user_id": "u"}, "messages": messages}) + "\n"
-        expected.append(question.replace(SECRET, "[removed]"))
+        expected.append(question)
     base = f"http://127.0.0.1:{rig.GATEWAY}"
     env = {"OPENAI_BASE_URL": f"{base}/openai/v1", "ANTHROPIC_BASE_URL": f"{base}/anthropic", "PATH": os.environ["PATH"]}
     env |= {"OPENAI_API_KEY": sender, "ANTHROPIC_API_KEY": sender}

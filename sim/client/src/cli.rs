@@ -88,6 +88,11 @@ impl Common {
         Ok(cluster.traced(trace))
     }
 
+    /// The path of the cluster file.
+    pub fn cluster_file(&self) -> &Path {
+        &self.cluster
+    }
+
     /// How many territories the graph in the cluster file has; 0 without a graph. Territory N owns log N and the
     /// snapshots of `territory-N`, which other commands must not write.
     ///

@@ -10,9 +10,10 @@
 //! become due together share one sync.
 
 use super::cost::Amount;
-use super::evidence::{Declaration, Evidence, TRANSMISSIONS};
+use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::judge::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
+use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
 use super::{AGAIN, BATCH, short};
 use crate::message::{Ingest, Ingested, Record};
 use crate::planted::{Defect, Planted};
@@ -46,6 +47,33 @@ component::config! {
 
 component::hears! {
     /// Messages that a boundary receives.
+    #[non_exhaustive]
+    pub enum Input {
+        /// From senders.
+        Release(Ask<Release>),
+        /// From reports.
+        Backlog(Ask<Backlog>),
+        /// The purse grants or refuses.
+        Reserved(Answer<Reserve>),
+        /// The purse knows what some transmissions have cost.
+        Settled(Answer<Settle>),
+        /// The purse has barred a transmission.
+        Cancelled(Answer<Cancel>),
+        /// From a carrier.
+        Returned(Answer<Transmit>),
+        /// Custody has a piece of evidence.
+        Kept(Answer<Ingest>),
+        /// From senders, with details.
+        Declare(Ask<Declare>),
+        /// From a carrier, with the charge.
+        Carried(Answer<Carry>),
+        /// The purse knows of some costs and jobs.
+        SettledJobs(Answer<SettleJobs>),
+    }
+}
+
+component::hears! {
+    /// The messages of 0.1.0. [`Input`] replaces this type.
     pub enum Heard {
         /// From senders.
         Release(Ask<Release>),
@@ -64,14 +92,31 @@ component::hears! {
     }
 }
 
+/// A sender, by the version of its request.
+#[derive(Clone, Copy, Debug)]
+enum Caller {
+    Release(Call<Release>),
+    Declare(Call<Declare>),
+}
+
+impl Caller {
+    fn transmission(self) -> u64 {
+        match self {
+            Caller::Release(call) => call.id,
+            Caller::Declare(call) => call.id,
+        }
+    }
+}
+
 /// A transmission whose sender has not been told the outcome.
 #[derive(Clone, Debug)]
 struct Open {
     /// `None` after a restart, until the sender asks again.
-    call: Option<Call<Release>>,
+    call: Option<Caller>,
     /// `None` after a restart.
     cargo: Option<(To<Transmit>, Transmit)>,
     declaration: Box<Declaration>,
+    details: Details,
     /// The number of its first entry in the log, once it is released.
     entry: Option<u64>,
     /// Set while it is being cancelled.
@@ -82,15 +127,15 @@ struct Open {
 #[derive(Clone, Debug)]
 pub struct Boundary {
     config: Arc<Config>,
-    log: Log<(u64, Evidence)>,
+    log: Log<Piece>,
     /// Names this incarnation at the purse.
     holder: u64,
     open: BTreeMap<u64, Open>,
     /// Recent outcomes, and their order. For older transmissions, the purse prevents a second release.
     ended: (BTreeMap<u64, Outcome>, VecDeque<u64>),
-    unwritten: Vec<(u64, Evidence)>,
+    unwritten: Vec<Piece>,
     /// Costs that the purse does not know yet, with their entries in the log, oldest first.
-    unsettled: VecDeque<(u64, (u64, Amount))>,
+    unsettled: VecDeque<(u64, Settlement)>,
     /// Evidence that has not been offered to custody yet, with its entries, oldest first.
     unoffered: VecDeque<(u64, Record)>,
     /// The entries that are on their way to custody, by question.
@@ -101,7 +146,7 @@ pub struct Boundary {
 
 impl Service for Boundary {
     type Config = Config;
-    type Heard = Heard;
+    type Heard = Input;
     /// Time to write.
     type Timer = ();
 
@@ -119,40 +164,47 @@ impl Service for Boundary {
             offered: BTreeMap::new(),
             left: Amount::default(),
         };
-        for (number, (transmission, evidence)) in (boundary.log.start()..).zip(entries) {
-            boundary.apply(number, transmission, evidence, ctx);
+        for (number, piece) in (boundary.log.start()..).zip(entries) {
+            boundary.apply(number, piece, ctx);
         }
         let outcome =
             if config.planted.has(Defect::P75) { Outcome::Refused(Refusal::Unsent) } else { Outcome::Unknown };
         for transmission in boundary.open.keys().copied().collect::<Vec<_>>() {
-            boundary.on_returned(transmission, outcome.clone());
+            boundary.on_returned(transmission, outcome.clone().into());
         }
         boundary.advance(ctx);
         Ok(boundary)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Release(Ask { call, question }) => self.on_release(call, question, ctx),
-            Heard::Backlog(Ask { call, .. }) => call.answer(self.backlog() as u64, ctx),
-            Heard::Reserved(Answer { question: Reserve { transmission, .. }, answer, .. }) => match answer {
+            Input::Release(Ask { call, question }) => {
+                self.on_release(Caller::Release(call), Declare { release: question, details: Details::default() }, ctx);
+            }
+            Input::Declare(Ask { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
+            Input::Backlog(Ask { call, .. }) => call.answer(self.backlog() as u64, ctx),
+            Input::Reserved(Answer { question: Reserve { transmission, .. }, answer, .. }) => match answer {
                 Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
                 Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
                 Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
                 None => self.refuse(transmission, Refusal::Unrecorded, ctx),
             },
-            Heard::Cancelled(Answer { question, answer, .. }) => {
+            Input::Cancelled(Answer { question, answer, .. }) => {
                 self.on_cancelled(question.transmission, answer == Some(true), ctx);
             }
-            Heard::Returned(Answer { question, answer, .. }) => {
-                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown));
+            Input::Returned(Answer { question, answer, .. }) => {
+                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown).into());
             }
-            Heard::Settled(Answer { question: Settle(costs), .. }) => drop(self.unsettled.drain(..costs.len())),
-            Heard::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
+            Input::Carried(Answer { question: Carry(question), answer, .. }) => {
+                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown.into()));
+            }
+            Input::SettledJobs(Answer { question: SettleJobs(all), .. }) => drop(self.unsettled.drain(..all.len())),
+            Input::Settled(Answer { question: Settle(costs), .. }) => drop(self.unsettled.drain(..costs.len())),
+            Input::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
                 self.offered.remove(&id);
                 self.shorten(ctx)?;
             }
-            Heard::Kept(Answer { question: Ingest(record), .. }) => {
+            Input::Kept(Answer { question: Ingest(record), .. }) => {
                 let remedy = format!("raise its `record_bytes_max` to {} or more", record.payload.len());
                 return Err(Halt::new(format!("evidence is too long for the edge: {remedy}")));
             }
@@ -165,17 +217,15 @@ impl Service for Boundary {
         let count = self.unwritten.len().min(BATCH);
         match self.log.append_all(&self.unwritten[..count], &mut ctx.disk()) {
             Ok(first) => {
-                for (number, (transmission, evidence)) in
-                    (first..).zip(self.unwritten.drain(..count).collect::<Vec<_>>())
-                {
-                    self.apply(number, transmission, evidence, ctx);
+                for (number, piece) in (first..).zip(self.unwritten.drain(..count).collect::<Vec<_>>()) {
+                    self.apply(number, piece, ctx);
                 }
             }
             // Outcomes wait for the disk. Senders who want something to leave do not.
             Err(Failure::Refused(error)) => {
                 ctx.mark(mark!("outbound.write_failed", error = error.to_string()));
-                let leaving = self.unwritten.extract_if(.., |(_, evidence)| matches!(evidence, Evidence::Leaves(_)));
-                for (transmission, _) in leaving.collect::<Vec<_>>() {
+                let leaving = self.unwritten.extract_if(.., |piece| matches!(piece.evidence, Evidence::Leaves(_)));
+                for Piece { transmission, .. } in leaving.collect::<Vec<_>>() {
                     self.refuse(transmission, Refusal::Unrecorded, ctx);
                 }
                 if !self.unwritten.is_empty() {
@@ -190,8 +240,8 @@ impl Service for Boundary {
 }
 
 impl Boundary {
-    fn on_release(&mut self, call: Call<Release>, release: Release, ctx: &mut Ctx<'_, Self>) {
-        let (transmission, Release { declaration, accounts, payload, via }) = (call.id, release);
+    fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
+        let (transmission, Release { declaration, accounts, payload, via }) = (call.transmission(), release);
         if let Some(outcome) = self.ended.0.get(&transmission) {
             return tell(call, outcome.clone(), ctx);
         }
@@ -210,7 +260,8 @@ impl Boundary {
             return ctx.mark(mark!("outbound.busy"));
         }
         let (amount, cargo) = (declaration.most, Some((via, Transmit { transmission, payload })));
-        self.open.insert(transmission, Open { call: Some(call), cargo, declaration, entry: None, refusal: None });
+        self.open
+            .insert(transmission, Open { call: Some(call), cargo, declaration, details, entry: None, refusal: None });
         match accounts {
             Err(why) => self.refuse(transmission, Refusal::Policy(why), ctx),
             Ok(_) if self.backlog() >= self.config.backlog_max => {
@@ -232,7 +283,8 @@ impl Boundary {
         assert!(open.entry.is_none(), "a transmission is granted once");
         assert!(open.refusal.is_none(), "what was refused is not granted");
         self.left = left;
-        self.unwritten.push((transmission, Evidence::Leaves(open.declaration.clone())));
+        let evidence = Evidence::Leaves(open.declaration.clone());
+        self.unwritten.push(Piece { transmission, evidence, details: open.details });
         if self.config.planted.has(Defect::P71) {
             self.transmit(transmission, ctx);
             self.open.entry(transmission).and_modify(|open| open.cargo = None);
@@ -240,15 +292,18 @@ impl Boundary {
     }
 
     fn transmit(&self, transmission: u64, ctx: &mut Ctx<'_, Self>) {
-        if let Some((via, question)) = self.open[&transmission].cargo.clone() {
-            ctx.ask(via, question, once(self.config.answer_within));
-        }
+        let (open, once) = (&self.open[&transmission], once(self.config.answer_within));
+        let Some((via, question)) = open.cargo.clone() else { return };
+        match open.call {
+            Some(Caller::Declare(_)) => ctx.ask(readdress(via), Carry(question), once),
+            _ => ctx.ask(via, question, once),
+        };
     }
 
-    fn on_returned(&mut self, transmission: u64, outcome: Outcome) {
+    fn on_returned(&mut self, transmission: u64, Receipt { outcome, cost, details }: Receipt) {
         if let Some(open) = self.open.get(&transmission) {
-            let cost = open.declaration.cost(&outcome);
-            self.unwritten.push((transmission, Evidence::Ended(outcome, cost)));
+            let cost = cost.unwrap_or_else(|| open.declaration.cost(&outcome));
+            self.unwritten.push(Piece { transmission, evidence: Evidence::Ended(outcome, cost), details });
         }
     }
 
@@ -265,7 +320,8 @@ impl Boundary {
         let Some(Open { declaration, refusal: Some(why), .. }) = self.open.get(&transmission).cloned() else { return };
         // Nothing has left, so the sender need not wait for this record, and it is dropped if there is no room.
         if is_barred && self.backlog() < self.config.backlog_max {
-            self.unwritten.push((transmission, Evidence::Refused(declaration, why.clone())));
+            let evidence = Evidence::Refused(declaration, why.clone());
+            self.unwritten.push(Piece { transmission, evidence, details: Details::default() });
         } else if is_barred {
             ctx.mark(mark!("outbound.refusals_full", limit = "backlog_max"));
         }
@@ -273,9 +329,10 @@ impl Boundary {
     }
 
     /// Acts on an entry that is durable, also at boot.
-    fn apply(&mut self, number: u64, transmission: u64, evidence: Evidence, ctx: &mut Ctx<'_, Self>) {
+    fn apply(&mut self, number: u64, piece: Piece, ctx: &mut Ctx<'_, Self>) {
         assert!(number < self.log.next(), "the log has the entry");
-        self.unoffered.push_back((number, evidence.record(transmission)));
+        self.unoffered.push_back((number, piece.record()));
+        let Piece { transmission, evidence, details } = piece;
         match evidence {
             Evidence::Leaves(declaration) => {
                 ctx.state(Fact::Evident {
@@ -283,12 +340,12 @@ impl Boundary {
                     hash: short(&declaration.hash),
                     bytes: declaration.most.bytes,
                 });
-                let recovered = Open { call: None, cargo: None, declaration, entry: None, refusal: None };
+                let recovered = Open { call: None, cargo: None, declaration, details, entry: None, refusal: None };
                 self.open.entry(transmission).or_insert(recovered).entry = Some(number);
                 self.transmit(transmission, ctx);
             }
             Evidence::Ended(outcome, cost) => {
-                self.unsettled.push_back((number, (transmission, cost)));
+                self.unsettled.push_back((number, Settlement { transmission, cost, job: details.job }));
                 self.finish(transmission, outcome, ctx);
             }
             Evidence::Refused(..) => {}
@@ -304,7 +361,7 @@ impl Boundary {
         outcomes.insert(transmission, outcome);
         order.push_back(transmission);
         // Until the purse has settled a transmission, it would grant it again. So nothing is forgotten meanwhile.
-        let unsettled = self.unsettled.front().map(|(_, (transmission, _))| *transmission);
+        let unsettled = self.unsettled.front().map(|(_, oldest)| oldest.transmission);
         while order.len() > self.config.remembered
             && let Some(oldest) = order.pop_front_if(|oldest| Some(*oldest) != unsettled)
         {
@@ -317,9 +374,14 @@ impl Boundary {
         if !self.unwritten.is_empty() && !ctx.timer_is_set(()) {
             ctx.set_timer((), Duration::ZERO);
         }
-        if !self.unsettled.is_empty() && ctx.open::<Settle>() == 0 {
+        if !self.unsettled.is_empty() && ctx.open::<Settle>() + ctx.open::<SettleJobs>() == 0 {
             let costs = self.unsettled.iter().take(BATCH).map(|(_, cost)| *cost);
-            ctx.ask(self.config.settle, Settle(costs.collect()), FOREVER);
+            // A purse of 0.1.0 understands only `Settle`.
+            if costs.clone().any(|it| it.job.is_some()) {
+                ctx.ask(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
+            } else {
+                ctx.ask(self.config.settle, Settle(costs.map(|it| (it.transmission, it.cost)).collect()), FOREVER);
+            }
         }
         while self.offered.len() < self.config.custody_window
             && let Some((number, record)) = self.unoffered.pop_front()
@@ -349,7 +411,10 @@ impl Boundary {
     }
 }
 
-fn tell(call: Call<Release>, outcome: Outcome, ctx: &mut Ctx<'_, Boundary>) {
-    ctx.state(Fact::Told { transmission: call.id, end: outcome.word().to_owned() });
-    call.answer(outcome, ctx);
+fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, Boundary>) {
+    ctx.state(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
+    match call {
+        Caller::Release(call) => call.answer(outcome, ctx),
+        Caller::Declare(call) => call.answer(outcome, ctx),
+    }
 }

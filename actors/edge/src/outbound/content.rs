@@ -113,11 +113,12 @@ impl Reducer<'_> {
         match class {
             _ if value.is_empty() => return Vec::new(),
             Class::Signed => return self.pass(Opaque::Signed, value.len()),
+            Class::Unrestored => return self.unrestored(value.as_bytes()),
             Class::Token if !value.contains(' ') => return self.pass(Opaque::Signed, value.len()),
             Class::Credential if self.opened.has_list => return self.pass(Opaque::Credentials, value.len()),
             // Going by the name would cut off every tool server under a policy that says nothing about them.
             Class::Credential => {}
-            _ if !name.is_empty() && is_secret_field(name) => known.push((0..value.len(), REMOVED.to_owned())),
+            _ if !name.is_empty() && is_secret_field(name, value) => known.push((0..value.len(), REMOVED.to_owned())),
             _ => {}
         }
         if known.is_empty() && value.len() < FINDING_BYTES {
@@ -180,6 +181,6 @@ fn data_start(value: &str) -> Option<usize> {
     value[..comma].ends_with(";base64").then_some(comma + 1)
 }
 
-fn shifted(edits: Vec<Edit>, by: usize) -> impl Iterator<Item = Edit> {
+pub fn shifted(edits: Vec<Edit>, by: usize) -> impl Iterator<Item = Edit> {
     edits.into_iter().map(move |(range, instead)| (range.start + by..range.end + by, instead))
 }

@@ -32,6 +32,12 @@ impl Amount {
         self.zip(other, u64::min)
     }
 
+    /// The larger number in each unit.
+    #[must_use]
+    pub fn greatest(self, other: Amount) -> Amount {
+        self.zip(other, u64::max)
+    }
+
     fn zip(self, other: Amount, with: fn(u64, u64) -> u64) -> Amount {
         let Amount { bytes, tokens, money } = other;
         Amount { bytes: with(self.bytes, bytes), tokens: with(self.tokens, tokens), money: with(self.money, money) }

@@ -1,9 +1,10 @@
 //! What senders, boundaries, the purse and carriers ask each other.
 
 use super::cost::{Account, Amount, Usage};
-use super::evidence::Declaration;
-use component::{To, question};
+use super::evidence::{Declaration, Details, Job};
+use component::{Question, To, question};
 use contract::Blob;
+use contract::plan::Directory;
 use serde::{Deserialize, Serialize};
 
 /// Asks a boundary to let a payload out; [`prepare`](super::request::prepare) makes one.
@@ -32,6 +33,42 @@ pub struct Transmit {
     pub payload: Blob,
 }
 question!(Transmit => Outcome = "outbound.transmit/2");
+
+/// A [`Release`] with details for the evidence. Its carrier is asked to [`Carry`] the payload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declare {
+    pub(super) release: Release,
+    pub(super) details: Details,
+}
+question!(Declare => Outcome = "outbound.release/3");
+
+/// A [`Transmit`] whose reply also states the charge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Carry(pub Transmit);
+question!(Carry => Receipt = "outbound.transmit/3");
+
+/// An outcome and its charge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Receipt {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// The charge; `None` leaves it to [`Declaration::cost`].
+    pub cost: Option<Amount>,
+    /// For the evidence.
+    pub details: Details,
+}
+
+impl From<Outcome> for Receipt {
+    fn from(outcome: Outcome) -> Receipt {
+        Receipt { outcome, cost: None, details: Details::default() }
+    }
+}
+
+/// The same receiver, for another version of a request.
+pub(super) fn readdress<A: Question, B: Question>(to: To<A>) -> To<B> {
+    Directory::known(to.process()).of_child(to.child())
+}
 
 /// What came of a transmission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,6 +152,22 @@ pub enum Grant {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settle(pub Vec<(u64, Amount)>);
 question!(Settle => () = "outbound.settle/2");
+
+/// A [`Settle`] with news of jobs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettleJobs(pub Vec<Settlement>);
+question!(SettleJobs => () = "outbound.settle/3");
+
+/// What one transmission has cost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settlement {
+    /// The transmission.
+    pub transmission: u64,
+    /// Its own cost.
+    pub cost: Amount,
+    /// What its reply said about a job.
+    pub job: Option<Job>,
+}
 
 /// Bars a transmission for good. The answer is `false` if it may have left before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

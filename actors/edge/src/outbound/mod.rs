@@ -15,6 +15,7 @@
 //! | O4 | a budget is never overspent, and nothing is paid twice | [`purse`]: an amount is reserved before it is spent |
 //! | O5 | whoever is told that nothing has left can rely on it | an outcome that nobody knows is called unknown |
 
+pub mod billing;
 pub mod boundary;
 pub mod chunks;
 mod content;
@@ -23,15 +24,18 @@ mod cursor;
 pub mod evidence;
 mod json;
 pub mod judge;
+mod layout;
 pub mod message;
 mod multipart;
 pub mod opaque;
 mod patterns;
+pub mod placeholder;
 pub mod policy;
 pub mod purse;
 pub mod reduction;
 pub mod reply;
 pub mod request;
+mod restorer;
 mod schema;
 mod walk;
 pub mod workload;

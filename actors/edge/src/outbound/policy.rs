@@ -2,6 +2,7 @@
 //!
 //! A destination that the file does not name gets nothing.
 
+use super::billing::Tariff;
 use super::cost::{Account, Amount, MONEY_UNIT, Price};
 use super::opaque::Opaque;
 use contract::Wall;
@@ -57,7 +58,9 @@ pub struct Destination {
     purposes: Only,
     senders: Only,
     #[serde(default)]
-    prices: BTreeMap<String, Prices>,
+    pub(super) prices: Tariff,
+    /// The tokens to reserve for work whose request names no model or size.
+    pub(super) job_tokens: Option<u64>,
 }
 
 /// A trust class. Secrets are removed in all of them.
@@ -81,15 +84,6 @@ pub struct Sender {
     pub key_sha256: Sha256,
     /// Its purpose, unless a request names one.
     pub purpose: Option<Name>,
-}
-
-/// Money for a million tokens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Prices {
-    input: Money,
-    cached: Option<Money>,
-    output: Money,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -274,9 +268,6 @@ impl Budget {
 impl Destination {
     /// The price of a model: that of the longest entry with which its name begins.
     pub fn price(&self, model: &str) -> Option<Price> {
-        let (_, prices) = self.prices.iter().rfind(|(start, _)| model.starts_with(start.as_str()))?;
-        let each = |money: Money| money.0.div_ceil(1_000_000);
-        let cached = prices.cached.unwrap_or(prices.input).min(prices.input);
-        Some(Price { input: each(prices.input), cached: each(cached), output: each(prices.output) })
+        self.prices.price(model)
     }
 }

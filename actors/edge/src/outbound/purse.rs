@@ -7,7 +7,8 @@
 //! what came before, and a crash in between does no harm. Answers wait until all changes before them are durable.
 
 use super::cost::{Account, Amount};
-use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle};
+use super::evidence::Job;
+use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
 use super::{AGAIN, BATCH};
 use component::{Ask, Call, Ctx, Service};
 use contract::{Duration, Halt, mark};
@@ -19,12 +20,29 @@ use std::sync::Arc;
 component::config! {
     /// Configuration of a purse.
     pub struct Config {
-        remembered: usize = count(10_000, 1..=1_000_000, "ended transmissions that are kept; requests that are older are not granted"),
+        remembered: usize = count(10_000, 1..=1_000_000, "ended transmissions, and jobs, that are kept; requests that are older are not granted"),
     }
 }
 
 component::hears! {
     /// Messages that a purse receives.
+    #[non_exhaustive]
+    pub enum Input {
+        /// Before something is spent.
+        Reserve(Ask<Reserve>),
+        /// After that.
+        Settle(Ask<Settle>),
+        /// Instead of that.
+        Cancel(Ask<Cancel>),
+        /// From reports.
+        Balances(Ask<Balances>),
+        /// After spending, if jobs are involved.
+        SettleJobs(Ask<SettleJobs>),
+    }
+}
+
+component::hears! {
+    /// The messages of 0.1.0. [`Input`] replaces this type.
     pub enum Heard {
         /// Before something is spent.
         Reserve(Ask<Reserve>),
@@ -55,6 +73,17 @@ enum Entry {
     Balance(Account, Amount),
     /// The transmissions of a session up to this one are forgotten, unless they have a state.
     Forgotten(u64),
+    /// The state of a job, by its key.
+    Job(u64, JobState),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct JobState {
+    /// Counts up, so that the oldest job can be forgotten. It then keeps its last charge.
+    number: u64,
+    /// The reservation that started it, with the amount that is charged now.
+    payer: Option<Reserve>,
+    reported: Option<Amount>,
 }
 
 /// An answer that waits for the disk.
@@ -62,6 +91,7 @@ enum Entry {
 enum Held {
     Reserve(Call<Reserve>, Grant),
     Settle(Call<Settle>),
+    SettleJobs(Call<SettleJobs>),
     Cancel(Call<Cancel>, bool),
 }
 
@@ -76,26 +106,40 @@ pub struct Purse {
     /// The highest transmission that is forgotten, by session.
     forgotten: BTreeMap<u64, u64>,
     balances: BTreeMap<String, (Account, Amount)>,
+    jobs: BTreeMap<u64, JobState>,
+    /// The keys of the jobs, by their numbers.
+    job_order: BTreeMap<u64, u64>,
     unwritten: Vec<Entry>,
     held: Vec<Held>,
 }
 
 impl Service for Purse {
     type Config = Config;
-    type Heard = Heard;
+    type Heard = Input;
     /// Time to write.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("purse.log", ctx, |entry| entries.push(entry))?;
-        let (states, ended, forgotten, balances, unwritten, held) = Default::default();
-        let mut purse = Purse { config: Arc::clone(config), log, states, ended, forgotten, balances, unwritten, held };
+        let (states, ended, forgotten, balances, jobs, job_order, unwritten, held) = Default::default();
+        let mut purse = Purse {
+            config: Arc::clone(config),
+            log,
+            states,
+            ended,
+            forgotten,
+            balances,
+            jobs,
+            job_order,
+            unwritten,
+            held,
+        };
         entries.into_iter().for_each(|entry| purse.apply(entry));
         Ok(purse)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.unwritten.len().max(self.held.len()) >= BATCH {
             self.wake((), ctx)?;
             // The disk refuses. The question will be repeated.
@@ -104,13 +148,17 @@ impl Service for Purse {
             }
         }
         let held = match heard {
-            Heard::Reserve(Ask { call, question }) => Held::Reserve(call, self.reserve(question)),
-            Heard::Cancel(Ask { call, question }) => Held::Cancel(call, self.cancel(question)),
-            Heard::Settle(Ask { call, question: Settle(costs) }) => {
+            Input::Reserve(Ask { call, question }) => Held::Reserve(call, self.reserve(question)),
+            Input::Cancel(Ask { call, question }) => Held::Cancel(call, self.cancel(question)),
+            Input::Settle(Ask { call, question: Settle(costs) }) => {
                 costs.into_iter().for_each(|(transmission, cost)| self.settle(transmission, cost, State::Spent));
                 Held::Settle(call)
             }
-            Heard::Balances(Ask { call, .. }) => {
+            Input::SettleJobs(Ask { call, question: SettleJobs(all) }) => {
+                all.into_iter().for_each(|settlement| self.settle_job(settlement));
+                Held::SettleJobs(call)
+            }
+            Input::Balances(Ask { call, .. }) => {
                 // Periods sort by date, so the latest one of each budget remains.
                 let by_budget = self.balances.iter().map(|(name, balance)| (name.split(' ').next(), balance));
                 call.answer(by_budget.collect::<BTreeMap<_, _>>().into_values().cloned().collect(), ctx);
@@ -146,13 +194,24 @@ impl Purse {
         self.balances.get(&account.name).map_or_else(Amount::default, |(_, spent)| *spent)
     }
 
+    fn left(&self, account: &Account) -> Amount {
+        let (limit, spent) = (account.limit, self.spent(account));
+        let left = |limit: u64, spent| if limit == u64::MAX { limit } else { limit.saturating_sub(spent) };
+        Amount {
+            bytes: left(limit.bytes, spent.bytes),
+            tokens: left(limit.tokens, spent.tokens),
+            money: left(limit.money, spent.money),
+        }
+    }
+
     fn reserve(&mut self, reserve: Reserve) -> Grant {
         match self.state(reserve.transmission) {
             Some(State::Reserved(known)) if *known == reserve => {}
             Some(State::Reserved(_) | State::Spent) => return Grant::Taken,
             Some(State::Barred) => return Grant::Refused(Refusal::Unrecorded),
             None => {
-                let is_short = |account: &&Account| !(self.spent(account) + reserve.amount).fits(account.limit);
+                // An overdrawn unit has nothing left, which is enough for a request that needs none of it.
+                let is_short = |account: &&Account| !reserve.amount.fits(self.left(account));
                 if let Some(account) = reserve.accounts.iter().find(is_short) {
                     return Grant::Refused(Refusal::Budget(account.name.clone()));
                 }
@@ -181,11 +240,34 @@ impl Purse {
     /// Replaces a reservation by what was spent. A destination that charges more than was reserved is believed.
     fn settle(&mut self, transmission: u64, cost: Amount, end: State) {
         let Some(State::Reserved(reserved)) = self.states.get(&transmission).cloned() else { return };
-        for account in reserved.accounts {
-            let spent = self.spent(&account) - reserved.amount + cost;
-            self.change(Entry::Balance(account, spent));
-        }
+        self.recharge(&reserved, cost);
         self.change(Entry::State(transmission, end));
+    }
+
+    fn settle_job(&mut self, Settlement { transmission, cost, job }: Settlement) {
+        let Some(State::Reserved(reserved)) = self.states.get(&transmission).cloned() else { return };
+        self.settle(transmission, cost, State::Spent);
+        let Some(job @ (Job::Started { key } | Job::Reported { key, .. })) = job else { return };
+        let number = self.job_order.last_key_value().map_or(0, |(last, _)| last + 1);
+        let mut state = self.jobs.get(&key).cloned().unwrap_or(JobState { number, payer: None, reported: None });
+        match job {
+            Job::Started { .. } => _ = state.payer.get_or_insert(Reserve { amount: cost, ..reserved }),
+            Job::Reported { cost, .. } => state.reported = Some(cost.greatest(state.reported.unwrap_or_default())),
+        }
+        if let (Some(payer), Some(reported)) = (&mut state.payer, state.reported) {
+            let cost = Amount { bytes: payer.amount.bytes, ..reported };
+            self.recharge(payer, cost);
+            payer.amount = cost;
+        }
+        self.change(Entry::Job(key, state));
+    }
+
+    fn recharge(&mut self, charged: &Reserve, cost: Amount) {
+        for account in &charged.accounts {
+            // The policy may have changed the limit since the reservation.
+            let latest = self.balances.get(&account.name).map_or(account, |(latest, _)| latest).clone();
+            self.change(Entry::Balance(latest, self.spent(account) - charged.amount + cost));
+        }
     }
 
     fn change(&mut self, entry: Entry) {
@@ -196,6 +278,18 @@ impl Purse {
     fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Balance(account, spent) => _ = self.balances.insert(account.name.clone(), (account, spent)),
+            Entry::Job(key, state) => {
+                let number = state.number;
+                if let Some(before) = self.jobs.insert(key, state) {
+                    self.job_order.remove(&before.number);
+                }
+                self.job_order.insert(number, key);
+                if self.jobs.len() > self.config.remembered
+                    && let Some((_, oldest)) = self.job_order.pop_first()
+                {
+                    self.jobs.remove(&oldest);
+                }
+            }
             Entry::Forgotten(transmission) => {
                 let last = self.forgotten.entry(transmission >> 32).or_default();
                 *last = transmission.max(*last);
@@ -225,6 +319,7 @@ impl Purse {
             match held {
                 Held::Reserve(call, grant) => call.answer(grant, ctx),
                 Held::Settle(call) => call.answer((), ctx),
+                Held::SettleJobs(call) => call.answer((), ctx),
                 Held::Cancel(call, is_barred) => call.answer(is_barred, ctx),
             }
         }
@@ -234,15 +329,19 @@ impl Purse {
     /// Compacts the log once most of it is outdated.
     fn compact(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         assert!(self.unwritten.is_empty(), "the copy holds only what is durable");
-        let values = self.states.len().max(self.config.remembered) + self.balances.len() + self.forgotten.len();
+        let values = self.states.len().max(self.config.remembered)
+            + self.balances.len()
+            + self.forgotten.len()
+            + self.jobs.len();
         let start = self.log.next();
         if start - self.log.start() < 16 * values as u64 {
             return Ok(());
         }
         let balances = self.balances.values().map(|(account, spent)| Entry::Balance(account.clone(), *spent));
         let states = self.states.iter().map(|(transmission, state)| Entry::State(*transmission, state.clone()));
+        let jobs = self.jobs.iter().map(|(key, state)| Entry::Job(*key, state.clone()));
         let all: Vec<Entry> =
-            balances.chain(states).chain(self.forgotten.values().copied().map(Entry::Forgotten)).collect();
+            balances.chain(states).chain(jobs).chain(self.forgotten.values().copied().map(Entry::Forgotten)).collect();
         for entries in all.chunks(BATCH) {
             self.log.append_all(entries, &mut ctx.disk())?;
         }

@@ -1,19 +1,21 @@
 //! Takes out of a payload what must not leave: secrets, named fields, and addresses of people. The rest keeps its bytes.
 
-use super::content::Opened;
+use super::content::{Opened, shifted};
 use super::cursor::Cursor;
 use super::json::{Edit, apply};
 use super::opaque::Uninspected;
 use super::patterns::Seen;
+use super::placeholder::{self, Naming};
 use super::policy::Trust;
 use super::schema::Place;
 use super::walk;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::marker::PhantomData;
 
-/// What is left of a secret.
+/// What is left of a secret that gets no placeholder.
 pub(super) const REMOVED: &str = "[removed]";
-/// How every placeholder begins.
+/// How the placeholder of an address begins.
 pub const PLACEHOLDER: &str = "person-";
 
 /// How many things a reduction took out.
@@ -31,10 +33,12 @@ pub struct Removed {
 #[derive(Debug)]
 pub struct Reducer<'p> {
     trust: Trust,
-    salt: Option<&'p str>,
+    naming: Naming,
+    /// The lifetime is part of the public interface.
+    policy: PhantomData<&'p str>,
     /// What it has taken out so far.
     pub removed: Removed,
-    /// The placeholder of each address.
+    /// The placeholder of each value.
     pub placeholders: BTreeMap<String, String>,
     /// What it has passed without inspection.
     pub uninspected: Uninspected,
@@ -42,11 +46,17 @@ pub struct Reducer<'p> {
 }
 
 impl<'p> Reducer<'p> {
-    /// A reducer for a destination of that class, with the policy's salt.
+    /// A reducer for a destination of that class, with [`Naming::unkeyed`].
     pub fn new(trust: Trust, salt: Option<&'p str>) -> Self {
+        Self::with_naming(trust, Naming::unkeyed(salt))
+    }
+
+    /// A reducer for a destination of that class.
+    pub fn with_naming(trust: Trust, naming: Naming) -> Self {
         Reducer {
             trust,
-            salt,
+            naming,
+            policy: PhantomData,
             removed: Removed::default(),
             placeholders: BTreeMap::new(),
             uninspected: Uninspected::default(),
@@ -68,36 +78,62 @@ impl<'p> Reducer<'p> {
     /// Adds the secrets and addresses in a text to the secrets that are known already.
     pub(super) fn edits(&mut self, text: &[u8], mut found: Vec<Edit>) -> Vec<Edit> {
         let seen = Seen::read(text);
-        found.extend(seen.secrets().into_iter().map(|secret| (secret, REMOVED.to_owned())));
-        found.sort_by_key(|(range, _)| range.start);
-        found.dedup_by(|(next, _), (last, _)| {
-            let overlaps = next.start < last.end;
-            last.end = if overlaps { last.end.max(next.end) } else { last.end };
-            overlaps
-        });
-        let secrets = found.len();
-        self.removed.secrets += found.iter().filter(|(_, instead)| !instead.is_empty()).count() as u64;
-        if self.trust != Trust::Own {
-            for (range, address) in seen.people() {
+        let secrets = seen.secrets().into_iter().chain(self.naming.reserved(text));
+        found.extend(secrets.map(|secret| (secret, REMOVED.to_owned())));
+        merge(&mut found);
+        let (secrets, mut people) = (found.len(), Vec::new());
+        for (range, address) in (self.trust != Trust::Own).then(|| seen.people()).into_iter().flatten() {
+            let next = found[..secrets].partition_point(|(secret, _)| secret.end <= range.start);
+            match found[next..secrets].first().map(|(secret, _)| secret.start).filter(|start| *start < range.end) {
                 // In `postgres://user:password@host`, the password and the host look like an address.
-                let next = found[..secrets].partition_point(|(secret, _)| secret.end <= range.start);
-                if found[next..secrets].first().is_none_or(|(secret, _)| range.start < secret.start) {
-                    found.push((range, self.placeholder(&address)));
-                }
+                Some(start) if start <= range.start => {}
+                Some(_) => found.push((range, REMOVED.to_owned())),
+                None => people.push((range.clone(), self.person(self.naming.address(&text[range], &address)))),
             }
         }
-        found
+        merge(&mut found);
+        for (range, instead) in &mut found {
+            // An empty replacement marks the rest of a secret that began in an earlier part.
+            self.removed.secrets += u64::from(!instead.is_empty());
+            if let Ok(value) = str::from_utf8(&text[range.clone()])
+                && let Some(placeholder) = self.naming.secret(value)
+            {
+                instead.clone_from(self.placeholders.entry(value.to_owned()).or_insert(placeholder));
+            }
+        }
+        people.append(&mut found);
+        people
     }
 
-    fn placeholder(&mut self, address: &str) -> String {
-        let placeholder = self.placeholders.entry(address.to_owned()).or_insert_with(|| {
+    /// The edits of a text that the client got with its placeholders, which must keep their meaning.
+    pub(super) fn unrestored(&mut self, text: &[u8]) -> Vec<Edit> {
+        let mut masked = text.to_vec();
+        placeholder::find(text).for_each(|range| masked[range].fill(0));
+        let (mut edits, mut start) = (Vec::new(), 0);
+        for between in masked.split(|byte| *byte == 0) {
+            if !between.is_empty() {
+                edits.extend(shifted(self.edits(between, Vec::new()), start));
+            }
+            start += between.len() + 1;
+        }
+        edits
+    }
+
+    fn person(&mut self, address: String) -> String {
+        let placeholder = self.placeholders.entry(address).or_insert_with_key(|address| {
             self.removed.people += 1;
-            // A hash without a secret could be reversed by guessing addresses.
-            let key = self.salt.map(|salt| blake3::derive_key("stormproof outbound placeholders", salt.as_bytes()));
-            let hashed = key.map(|key| blake3::keyed_hash(&key, address.as_bytes()).to_hex()[..12].to_owned());
-            let kind = if address.starts_with('+') { "phone" } else { "people" };
-            format!("{PLACEHOLDER}{}@{kind}.invalid", hashed.unwrap_or_else(|| self.removed.people.to_string()))
+            self.naming.person(address, self.removed.people)
         });
         placeholder.clone()
     }
+}
+
+/// Sorts edits and joins those that overlap, so that each placeholder stands for all the bytes that it replaces.
+fn merge(edits: &mut Vec<Edit>) {
+    edits.sort_by_key(|(range, _)| range.start);
+    edits.dedup_by(|(next, _), (last, _)| {
+        let overlaps = next.start < last.end;
+        last.end = if overlaps { last.end.max(next.end) } else { last.end };
+        overlaps
+    });
 }

@@ -11,6 +11,8 @@ pub enum Class {
     Text,
     /// Readable text that a signature covers.
     Signed,
+    /// The same without a signature. Its placeholders were not restored, because a stream sends the signature last.
+    Unrestored,
     /// A signature or ciphertext.
     Token,
     /// A file in base64.
@@ -103,6 +105,7 @@ impl Place {
         match (self, field) {
             (Self::Block(0), "thinking") if is("thinking") && tag().is_signed => Class::Signed,
             (Self::Block(0), "content") if is("compaction") && tag().is_signed => Class::Signed,
+            (Self::Block(0), "thinking" | "content") if is("thinking") || is("compaction") => Class::Unrestored,
             (Self::Block(0), "signature") if is("thinking") || is("compaction") => Class::Token,
             (Self::Block(0), "data") if is("redacted_thinking") => Class::Token,
             (Self::Block(0), "encrypted_content") if is("compaction") => Class::Token,

@@ -2,9 +2,10 @@
 
 use super::cost::MONEY_UNIT;
 use super::judge::Fact;
-use super::message::{Release, Transmit};
+use super::message::{Declare, Release, Transmit, readdress};
+use super::placeholder::Naming;
 use super::policy::Policy;
-use super::request::{Request, prepare};
+use super::request::{Request, examine};
 use crate::planted::Planted;
 use component::client::Driver;
 use component::{Client, Ctx, To};
@@ -32,7 +33,7 @@ pub struct Sender {
 
 impl Client for Sender {
     type Config = Config;
-    type Question = Release;
+    type Question = Declare;
 
     fn new(config: &Config) -> Self {
         let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
@@ -49,7 +50,7 @@ impl Client for Sender {
         Sender { config: config.clone(), policy: Arc::new(policy) }
     }
 
-    fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Release>, Release) {
+    fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Declare>, Declare) {
         let Config { budget_bytes: bytes, budget_tokens: tokens, budget_money, .. } = self.config;
         ctx.state(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
         let boundary = ctx.random_below(self.config.boundaries.len() as u64) as usize;
@@ -61,9 +62,10 @@ impl Client for Sender {
         let payload = format!(r#"{{"model":"m","max_tokens":{},"prompt":"{text}"}}"#, ctx.random_below(1_000));
         let purpose = if ctx.random_below(20) == 0 { "gossip" } else { "review" };
         let request = Request { destination: "model", purpose, payload: payload.as_bytes(), ..Request::default() };
+        let naming = Naming::new(&[0; 32], None, request.destination, request.sender);
         (
-            self.config.boundaries[boundary],
-            prepare(&self.policy, &request, self.config.planted).release(self.config.world),
+            readdress(self.config.boundaries[boundary]),
+            examine(&self.policy, &request, naming, self.config.planted).declare(self.config.world),
         )
     }
 }

@@ -1,8 +1,9 @@
 //! The carrier and the destination in simulations: takes what arrives, bills it, and answers.
 
-use super::cost::Usage;
+use super::cost::{Amount, Usage};
+use super::evidence::Job;
 use super::judge::Fact;
-use super::message::{Outcome, Refusal, Transmit};
+use super::message::{Carry, Outcome, Receipt, Refusal, Transmit};
 use super::short;
 use component::{Ask, Ctx, Service};
 use contract::Halt;
@@ -17,31 +18,65 @@ component::config! {
     }
 }
 
+component::hears! {
+    /// Messages that the world receives.
+    #[non_exhaustive]
+    pub enum Input {
+        /// A payload of a `Release`.
+        Transmit(Ask<Transmit>),
+        /// A payload of a `Declare`.
+        Carry(Ask<Carry>),
+    }
+}
+
 /// The world.
 #[derive(Clone, Debug)]
 pub struct World {
     config: Arc<Config>,
     /// Messages that have arrived. Connections deliver each once, whatever the network does.
     arrived: BTreeSet<u64>,
+    /// The cost of the latest job. Replies repeat it until the next job starts.
+    report: Option<Job>,
 }
 
 impl Service for World {
     type Config = Config;
-    type Heard = Ask<Transmit>;
+    type Heard = Input;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(World { config: Arc::clone(config), arrived: BTreeSet::new() })
+        Ok(World { config: Arc::clone(config), arrived: BTreeSet::new(), report: None })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Transmit>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Transmit { transmission, payload } = question;
-        if !self.arrived.insert(call.id) {
-            return Ok(());
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Input::Transmit(Ask { call, question }) => {
+                if let Some(receipt) = self.serve(call.id, question, ctx) {
+                    call.answer(receipt.outcome, ctx);
+                }
+            }
+            Input::Carry(Ask { call, question: Carry(question) }) => {
+                if let Some(receipt) = self.serve(call.id, question, ctx) {
+                    call.answer(receipt, ctx);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl World {
+    fn serve(
+        &mut self,
+        id: u64,
+        Transmit { transmission, payload }: Transmit,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Option<Receipt> {
+        if !self.arrived.insert(id) {
+            return None;
         }
         if ctx.random_below(1_000) < self.config.unreached {
-            call.answer(Outcome::Refused(Refusal::Unsent), ctx);
-            return Ok(());
+            return Some(Outcome::Refused(Refusal::Unsent).into());
         }
         // The bill is computed here from the payload alone, so the judge does not depend on the boundary's arithmetic.
         let request: serde_json::Value = serde_json::from_slice(&payload).unwrap_or_default();
@@ -49,10 +84,17 @@ impl Service for World {
         let (input, output) = (bytes / 2 + 900, ctx.random_below(limit + 1));
         let (hash, money) = (short(blake3::hash(&payload).as_bytes()), (input + 4 * output) * 1_000_000);
         ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
-        if ctx.random_below(1_000) >= self.config.unanswered {
-            let usage = (ctx.random_below(10) > 0).then_some(Usage { input, cached: 0, output });
-            call.answer(Outcome::Answered { status: 200, back: 4 * output, usage }, ctx);
+        if ctx.random_below(1_000) < self.config.unanswered {
+            return None;
         }
-        Ok(())
+        let usage = (ctx.random_below(10) > 0).then_some(Usage { input, cached: 0, output });
+        let mut receipt = Receipt::from(Outcome::Answered { status: 200, back: 4 * output, usage });
+        receipt.details.job = self.report.filter(|_| hash.is_multiple_of(2));
+        if usage.is_none() {
+            let cost = Amount { bytes: 0, tokens: input + output, money };
+            self.report = Some(Job::Reported { key: transmission, cost, is_rough: false });
+            receipt.details.job = Some(Job::Started { key: transmission });
+        }
+        Some(receipt)
     }
 }

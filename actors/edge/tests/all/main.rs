@@ -7,5 +7,8 @@ mod cluster;
 mod delivery;
 mod ledger;
 mod outbound;
+mod outbound_charges;
 mod outbound_content;
+mod outbound_detection;
+mod outbound_restore;
 mod support;

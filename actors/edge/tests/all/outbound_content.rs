@@ -1,6 +1,7 @@
 //! Which parts of a request are inspected, and which leave byte for byte or not at all.
 
 use data_encoding::BASE64;
+use edge::outbound::placeholder::Naming;
 use edge::outbound::policy::Policy;
 use edge::outbound::request::{Examined, Request, examine};
 use proptest::collection::vec;
@@ -41,7 +42,7 @@ credentials mcp_servers {"authorization_token":"$"}"#;
 fn under(rules: &str, payload: impl AsRef<[u8]>) -> Examined {
     let policy = Policy::read(&format!("version = 1\n[destinations.up]\nurl = 'http://up.test'\n{rules}")).unwrap();
     let request = Request { destination: "up", payload: payload.as_ref(), ..Request::default() };
-    examine(&policy, &request, Default::default())
+    examine(&policy, &request, Naming::unkeyed(None), Default::default())
 }
 
 fn left(payload: &str) -> String {

@@ -1,9 +1,10 @@
 //! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
 
-use super::summary::{money, removed};
-use super::{UNNAMED, failure, now, read, read_policy, show};
+use super::summary::{self, money, removed};
+use super::{UNNAMED, failure, now, read, read_policy, show, vault};
 use client::cli::{Failure, USAGE};
-use edge::outbound::request::{Prepared, Request, prepare};
+use edge::outbound::placeholder::Naming;
+use edge::outbound::request::{Examined, Prepared, Request, examine};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -27,22 +28,29 @@ pub(super) struct Arguments {
     /// The file to send.
     #[arg(long, value_name = "FILE", default_value = "/dev/stdin")]
     payload: PathBuf,
+    /// The gateway's cluster file. Without its data, placeholders get random digits.
+    #[arg(long, value_name = "FILE", env = "STORMPROOF_CLUSTER", default_value = "cluster.toml")]
+    cluster: PathBuf,
     /// Prints one JSON object with the payload and its evidence.
     #[arg(long)]
     pub(super) json: bool,
 }
 
-pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
+pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {
     let policy = read_policy(&args.policy)?;
     let destination = args.to.as_ref().or(policy.destinations.keys().next().map(|name| &name.0));
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;
     let (sender, purpose, payload) = (&args.sender, &args.purpose, &read(&args.payload)?);
     let request = Request { destination, sender, purpose, method: "POST", path: &args.path, payload, at: now() };
-    let Prepared { declaration, accounts, payload, .. } = prepare(&policy, &request, Default::default());
+    let key = vault::existing_key(&args.cluster, catalog)?.map_or_else(vault::random, Ok);
+    let key = key.map_err(|error| failure(USAGE, error, ""))?;
+    let naming = Naming::new(&key, policy.salt.as_deref(), destination, sender);
+    let Examined { prepared, uninspected, .. } = examine(&policy, &request, naming, Default::default());
+    let Prepared { declaration, accounts, payload, .. } = prepared;
     accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
     if args.json {
-        let mut json = show::object(&declaration);
+        let mut json = show::object(&declaration, uninspected);
         client::cli::bytes(&mut json, "payload", &payload);
         output::say(json);
         return Ok(client::cli::finish(ExitCode::SUCCESS, args.json));
@@ -55,7 +63,8 @@ pub(super) fn run(args: &Arguments) -> Result<ExitCode, Failure> {
         policy.version
     );
     eprintln!("removed: {}", removed(declaration.removed));
-    if declaration.most.tokens > 0 {
+    eprintln!("uninspected: {}", summary::uninspected(uninspected));
+    if declaration.most.tokens > 0 || declaration.most.money > 0 {
         eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
     }
     Ok(client::cli::finish(ExitCode::SUCCESS, args.json))

@@ -3,10 +3,13 @@
 use super::headers::{self, ID};
 use super::now;
 use super::permits::{Permit, Permits};
+use super::vault::{Owner, Vault};
+use edge::outbound::billing::Quote;
 use edge::outbound::message::{Outcome, Refusal};
+use edge::outbound::placeholder::{Naming, Values};
 use edge::outbound::policy::Policy;
-use edge::outbound::reply::Reply;
-use edge::outbound::request::{self, Prepared, prepare};
+use edge::outbound::reply::{Reply, asks_for_json};
+use edge::outbound::request::{self, Examined, examine};
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Bytes, Frame, Incoming};
 use hyper::header::{self, HeaderValue};
@@ -44,6 +47,16 @@ pub(super) struct Gateway {
     permits: Arc<Permits>,
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     room: Arc<Semaphore>,
+    pub(super) vault: Vault,
+}
+
+/// How the values of one request are replaced and restored.
+struct Replacement {
+    owner: Owner,
+    naming: Naming,
+    earlier: Arc<Values>,
+    placeholders: BTreeMap<String, String>,
+    is_structured: bool,
 }
 
 /// An answer of the gateway's own.
@@ -80,7 +93,11 @@ impl From<Refusal> for Rejection {
 
 impl Gateway {
     /// Trusts the certificates that this machine trusts, or those in `SSL_CERT_FILE`.
-    pub(super) fn new(policy: watch::Receiver<Arc<Policy>>, permits: Arc<Permits>) -> std::io::Result<Gateway> {
+    pub(super) fn new(
+        policy: watch::Receiver<Arc<Policy>>,
+        permits: Arc<Permits>,
+        vault: Vault,
+    ) -> std::io::Result<Gateway> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -92,7 +109,7 @@ impl Gateway {
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE)
             .build(connector);
-        Ok(Gateway { policy, permits, client, room: Arc::new(Semaphore::new(ROOM_BYTES)) })
+        Ok(Gateway { policy, permits, client, vault, room: Arc::new(Semaphore::new(ROOM_BYTES)) })
     }
 
     pub(super) async fn respond(&self, request: Request<Incoming>) -> Answer {
@@ -112,22 +129,26 @@ impl Gateway {
         }
         let late = Rejection::new(StatusCode::REQUEST_TIMEOUT, "the payload did not arrive in time");
         let (payload, room) = tokio::time::timeout(PAYLOAD_PATIENCE, self.read(body)).await.map_err(|_| late)??;
-        let mut prepared = apply(&policy, &head, &payload)?;
+        let (examined, replacement) = apply(&policy, &self.vault, &head, &payload)?;
         drop(payload);
+        let prepared = &examined.prepared;
         let mut outgoing = Request::new(());
         if prepared.accounts.is_ok() {
             let unusable =
                 |error| Rejection::new(StatusCode::BAD_REQUEST, format!("the address is not valid: {error}"));
             *outgoing.uri_mut() = prepared.declaration.url.parse().map_err(unusable)?;
-            *outgoing.headers_mut() =
-                headers::outgoing(&policy, &policy.destinations[&*prepared.declaration.destination], &head.headers);
+            *outgoing.headers_mut() = headers::outgoing(
+                replacement.naming.clone(),
+                &policy.destinations[&*prepared.declaration.destination],
+                &head.headers,
+            );
             *outgoing.method_mut() = head.method;
         }
-        let undo = (std::mem::take(&mut prepared.placeholders), prepared.adds_usage);
-        let (id, permit) = self.permits.ask(prepared).await;
+        let quote = examined.quote.clone().reached_at(headers::text(&head.headers, "host"));
+        let (id, permit) = self.permits.ask(examined).await;
         let id = HeaderValue::try_from(format!("{id:016x}")).unwrap_or_else(|_| unreachable!("digits are valid"));
         outgoing.headers_mut().insert(ID, id.clone());
-        let answer = async { self.send(outgoing, permit?, undo, room).await };
+        let answer = async { self.send(outgoing, permit?, replacement, quote, room).await };
         let mut answer = answer.await.unwrap_or_else(Rejection::answer);
         answer.headers_mut().insert(ID, id);
         Ok(answer)
@@ -154,14 +175,19 @@ impl Gateway {
         &self,
         outgoing: Request<()>,
         mut permit: Permit,
-        (placeholders, adds_usage): (BTreeMap<String, String>, bool),
+        replacement: Replacement,
+        quote: Quote,
         room: OwnedSemaphorePermit,
     ) -> Result<Answer, Rejection> {
-        permit.outcome = Outcome::Unknown;
+        let Replacement { owner, earlier, placeholders, is_structured, .. } = replacement;
+        if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
+            tracing::warn!("some values will be restored in this reply only: {error}");
+        }
+        permit.receipt.outcome = Outcome::Unknown;
         let (mut head, body) = match self.client.request(outgoing.map(|()| Full::from(permit.payload.to_vec()))).await {
             Ok(answer) => answer.into_parts(),
             Err(error) if error.is_connect() => {
-                permit.outcome = Outcome::Refused(Refusal::Unsent);
+                permit.receipt.outcome = Outcome::Refused(Refusal::Unsent);
                 return Err(Rejection::new(StatusCode::BAD_GATEWAY, format!("no connection: {}", cause(&error))));
             }
             Err(error) => {
@@ -170,8 +196,9 @@ impl Gateway {
             }
         };
         let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
-        let reply = Reply::new(head.status.as_u16(), content_type, placeholders).hiding_usage(adds_usage);
-        permit.outcome = reply.outcome();
+        let reply = Reply::quoted(quote, head.status.as_u16(), content_type, placeholders);
+        let reply = reply.remembering(earlier).structured(is_structured);
+        permit.receipt = reply.receipt();
         // The client would follow it and send the unreduced payload there by itself.
         if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {
             let why = format!("the destination redirects to {location}: put that address into the policy");
@@ -204,14 +231,24 @@ fn screen(head: &Parts) -> Result<(), Rejection> {
 }
 
 /// Applies the policy. The first part of the path is the destination.
-fn apply(policy: &Policy, head: &Parts, payload: &[u8]) -> Result<Prepared, Rejection> {
+fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result<(Examined, Replacement), Rejection> {
     screen(head)?;
     let (sender, purpose) = &headers::identify(policy, &head.headers)?;
     let target = head.uri.path_and_query().map_or("", |target| target.as_str()).trim_start_matches('/');
     let (destination, path) = target.split_at(target.find(['/', '?']).unwrap_or(target.len()));
     let request =
         request::Request { destination, sender, purpose, method: head.method.as_str(), path, payload, at: now() };
-    let prepare = || prepare(policy, &request, Default::default());
+    let names = [destination.as_bytes(), sender.as_bytes()];
+    let owner = vault.owner(names.into_iter().chain(headers::credentials(&head.headers)));
+    let earlier = vault.recall(owner, request.at).map_err(|error| {
+        Rejection::new(StatusCode::SERVICE_UNAVAILABLE, format!("the folder `placeholders` cannot be read: {error}"))
+    })?;
+    let naming = Naming::new(&vault.key, policy.salt.as_deref(), destination, sender).remembering(Arc::clone(&earlier));
+    let prepare = || {
+        let mut examined = examine(policy, &request, naming.clone(), Default::default());
+        let placeholders = std::mem::take(&mut examined.prepared.placeholders);
+        (examined, Replacement { owner, naming, earlier, placeholders, is_structured: asks_for_json(payload) })
+    };
     Ok(if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() })
 }
 
@@ -241,7 +278,7 @@ impl Body for Passing {
             if self.has_ended {
                 bytes.extend(self.reply.finish());
             }
-            self.permit.outcome = self.reply.outcome();
+            self.permit.receipt = self.reply.receipt();
             if !bytes.is_empty() {
                 return Poll::Ready(Some(Ok(Frame::data(bytes.into()))));
             }

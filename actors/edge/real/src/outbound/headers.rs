@@ -2,6 +2,7 @@
 
 use super::UNNAMED;
 use super::gateway::Rejection;
+use edge::outbound::placeholder::Naming;
 use edge::outbound::policy::{Destination, Policy, is_name};
 use edge::outbound::reduction::Reducer;
 use hyper::StatusCode;
@@ -64,6 +65,11 @@ pub(super) fn identify(policy: &Policy, headers: &HeaderMap) -> Result<(String, 
     Ok((sender, purpose))
 }
 
+/// The keys that a client has sent.
+pub(super) fn credentials(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+    KEYS.iter().flat_map(|name| headers.get_all(*name)).map(HeaderValue::as_bytes)
+}
+
 /// The gateway's own key for a destination, if the policy names one.
 pub(super) fn own_key(rules: &Destination) -> Result<Option<String>, String> {
     let read = |name: &String| {
@@ -74,8 +80,8 @@ pub(super) fn own_key(rules: &Destination) -> Result<Option<String>, String> {
 }
 
 /// The headers that leave.
-pub(super) fn outgoing(policy: &Policy, rules: &Destination, given: &HeaderMap) -> HeaderMap {
-    let (mut headers, mut reducer) = (HeaderMap::new(), Reducer::new(rules.trust, policy.salt.as_deref()));
+pub(super) fn outgoing(naming: Naming, rules: &Destination, given: &HeaderMap) -> HeaderMap {
+    let (mut headers, mut reducer) = (HeaderMap::new(), Reducer::with_naming(rules.trust, naming));
     // The key was checked when the policy was loaded.
     let key = own_key(rules).unwrap_or_default();
     for (name, value) in given {

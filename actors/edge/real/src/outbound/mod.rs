@@ -15,6 +15,7 @@ mod report;
 mod serve;
 mod show;
 mod summary;
+mod vault;
 
 use clap::Subcommand;
 use client::cli::{Common, Failure, USAGE, parse};
@@ -70,9 +71,9 @@ The id is in the header x-outbound-id of each reply, and in `stormproof outbound
 pub fn main(catalog: &service::Catalog, args: &[OsString]) -> ExitCode {
     match parse(args, "stormproof outbound", ABOUT, EXIT_CODES) {
         Ok(Command::Serve(args)) => serve::run(&args, catalog).unwrap_or_else(|failure| failure.report(false)),
-        Ok(Command::Check(args)) => check::run(&args).unwrap_or_else(|failure| failure.report(args.json)),
+        Ok(Command::Check(args)) => check::run(&args, catalog).unwrap_or_else(|failure| failure.report(args.json)),
         Ok(Command::Report(args)) => args.common.run(report::run(&args)),
-        Ok(Command::Show(args)) => args.common.run(show::run(&args)),
+        Ok(Command::Show(args)) => args.common.run(show::run(&args, catalog)),
         Err(code) => code,
     }
 }

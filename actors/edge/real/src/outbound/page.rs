@@ -46,10 +46,7 @@ pub(super) fn render(report: &Report) -> String {
 }
 
 fn figures(sum: &Sum) -> String {
-    let estimated = match sum.estimated.tokens {
-        0 => String::new(),
-        _ => format!("; {} of it is reserved for answers that reported none", money(sum.estimated.money)),
-    };
+    let legend = sum.legend().map(|legend| format!("<p class=gap>{legend}.</p>")).unwrap_or_default();
     let figures = [
         (
             size(sum.cost.bytes),
@@ -61,12 +58,16 @@ fn figures(sum: &Sum) -> String {
             format!("secrets were removed, and {} fields and {} addresses", sum.removed.fields, sum.removed.people),
         ),
         (
-            format!("{}{}", sum.bound(), money(sum.cost.money)),
-            format!("is the cost of {} tokens{estimated}", sum.cost.tokens),
+            size(sum.uninspected.bytes),
+            format!("left uninspected, in {} signed, encoded or binary parts", sum.uninspected.parts),
+        ),
+        (
+            format!("{}{}", sum.accuracy.sign(), money(sum.cost.money)),
+            format!("is the cost of {}{} tokens", sum.token_accuracy.sign(), sum.cost.tokens),
         ),
     ];
     format!(
-        "<div class=figures>{}</div>",
+        "<div class=figures>{}</div>{legend}",
         figures.map(|(number, words)| format!("<p><b>{number}</b>{words}</p>")).concat()
     )
 }
@@ -128,20 +129,21 @@ fn costliest(all: &[Transmission]) -> String {
         let (declared, cost) = (&it.declaration, it.cost());
         let what = escape(&format!("{} to {} for {}", declared.sender, declared.destination, declared.purpose));
         let entries = it.entries.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
-        let spent = format!("{}{}", if it.is_estimated() { "≤ " } else { "" }, money(cost.money));
+        let spent = format!("{}{}", it.accuracy().sign(), money(cost.money));
         vec![
             format!("<code>{:016x}</code>", it.id),
             what,
             date(declared.at),
             it.word().to_owned(),
             size(cost.bytes),
+            size(it.uninspected.bytes),
             spent,
             entries,
         ]
     });
     table(
         "The most expensive requests",
-        &["id", "", "time", "outcome", "sent", "cost", "ledger entries"],
+        &["id", "", "time", "outcome", "sent", "uninspected", "cost", "ledger entries"],
         rows.collect(),
     )
 }

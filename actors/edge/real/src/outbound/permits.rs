@@ -1,14 +1,14 @@
 //! The gateway's line to its boundary, which runs in the same OS process. The gateway is both sender and carrier.
 //!
-//! The bytes that leave come out of a [`Permit`], which only the boundary's `Transmit` creates. Dropping the permit
+//! The bytes that leave come out of a [`Permit`], which only the boundary's `Carry` creates. Dropping the permit
 //! reports the outcome, so it is also reported when a client hangs up and its task is cancelled.
 
 use component::{Answered, Asked};
 use contract::plan::Directory;
 use contract::{Blob, Duration, Payload};
 use edge::outbound::evidence::TRANSMISSIONS;
-use edge::outbound::message::{Outcome, Refusal, Release, Transmit};
-use edge::outbound::request::Prepared;
+use edge::outbound::message::{Carry, Declare, Outcome, Receipt, Refusal, Transmit};
+use edge::outbound::request::Examined;
 use host::Door;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,7 +33,7 @@ struct State {
 pub(super) struct Permit {
     pub(super) payload: Blob,
     /// What the boundary is told when this is dropped.
-    pub(super) outcome: Outcome,
+    pub(super) receipt: Receipt,
     door: Door,
     question: u64,
 }
@@ -41,7 +41,7 @@ pub(super) struct Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         // If this is lost, the boundary records the outcome as unknown.
-        self.door.put(Answered::<Transmit> { id: self.question, answer: self.outcome.clone() });
+        self.door.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
     }
 }
 
@@ -64,8 +64,8 @@ impl Permits {
     }
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
-    pub(super) async fn ask(&self, prepared: Prepared) -> (u64, Result<Permit, Refusal>) {
-        let (question, (tell, told)) = (prepared.release(Directory::known(Door::OUTSIDE)), oneshot::channel());
+    pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, Refusal>) {
+        let (question, (tell, told)) = (examined.declare(Directory::known(Door::OUTSIDE)), oneshot::channel());
         let waiting = {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
@@ -83,13 +83,13 @@ impl Permits {
 
     fn hear(&self, message: Box<dyn Payload>) {
         let mut state = self.lock();
-        let (transmission, told) = match message.into_any().downcast::<Asked<Transmit>>() {
+        let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
             Ok(asked) => {
-                let Asked { id: question, question: Transmit { transmission, payload }, .. } = *asked;
-                let (outcome, door) = (Outcome::Refused(Refusal::Unsent), state.door.clone());
-                (transmission, Ok(Permit { payload, outcome, door, question }))
+                let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
+                let (receipt, door) = (Outcome::Refused(Refusal::Unsent).into(), state.door.clone());
+                (transmission, Ok(Permit { payload, receipt, door, question }))
             }
-            Err(other) => match other.downcast::<Answered<Release>>().map(|answered| *answered) {
+            Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {
                 Ok(Answered { id, answer: Outcome::Refused(why) }) => (id, Err(why)),
                 // An outcome without a permit: another session has used this id.
                 Ok(Answered { id, .. }) if state.waiting.contains_key(&id) => {

@@ -15,8 +15,19 @@ use std::process::ExitCode;
 /// How long nodes other than the primary are asked. The report does not need them.
 const BRIEFLY: Duration = Duration::from_secs(1);
 /// The columns for people.
-pub(super) const HEADINGS: [&str; 10] =
-    ["answered", "unknown", "refused", "sent", "new", "secrets", "fields", "addresses", "tokens", "cost"];
+pub(super) const HEADINGS: [&str; 11] = [
+    "answered",
+    "unknown",
+    "refused",
+    "sent",
+    "new",
+    "uninspected",
+    "secrets",
+    "fields",
+    "addresses",
+    "tokens",
+    "cost",
+];
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -122,11 +133,14 @@ async fn gaps(cluster: &Cluster) -> Result<Vec<String>, Failure> {
 /// The cells under [`HEADINGS`].
 pub(super) fn cells(sum: &Sum) -> Vec<String> {
     let counts = |counts: [u64; 3]| counts.map(|count| count.to_string()).to_vec();
-    let cost = [sum.cost.tokens.to_string(), money(sum.cost.money)].map(|it| format!("{}{it}", sum.bound()));
+    let cost = [
+        format!("{}{}", sum.token_accuracy.sign(), sum.cost.tokens),
+        format!("{}{}", sum.accuracy.sign(), money(sum.cost.money)),
+    ];
     let removed = counts([sum.removed.secrets, sum.removed.fields, sum.removed.people]);
     [
         counts([sum.answered, sum.unknown, sum.refused]),
-        vec![size(sum.cost.bytes), sum.novelty()],
+        vec![size(sum.cost.bytes), sum.novelty(), size(sum.uninspected.bytes)],
         removed,
         cost.to_vec(),
     ]
@@ -161,18 +175,13 @@ fn table(by: By, rows: &[(String, Sum)], report: &Report) -> String {
         text += &format!("{key:<first$}{cells}\n");
     }
     text += "\n";
-    if total.1.estimated.tokens > 0 {
-        text += &format!(
-            "≤: {} of the cost is what was reserved for requests whose answers reported no tokens\n",
-            money(total.1.estimated.money)
-        );
-    }
+    text.extend(total.1.legend().map(|legend| legend + "\n"));
     budgets(report).iter().for_each(|(name, _, words)| text += &format!("budget {name}: {words}\n"));
     text + "evidence: " + &report.source
 }
 
 /// The columns for machines.
-fn numbers(sum: &Sum) -> [(&'static str, Value); 13] {
+fn numbers(sum: &Sum) -> [(&'static str, Value); 18] {
     [
         ("answered", sum.answered.into()),
         ("unknown", sum.unknown.into()),
@@ -187,6 +196,11 @@ fn numbers(sum: &Sum) -> [(&'static str, Value); 13] {
         ("tokens", sum.cost.tokens.into()),
         ("cost", currency(sum.cost.money).into()),
         ("cost_estimated", currency(sum.estimated.money).into()),
+        ("tokens_estimated", sum.estimated.tokens.into()),
+        ("requests_estimated", sum.estimates.into()),
+        ("accuracy", sum.accuracy.word().into()),
+        ("parts_uninspected", sum.uninspected.parts.into()),
+        ("bytes_uninspected", sum.uninspected.bytes.into()),
     ]
 }
 

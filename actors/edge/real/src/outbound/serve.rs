@@ -2,7 +2,8 @@
 
 use super::gateway::Gateway;
 use super::permits::Permits;
-use super::{failure, headers, read_policy, write};
+use super::vault::Vault;
+use super::{failure, headers, now, read_policy, write};
 use client::cli::{Failure, USAGE};
 use contract::NodeId;
 use edge::outbound::policy::Policy;
@@ -61,12 +62,13 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
     let (policy, permits) = (watch::Sender::new(Arc::new(load(&args.policy)?)), Arc::new(Permits::default()));
-    let gateway = Gateway::new(policy.subscribe(), Arc::clone(&permits));
-    let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
     let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
-    let (cluster, nodes) = cluster(args, catalog, permits)?;
+    let (cluster, nodes) = cluster(args, catalog, Arc::clone(&permits))?;
+    let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
+    let gateway = Gateway::new(policy.subscribe(), permits, vault);
+    let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let nodes = Embedded::start_nodes(cluster, &nodes, catalog).map_err(ended)?;
     let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));
     served.map_err(|error| unable(error.to_string()))?;
@@ -135,6 +137,7 @@ async fn serve(
                 Err(_) => sleep(PAUSE).await,
             },
             _ = ticks.tick() => {
+                gateway.vault.expire(now());
                 let before = std::mem::replace(&mut complaint, reload(&args.policy, policy).err());
                 if let Some(why) = complaint.as_ref().filter(|_| complaint != before) {
                     tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);

@@ -5,8 +5,9 @@ use client::cli::Failure;
 use edge::message::Scan;
 use edge::outbound::chunks::Sent;
 use edge::outbound::cost::{Amount, MONEY_UNIT};
-use edge::outbound::evidence::{Declaration, Evidence};
+use edge::outbound::evidence::{Declaration, Evidence, Job, Piece};
 use edge::outbound::message::Outcome;
+use edge::outbound::opaque::Uninspected;
 use edge::outbound::reduction::Removed;
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
@@ -23,29 +24,85 @@ pub(super) struct Transmission {
     pub(super) entries: Vec<u64>,
     /// Bytes that the destination had not been sent before.
     pub(super) new: u64,
+    pub(super) uninspected: Uninspected,
+    pub(super) job: Option<Job>,
+    /// Whether the reservation is no strict bound.
+    has_allowance: bool,
+    /// `None` while the destination has reported no usage.
+    charge: Option<Charge>,
+}
+
+#[derive(Clone, Copy)]
+struct Charge {
+    cost: Amount,
+    is_rough: bool,
+}
+
+/// How well a cost is known. A sum is as accurate as its worst part.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Accuracy {
+    #[default]
+    Exact,
+    AtMost,
+    Rough,
+}
+
+impl Accuracy {
+    /// What is written before a number.
+    pub(super) fn sign(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "",
+            Accuracy::AtMost => "≤ ",
+            Accuracy::Rough => "≈ ",
+        }
+    }
+
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "exact",
+            Accuracy::AtMost => "at most",
+            Accuracy::Rough => "about",
+        }
+    }
 }
 
 impl Transmission {
-    pub(super) fn add(&mut self, entry: u64, (id, evidence): (u64, Evidence)) {
-        self.id = id;
+    pub(super) fn add(&mut self, entry: u64, Piece { transmission, evidence, details, .. }: Piece) {
+        self.id = transmission;
         self.entries.push(entry);
         match evidence {
-            Evidence::Leaves(declaration) => (self.declaration, self.is_declared) = (declaration, true),
-            Evidence::Ended(outcome, _) => self.outcome = Some(outcome),
+            Evidence::Leaves(declaration) => {
+                (self.declaration, self.is_declared) = (declaration, true);
+                (self.uninspected, self.has_allowance) = (details.uninspected, details.is_rough);
+            }
+            Evidence::Ended(outcome, cost) => {
+                let is_known = matches!(outcome, Outcome::Answered { usage: Some(_), .. } | Outcome::Refused(_));
+                self.charge = is_known.then_some(Charge { cost, is_rough: details.is_rough });
+                (self.outcome, self.job) = (Some(outcome), details.job);
+            }
             Evidence::Refused(declaration, why) => {
                 (self.declaration, self.is_declared) = (declaration, true);
+                self.charge = Some(Charge { cost: Amount::default(), is_rough: false });
                 self.outcome = Some(Outcome::Refused(why));
             }
         }
     }
 
     pub(super) fn cost(&self) -> Amount {
-        self.declaration.cost(self.outcome.as_ref().unwrap_or(&Outcome::Unknown))
+        self.charge.map_or(self.declaration.most, |charge| charge.cost)
     }
 
-    /// Whether its tokens are those that were reserved, because the destination has reported none.
+    pub(super) fn accuracy(&self) -> Accuracy {
+        match self.charge {
+            Some(Charge { is_rough: true, .. }) => Accuracy::Rough,
+            None if self.has_allowance => Accuracy::Rough,
+            None if self.cost().tokens > 0 || self.cost().money > 0 => Accuracy::AtMost,
+            _ => Accuracy::Exact,
+        }
+    }
+
     pub(super) fn is_estimated(&self) -> bool {
-        self.cost().tokens > 0 && !matches!(self.outcome, Some(Outcome::Answered { usage: Some(_), .. }))
+        self.accuracy() != Accuracy::Exact
     }
 
     pub(super) fn word(&self) -> &'static str {
@@ -58,9 +115,8 @@ pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> 
     let (mut all, mut next) = (BTreeMap::<u64, Transmission>::new(), Some(1));
     while let Some(from) = next {
         let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
-        for (entry, evidence) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Evidence::read(record)?)))
-        {
-            all.entry(evidence.0).or_default().add(entry, evidence);
+        for (entry, piece) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Piece::read(record)?))) {
+            all.entry(piece.transmission).or_default().add(entry, piece);
         }
         next = page.next;
         if std::io::stderr().is_terminal() {
@@ -74,7 +130,26 @@ pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> 
         let Declaration { destination, chunks, most, .. } = &*it.declaration;
         it.new = sent.entry(destination.clone()).or_default().add(chunks, most.bytes);
     }
+    charge_jobs(&mut all);
     Ok(all)
+}
+
+/// Charges each job to the transmission that started it, as the purse does.
+fn charge_jobs(all: &mut [Transmission]) {
+    let mut reported = BTreeMap::<u64, Charge>::new();
+    for it in all.iter() {
+        if let Some(Job::Reported { key, cost, is_rough }) = it.job {
+            let cost = reported.get(&key).map_or(cost, |before| cost.greatest(before.cost));
+            reported.insert(key, Charge { cost, is_rough });
+        }
+    }
+    for it in all {
+        if let Some(Job::Started { key }) = it.job
+            && let Some(charge) = reported.remove(&key)
+        {
+            it.charge = Some(Charge { cost: Amount { bytes: it.declaration.most.bytes, ..charge.cost }, ..charge });
+        }
+    }
 }
 
 /// Some transmissions together. Those that were refused are only counted.
@@ -89,8 +164,14 @@ pub(super) struct Sum {
     pub(super) back: u64,
     pub(super) removed: Removed,
     pub(super) cost: Amount,
-    /// The part of the cost that is an upper bound.
+    /// The part of the cost that is an estimate.
     pub(super) estimated: Amount,
+    pub(super) estimates: u64,
+    /// Of the money.
+    pub(super) accuracy: Accuracy,
+    /// Reported tokens are exact even if a price is missing.
+    pub(super) token_accuracy: Accuracy,
+    pub(super) uninspected: Uninspected,
 }
 
 impl Sum {
@@ -116,8 +197,16 @@ impl Sum {
         self.removed.fields += it.declaration.removed.fields;
         self.removed.people += it.declaration.removed.people;
         self.cost = self.cost + it.cost();
+        self.uninspected.parts += it.uninspected.parts;
+        self.uninspected.bytes += it.uninspected.bytes;
+        self.accuracy = self.accuracy.max(it.accuracy());
+        if it.charge.is_none() {
+            self.token_accuracy = self.token_accuracy.max(it.accuracy());
+        }
         if it.is_estimated() {
-            self.estimated = self.estimated + it.cost();
+            let tokens = if it.charge.is_none() { it.cost().tokens } else { 0 };
+            self.estimated = self.estimated + Amount { tokens, ..it.cost() };
+            self.estimates += 1;
         }
     }
 
@@ -129,9 +218,16 @@ impl Sum {
         }
     }
 
-    /// What is written before tokens and money.
-    pub(super) fn bound(&self) -> &'static str {
-        if self.estimated.tokens > 0 { "≤ " } else { "" }
+    /// Explains the signs of estimates, if there are any.
+    pub(super) fn legend(&self) -> Option<String> {
+        let signs = "≤ marks a reservation for which no usage was reported, ≈ an assumed price or quantity";
+        (self.estimates > 0).then(|| {
+            format!(
+                "{} of the cost is estimated, in {} of the requests: {signs}",
+                money(self.estimated.money),
+                self.estimates
+            )
+        })
     }
 }
 
@@ -155,4 +251,8 @@ pub(super) fn money(money: u64) -> String {
 
 pub(super) fn removed(Removed { secrets, fields, people }: Removed) -> String {
     format!("secrets {secrets}, fields {fields}, addresses {people}")
+}
+
+pub(super) fn uninspected(Uninspected { parts, bytes, .. }: Uninspected) -> String {
+    format!("parts {parts}, bytes {bytes}")
 }

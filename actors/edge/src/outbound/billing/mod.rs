@@ -1,0 +1,19 @@
+//! What a call to OpenAI or Anthropic can cost, and what it did cost.
+//!
+//! A [`Quote`] is made from the request, and sets the reservation. A meter then reads the vendor's usage fields from the
+//! reply. A *job*, such as a batch, reports its usage in the reply to a later request; see [`Job`](super::evidence::Job).
+
+mod endpoint;
+mod fields;
+mod meter;
+mod quote;
+mod tariff;
+mod usage;
+
+pub(super) use meter::Meter;
+pub use quote::Quote;
+pub(super) use tariff::Tariff;
+
+fn contains(bytes: &[u8], wanted: &str) -> bool {
+    memchr::memmem::find(bytes, wanted.as_bytes()).is_some()
+}
