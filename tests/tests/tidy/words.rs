@@ -23,6 +23,7 @@ const RUNNER: (&str, &str) =
 const FACADE: (&str, &str) = ("sim/src/", "is the command line of applications, and runs scenarios on real processes");
 const ROOT: (&str, &str) = ("scenarios/", "is the composition root: it starts processes of the real world");
 const BENCHES: (&str, &str) = ("scenarios/benches/", "measures running clusters from outside");
+const DETECTION: (&str, &str) = ("actors/edge/benches/", "scans source files, and measures how fast");
 const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from outside");
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
@@ -41,7 +42,7 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["Instant", "SystemTime", "thread::sleep"],
         instead: "Context::now, Context::wall and a timer",
-        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS, EXAMPLES],
+        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS, EXAMPLES, DETECTION],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
@@ -51,7 +52,10 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
         instead: "Context::send, Context::disk, and the configuration that boot is given",
-        allowed: &[OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS],
+        allowed: &[
+            OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS,
+            DETECTION,
+        ],
     },
     Ban {
         words: &["thread_rng", "rand::rng", "rand::random", "OsRng", "getrandom", "from_entropy"],
@@ -78,7 +82,7 @@ const BANS: [Ban; 7] = [
             TESTS,
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
-            ("actors/edge/src/outbound/patterns.rs", "makes its patterns once, for good"),
+            ("actors/edge/src/outbound/patterns/mod.rs", "makes its patterns once, for good"),
         ],
     },
 ];

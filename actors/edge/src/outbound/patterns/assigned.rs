@@ -97,12 +97,15 @@ pub fn value(text: &[u8], name: &Range<usize>, strength: Strength) -> Option<Ran
     // "Identified by" is also English.
     let is_prose = link.ends_with(b"by ") && value.quote != Some(b'\'');
     let is_certain = (bound.is_some() && !is_prose) || is_option;
+    // A quote or an authentication scheme comes first, or this is the syntax of the shell.
+    let is_literal = value.range.start > name.end + link.len() || link == b"=" || is_option;
     let is_secret = shape::is_key(word)
         || match strength {
             Strength::Account | Strength::Weak => {
                 is_certain && !word.contains(&b' ') && shape::is_generated_password(word)
             }
             _ if !word.contains(&b' ') && shape::is_generated_password(word) => true,
+            Strength::Likely if is_certain && is_literal && shape::is_chosen_token(word) => true,
             Strength::Likely => {
                 is_certain
                     && (is_unlike_code(word)

@@ -47,7 +47,10 @@ pub fn is_secret_field(name: &str, value: &str) -> bool {
     match names::strength(name.as_bytes()) {
         Some(Strength::Strong) => shape::is_literal_secret(value.as_bytes()),
         Some(Strength::Likely) => value.as_bytes().rsplit(|byte| *byte == b' ').next().is_some_and(|word| {
-            shape::is_key(word) || shape::is_generated_password(word) || shape::is_unlike_code(word)
+            shape::is_key(word)
+                || shape::is_generated_password(word)
+                || shape::is_unlike_code(word)
+                || shape::is_chosen_token(word)
         }),
         _ => false,
     }

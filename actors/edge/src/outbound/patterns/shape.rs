@@ -218,6 +218,11 @@ pub fn is_chosen_password(text: &[u8]) -> bool {
         && !REFERENCE.is_match(text)
 }
 
+/// Whether a word looks like a token that a person made up.
+pub fn is_chosen_token(word: &[u8]) -> bool {
+    word.len() >= 12 && TOKEN.covers(word) && is_chosen_password(word)
+}
+
 /// Whether a word is a chosen password, and an unlikely identifier.
 pub fn is_unlike_code(word: &[u8]) -> bool {
     CHOSEN.is_match(word) && is_chosen_password(word)
