@@ -26,6 +26,9 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The program from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
+LINTERS := $(TARGET)/linters
+RUFF = $(LINTERS)/bin/ruff $(1) --no-cache --config tests/lint/ruff.toml
+MYPY = $(call RUFF,check) --show-files | tr '\n' '\0' | xargs -0 $(LINTERS)/bin/mypy --config-file tests/lint/mypy.ini
 
 ##@ Getting started
 
@@ -50,9 +53,19 @@ test: lint ## Runs what every change must pass: format, lints, tests, and the bu
 fmt: ## Formats the sources.
 	cargo fmt --all
 
-lint: ## Checks format and lints; a warning is an error.
+lint: lint-scripts ## Checks format and lints; a warning is an error.
 	cargo fmt --all --check
 	$(QUICKLY) cargo clippy --workspace --all-targets --locked -- -D warnings
+
+lint-scripts: $(LINTERS)/installed ## Checks Python scripts with ruff and mypy, which it installs from PyPI; needs Python 3.11.
+	$(call RUFF,format) --check
+	$(call RUFF,check)
+	$(MYPY) --cache-dir $(LINTERS)/cache
+
+$(LINTERS)/installed: tests/lint/requirements.txt
+	python3 -m venv --clear $(LINTERS)
+	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
+	touch $@
 
 # Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
 # Cargo would complain that it cannot reach the job server of `make -j`.
@@ -183,9 +196,11 @@ atproto-peers: ## Runs our relay between the AT Protocol's own server and client
 	cargo build --release --locked
 	tests/atproto-peers.sh
 
-outbound-peers: ## Streams through the gateway with the clients of OpenAI and Anthropic (PyPI, npm) and kills it; needs Python 3 and Node.js 20.
+outbound-peers: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients through the gateway, kills it, and checks its charges; needs Python 3.11 and Node.js 20.
 	cargo build --release --locked
 	python3 -B tests/outbound/peers.py $(TARGET)
+	$(TARGET)/outbound/venv/bin/python -B tests/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
+	$(MYPY) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
 
 queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
 	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
@@ -289,6 +304,9 @@ bench-workspace: ## Measures acknowledged events a second beside the disk's own 
 bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
 	cargo build --release --locked
 	python3 -B tests/outbound/bench.py $(TARGET)
+
+bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
+	cargo bench --quiet --locked --profile release -p stormproof-edge --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
 
 bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
 	cargo build --release --locked -p stormproof-archive --example reduction

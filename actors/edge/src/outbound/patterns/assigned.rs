@@ -104,6 +104,8 @@ pub fn value(text: &[u8], name: &Range<usize>, strength: Strength) -> Option<Ran
             Strength::Account | Strength::Weak => {
                 is_certain && !word.contains(&b' ') && shape::is_generated_password(word)
             }
+            // An argument without quotes is an expression.
+            _ if !is_literal && link == b"(" => false,
             _ if !word.contains(&b' ') && shape::is_generated_password(word) => true,
             Strength::Likely if is_certain && is_literal && shape::is_chosen_token(word) => true,
             Strength::Likely => {

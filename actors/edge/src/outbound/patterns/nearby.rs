@@ -207,6 +207,14 @@ fn password(text: &[u8], word: Range<usize>, name: &Range<usize>, strength: Stre
     }
     let value = Value::bare(text, word.start + LABEL.find(content).map_or(0, |label| label.end()));
     let content = &text[value.range.clone()];
+    // Without quotes or an assignment, a word with brackets or arrows is code.
+    let is_code = content.iter().any(|byte| b"([{>".contains(byte)) || text.get(value.range.end) == Some(&b'(');
+    if is_code
+        && !is_quoted
+        && (shape::irregularity(content) < 70 || !content.iter().any(|byte| b"@#$%^".contains(byte)))
+    {
+        return None;
+    }
     if is_distant && (content.len() < 12 || !PASSWORD.covers(content) || shape::irregularity(content) < 58) {
         return None;
     }

@@ -1,5 +1,6 @@
 //! E-mail addresses in any script, and telephone numbers in the international form.
 
+use super::scan::head;
 use std::ops::Range;
 
 /// The most characters on either side of the `@`.
@@ -7,6 +8,11 @@ const LONGEST: usize = 255;
 /// Endings of file names such as `icon@2x.png`.
 const EXTENSIONS: [&str; 12] =
     ["png", "jpg", "jpeg", "gif", "svg", "webp", "js", "css", "json", "html", "tgz", "service"];
+
+pattern! {
+    /// Dates with a signed year, and decimal fractions.
+    DATE = r"^ \d{4,} (?: - [01]\d - [0-3]\d (?: \D | $ ) | \. \d )"
+}
 
 /// Finds addresses, in order and without overlap.
 pub fn find(text: &[u8]) -> Vec<Range<usize>> {
@@ -95,6 +101,9 @@ fn telephone(text: &str, plus: usize) -> Option<Range<usize>> {
     let is_attached = |it: char| it.is_ascii_alphanumeric() || "_+/@".contains(it);
     let number = &text[plus + 1..];
     if text[..plus].ends_with(is_attached) || !number.starts_with(|it: char| it.is_numeric() && it != '0') {
+        return None;
+    }
+    if DATE.is_match(head(number.as_bytes(), 20)) {
         return None;
     }
     let (mut digits, mut previous, mut end) = (0, '+', None);
