@@ -5,11 +5,13 @@
 
 use crate::fact::{Fact, id};
 use crate::message::Read;
+use crate::paging;
 use crate::planted::Planted;
 use crate::rules;
 use crate::segment::Subject;
 use crate::store::{self, News, Store, StoreError};
 use atproto::message::{Batch, Subscribe};
+use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
 use component::{Answer, Ask, Ctx, Service, To, once};
 use contract::{Duration, Halt, mark};
@@ -36,12 +38,14 @@ component::hears! {
     }
 }
 
-/// The keeper.
+/// The keeper. The role `archive` runs it within a [`Node`](crate::node::Node).
 #[derive(Clone, Debug)]
 pub struct Keeper {
     config: Arc<Config>,
     connection: u64,
-    store: Store,
+    joiner: Joiner,
+    is_following: bool,
+    pub(crate) store: Store,
 }
 
 impl Service for Keeper {
@@ -51,18 +55,44 @@ impl Service for Keeper {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Keeper::start(config, ctx)
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.handle(heard, ctx)
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.reconnect(ctx);
+        Ok(())
+    }
+}
+
+/// A service that runs a keeper.
+pub(crate) trait Keeping: Service<Heard: From<Answer<Subscribe>>> {
+    /// The timer at which it calls [`Keeper::reconnect`].
+    const RECONNECT: Self::Timer;
+}
+
+impl Keeping for Keeper {
+    const RECONNECT: () = ();
+}
+
+impl Keeper {
+    pub(crate) fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Keeping>) -> Result<Self, Halt> {
         let (connection, random) = (ctx.random(), [ctx.random(), ctx.random()]);
         let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
             .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
         tell(&news, ctx);
-        let mut keeper = Keeper { config: Arc::clone(config), connection, store };
+        let mut keeper =
+            Keeper { config: Arc::clone(config), connection, joiner: Joiner::default(), is_following: false, store };
         keeper.tend(ctx)?;
         keeper.subscribe(ctx);
         Ok(keeper)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    pub(crate) fn handle(&mut self, heard: Heard, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         match heard {
             Heard::Batch(answer) => self.on_batch(answer, ctx),
             Heard::Read(_) if self.store.is_behind() => {
@@ -71,44 +101,48 @@ impl Service for Keeper {
                 Ok(())
             }
             Heard::Read(Ask { call, question }) => {
-                let shown = self.store.read(&question, &mut ctx.disk())?;
+                let shown = paging::read(&mut self.store, &question, ctx.message_bytes_max(), &mut ctx.disk())?;
                 call.answer(shown, ctx);
                 Ok(())
             }
         }
     }
 
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    pub(crate) fn reconnect(&mut self, ctx: &mut Ctx<'_, impl Keeping>) {
         self.connection = ctx.random();
         self.subscribe(ctx);
-        Ok(())
     }
-}
 
-impl Keeper {
-    fn subscribe(&self, ctx: &mut Ctx<'_, Self>) {
+    fn set_following(&mut self, is_following: bool, ctx: &mut Ctx<'_, impl Keeping>) {
+        if std::mem::replace(&mut self.is_following, is_following) != is_following {
+            ctx.mark(if is_following { mark!("archive.following") } else { mark!("archive.disconnected") });
+        }
+    }
+
+    fn subscribe(&self, ctx: &mut Ctx<'_, impl Keeping>) {
         let (server, connection) = (String::new(), self.connection);
-        let question = Subscribe { server, connection, cursor: Some(self.store.cursor()) };
+        let question = Subscribe { server, connection, cursor: Some(self.joiner.cursor(self.store.cursor())) };
         ctx.ask(self.config.relay, question, once(self.config.patience));
     }
 
     /// The log may no longer have the messages after this, so tell of them first.
-    fn tend(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn tend(&mut self, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         let news = self.store.tend(&mut ctx.disk())?;
         tell(&news, ctx);
         Ok(())
     }
 
-    fn on_batch(
+    fn on_batch<S: Keeping>(
         &mut self,
         Answer { question, answer, .. }: Answer<Subscribe>,
-        ctx: &mut Ctx<'_, Self>,
+        ctx: &mut Ctx<'_, S>,
     ) -> Result<(), Halt> {
-        let Some(Batch { messages, .. }) = answer.filter(|_| question.connection == self.connection) else {
-            self.connection = ctx.random();
-            self.subscribe(ctx);
+        let Some(batch) = answer.filter(|_| question.connection == self.connection) else {
+            self.set_following(false, ctx);
+            self.reconnect(ctx);
             return Ok(());
         };
+        let Batch { messages, .. } = self.joiner.join(batch);
         let mut is_refused = false;
         for message in &messages {
             match Frame::decode(message) {
@@ -130,13 +164,14 @@ impl Keeper {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
         let news = self.store.add(time_us, messages, &mut ctx.disk())?;
         tell(&news, ctx);
-        if !is_refused {
+        self.set_following(!is_refused, ctx);
+        if !is_refused && !self.joiner.is_joining() {
             // What was lost had come in one batch, and a later one with the same beginning is not shorter.
             self.store.has_caught_up(&mut ctx.disk());
         }
         self.tend(ctx)?;
         if is_refused {
-            ctx.set_timer((), self.config.patience);
+            ctx.set_timer(S::RECONNECT, self.config.patience);
         } else {
             self.subscribe(ctx);
         }
@@ -144,7 +179,7 @@ impl Keeper {
     }
 }
 
-fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, Keeper>) -> Halt {
+fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, impl Service>) -> Halt {
     if !error.is_incomplete_copy() && !matches!(error, StoreError::Log(Failure::Damaged { .. })) {
         return error.into();
     }
@@ -153,13 +188,13 @@ fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, Keeper>) -> Halt {
 }
 
 /// Tells the oracle and the operator that events may be missing.
-fn missed(why: &'static str, ctx: &mut Ctx<'_, Keeper>) {
+fn missed(why: &'static str, ctx: &mut Ctx<'_, impl Service>) {
     ctx.state(Fact::Missed {});
     ctx.mark(mark!("archive.events_lost", why = why));
 }
 
 /// States what the store has done.
-fn tell(news: &[News], ctx: &mut Ctx<'_, Keeper>) {
+pub(crate) fn tell(news: &[News], ctx: &mut Ctx<'_, impl Service>) {
     for news in news {
         match news {
             News::Took(seq, bytes) => took(*seq, bytes, ctx),
@@ -172,11 +207,14 @@ fn tell(news: &[News], ctx: &mut Ctx<'_, Keeper>) {
     }
 }
 
-fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, Keeper>) {
+fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let Ok(frame) = Frame::decode(bytes) else { unreachable!("the store takes only events") };
     let did = Subject::in_frame(&frame).did.to_owned();
     let (commit, tree) = rules::head(&frame).map_or((0, 0), |head| (id(&head.commit), id(&head.tree)));
-    let changes = rules::changes(&frame).into_iter();
+    // A relay cuts deleted records out of the commits that it replays.
+    let present = rules::records(&frame);
+    let changes =
+        rules::changes(&frame).into_iter().map(|(path, cid)| (path, cid.filter(|cid| present.contains(&(path, *cid)))));
     let records = changes.map(|(path, cid)| format!("{path}:{}", cid.map_or(0, |cid| id(&cid)))).collect();
     ctx.state(Fact::Took { seq, did, kind: kind(&frame).to_owned(), commit, records, tree });
 }

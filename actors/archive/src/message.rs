@@ -5,7 +5,7 @@ use crate::segment::merkle::Hash;
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
-/// A question to the archive.
+/// A question to the archive. Send it through a [`Pager`](crate::paging::Pager) if the answer may exceed 1 MiB.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Read {
     /// The commit that has written a record, if the record is still there.
@@ -22,7 +22,7 @@ pub enum Read {
         /// How many numbers the answer may cover, at most 1,000.
         count: u32,
     },
-    /// All messages about an account, compressed as they are stored. None if the account is switched off.
+    /// All messages about an account, compressed. None if the account is switched off.
     Account {
         /// The account.
         did: String,
@@ -42,7 +42,8 @@ pub struct Shown {
     pub as_of: u64,
     /// The answer itself.
     pub what: What,
-    /// Messages that might belong to the answer and cannot be read, as first and last numbers: their files are damaged.
+    /// Messages that might belong to the answer and cannot be read, as first and last numbers: their files are damaged, or
+    /// they do not fit into a single reply.
     pub missing: Vec<(u64, u64)>,
 }
 

@@ -1,6 +1,6 @@
 //! The metrics of a running archive.
 
-use component::metrics::{Role, count};
+use component::metrics::{Role, count, switch};
 
 /// The metrics, by role.
 pub const METRICS: &[Role] = &[Role {
@@ -14,5 +14,22 @@ pub const METRICS: &[Role] = &[Role {
         ),
         count("archive_gaps", "times that events of the relay may have been missed", &["archive.events_lost"]),
         count("archive_reads_delayed", "reads that waited for the archive to catch up", &["archive.behind"]),
+        count(
+            "archive_events_skipped",
+            "events that were invalid or beyond the protocol's limits",
+            &["archive.broken"],
+        ),
+        count(
+            "archive_segments_compacted",
+            "segments that were rewritten without deleted records",
+            &["archive.compacted"],
+        ),
+        switch(
+            "archive_following",
+            "whether the relay's stream arrives",
+            &["archive.following"],
+            &["archive.disconnected"],
+        )
+        .needed(),
     ],
 }];

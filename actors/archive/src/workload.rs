@@ -1,7 +1,9 @@
 //! A reader: looks records up, follows the stream, fetches accounts and checks proofs.
 
+use crate::erasure;
 use crate::fact::{Fact, id};
 use crate::message::{Packed, Read, Shown, What};
+use crate::paging::{Fetch, Page, Pager};
 use crate::rules;
 use crate::segment::{Dictionary, Subject, Unpacker};
 use atproto::wire::Frame;
@@ -41,25 +43,90 @@ impl Service for Reader {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.set_timer_about((), config.rate);
-        Ok(Reader { config: Arc::clone(config), asked: 0, after: 0, records: BTreeSet::new() })
+        Ok(Reader::start(config, ctx))
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.asked == self.config.requests {
-            ctx.mark(mark!("workload.done", client = self.config.client));
-            return Ok(());
+        if let Some(question) = self.next(ctx) {
+            ctx.ask_as(self.id(), self.config.archive, question, RETRY);
         }
-        let question = self.question(ctx);
-        let id = (u64::from(self.config.client) << 32) | u64::from(self.asked);
-        self.asked += 1;
-        ctx.state(Fact::Asks { id });
-        ctx.ask_as(id, self.config.archive, question, RETRY);
         Ok(())
     }
 
-    fn hear(&mut self, Answer { id, question, answer, .. }: Answer<Read>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Some(Shown { as_of, what, missing }) = answer else { unreachable!("readers never give up") };
+    fn hear(&mut self, Answer { question, answer, .. }: Answer<Read>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let Some(shown) = answer else { unreachable!("readers never give up") };
+        self.report(question, Page { shown, after: 0, more_after: None, last_gap: 0 }, ctx)
+    }
+}
+
+component::config! {
+    /// Configuration of a reader that asks for pages.
+    pub struct PagingConfig {
+        pages: To<Fetch> = at("archive", "archive"),
+        reader: Arc<Config> = part(),
+    }
+}
+
+/// A [`Reader`] that asks through a [`Pager`].
+#[derive(Clone, Debug)]
+pub(crate) struct PagingReader {
+    archive: To<Fetch>,
+    reader: Reader,
+    pager: Option<Pager>,
+}
+
+impl Service for PagingReader {
+    type Config = PagingConfig;
+    type Heard = Answer<Fetch>;
+    type Timer = ();
+
+    fn boot(config: &Arc<PagingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(PagingReader { archive: config.pages, reader: Reader::start(&config.reader, ctx), pager: None })
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.pager = self.reader.next(ctx).map(Pager::new);
+        if let Some(pager) = &self.pager {
+            ctx.ask(self.archive, pager.request(), RETRY);
+        }
+        Ok(())
+    }
+
+    fn hear(&mut self, Answer { answer, .. }: Answer<Fetch>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let (Some(reply), Some(pager)) = (answer, &mut self.pager) else { unreachable!("readers never give up") };
+        let page = pager.push(reply);
+        if page.as_ref().is_none_or(|page| page.more_after.is_some()) {
+            ctx.ask(self.archive, pager.request(), RETRY);
+        }
+        page.map_or(Ok(()), |page| self.reader.report(pager.read().clone(), page, ctx))
+    }
+}
+
+impl Reader {
+    fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Service<Timer = ()>>) -> Reader {
+        ctx.set_timer_about((), config.rate);
+        Reader { config: Arc::clone(config), asked: 0, after: 0, records: BTreeSet::new() }
+    }
+
+    /// The number of the open question.
+    fn id(&self) -> u64 {
+        (u64::from(self.config.client) << 32) | u64::from(self.asked - 1)
+    }
+
+    fn next(&mut self, ctx: &mut Ctx<'_, impl Service>) -> Option<Read> {
+        if self.asked == self.config.requests {
+            ctx.mark(mark!("workload.done", client = self.config.client));
+            return None;
+        }
+        self.asked += 1;
+        ctx.state(Fact::Asks { id: self.id() });
+        Some(self.question(ctx))
+    }
+
+    /// States what a page shows. After the last one, schedules the next question.
+    fn report(&mut self, question: Read, page: Page, ctx: &mut Ctx<'_, impl Service<Timer = ()>>) -> Result<(), Halt> {
+        let Page { shown: Shown { as_of, what, missing }, after: skipped, more_after, .. } = page;
+        let (id, last, records) = (self.id(), more_after.unwrap_or(as_of), erasure::inspect::reply(&what));
         let missing: Vec<String> = missing.iter().map(|(first, last)| format!("{first}-{last}")).collect();
         let missing = (!missing.is_empty()).then(|| missing.join(","));
         match (question, what) {
@@ -68,7 +135,7 @@ impl Service for Reader {
                 ctx.state(Fact::Got { id, as_of, did, path, cid, missing });
             }
             (Read::Stream { after, count }, What::Messages(messages)) => {
-                let to = as_of.min(after + u64::from(count));
+                let (to, after) = (last.min(after + u64::from(count)), after.max(skipped));
                 messages.iter().for_each(|(_, bytes)| self.note(bytes));
                 self.after = if to == as_of { 0 } else { to };
                 saw((id, as_of, None), (after + 1, to), &messages, missing, ctx);
@@ -76,7 +143,7 @@ impl Service for Reader {
             (Read::Account { did }, What::Packed(packed, open)) => {
                 let mut messages = unpack(&packed)?;
                 messages.extend(open);
-                saw((id, as_of, Some(did)), (1, as_of), &messages, missing, ctx);
+                saw((id, as_of, Some(did)), (skipped + 1, last), &messages, missing, ctx);
             }
             (Read::Proof { seq }, What::Proof(Some(proven))) => {
                 let is_valid = proven.proof.seq == seq && proven.proof.is_valid(&proven.root);
@@ -85,20 +152,21 @@ impl Service for Reader {
             (Read::Proof { .. }, What::Proof(None)) => {}
             (question, what) => return Err(Halt::new(format!("{question:?} was answered with {what:?}"))),
         }
-        ctx.set_timer_about((), self.config.rate);
+        ctx.state(erasure::Fact::Received { as_of, records });
+        if more_after.is_none() {
+            ctx.set_timer_about((), self.config.rate);
+        }
         Ok(())
     }
-}
 
-impl Reader {
-    fn question(&self, ctx: &mut Ctx<'_, Self>) -> Read {
+    fn question(&self, ctx: &mut Ctx<'_, impl Service>) -> Read {
         let known = self.records.len() as u64;
         let choice = if known == 0 { 0 } else { ctx.random_below(10) };
         let nth = if known == 0 { 0 } else { ctx.random_below(known) };
         match (choice, self.records.iter().nth(nth as usize).cloned()) {
             (3..7, Some((did, path))) => Read::Record { did, path },
             (7..9, Some((did, _))) => Read::Account { did },
-            (9, _) => Read::Proof { seq: 1 + ctx.random_below(self.after.max(100)) },
+            (9, _) => Read::Proof { seq: 1 + ctx.random_below(self.after.max(known)) },
             _ => Read::Stream { after: self.after, count: self.config.page },
         }
     }
@@ -137,7 +205,7 @@ fn saw(
     (from, to): (u64, u64),
     messages: &[(u64, Blob)],
     missing: Option<String>,
-    ctx: &mut Ctx<'_, Reader>,
+    ctx: &mut Ctx<'_, impl Service>,
 ) {
     let text = |(seq, bytes): &(u64, Blob)| {
         let records = Frame::decode(bytes).map(|frame| {

@@ -7,8 +7,10 @@ use crate::fact::Fact;
 use crate::identity::directory::{DirectoryError, History, Operation};
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::{Export, Exported, Operations, Resolve, Submit};
+use crate::stream::parts::fitting;
 use crate::wire::Cid;
-use component::{Ask, Ctx, Service};
+use crate::workload::mishaps::{Mishap, UNRESOLVABLE};
+use component::{Ask, Call, Ctx, Service};
 use contract::time::nanos;
 use contract::{Blob, Duration, Halt, ProcessId, Time, mark};
 use journal::Log;
@@ -48,6 +50,19 @@ component::hears! {
     }
 }
 
+component::hears! {
+    /// [`Heard`], and the requests of the workload `mishaps`.
+    #[non_exhaustive]
+    #[allow(missing_docs, reason = "see `Heard`")]
+    pub enum Input {
+        Submit(Ask<Submit>),
+        Resolve(Ask<Resolve>),
+        Operations(Ask<Operations>),
+        Export(Ask<Export>),
+        Mishap(Ask<Mishap>),
+    }
+}
+
 /// An operation in the log. Its number in the log is its `seq`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Accepted {
@@ -70,6 +85,17 @@ pub struct Directory {
     started: Time,
     /// In which window each reader has asked last, and how often.
     readers: BTreeMap<ProcessId, (u64, u64)>,
+    trouble: Trouble,
+}
+
+/// What the workload `mishaps` has ordered.
+#[derive(Clone, Debug, Default)]
+struct Trouble {
+    /// Until then, replies to lookups are kept back.
+    slow_until: Time,
+    late: Vec<(Call<Resolve>, Option<Blob>)>,
+    /// Until then, lookups of half of the accounts get no reply, and the export is refused.
+    refusing_until: Time,
 }
 
 #[derive(Clone, Debug)]
@@ -110,15 +136,24 @@ impl Account {
 
 impl Service for Directory {
     type Config = Config;
-    type Heard = Heard;
+    type Heard = Input;
+    /// Time for the late replies.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("directory.log", ctx, |entry| entries.push(entry))?;
         let (accounts, lines, readers) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
-        let mut directory =
-            Directory { config: Arc::clone(config), log, accounts, lines, last: 0, started: ctx.now(), readers };
+        let mut directory = Directory {
+            config: Arc::clone(config),
+            log,
+            accounts,
+            lines,
+            last: 0,
+            started: ctx.now(),
+            readers,
+            trouble: Trouble::default(),
+        };
         let mut last = None;
         for Accepted { did, operation, created_at } in entries {
             let account = match directory.check(&did, &operation, created_at) {
@@ -132,24 +167,34 @@ impl Service for Directory {
         Ok(directory)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Submit(Ask { call, question }) => {
+            Input::Submit(Ask { call, question }) => {
                 let submitted = self.submit(&question, ctx)?;
                 if let Err(error) = submitted {
                     ctx.mark(mark!("directory.refused", did = question.did, why = error.to_string()));
                 }
                 call.answer(submitted.map_err(|error| error.to_string()), ctx);
             }
-            Heard::Resolve(Ask { call, question }) => {
-                call.answer(self.accounts.get(&*question.did).map(|account| account.last().clone()), ctx);
+            Input::Resolve(Ask { call, question }) => self.resolve(call, &question.did, ctx),
+            Input::Operations(Ask { call, question }) => {
+                let log = self.accounts.get(&*question.did).map(Account::log).unwrap_or_default();
+                call.answer(question.reply(log, ctx.message_bytes_max()), ctx);
             }
-            Heard::Operations(Ask { call, question }) => {
-                call.answer(self.accounts.get(&*question.did).map(Account::log).unwrap_or_default(), ctx);
+            Input::Mishap(Ask { call, question }) => {
+                match question {
+                    Mishap::Slow(lasts) if self.trouble.late.is_empty() => {
+                        self.trouble.slow_until = ctx.now() + lasts;
+                        ctx.set_timer((), lasts);
+                    }
+                    Mishap::Refusing(lasts) => self.trouble.refusing_until = ctx.now() + lasts,
+                    _ => {}
+                }
+                call.answer(None, ctx);
             }
-            Heard::Export(Ask { call, question }) => {
-                let exported = if self.allows(call.from, ctx.now()) {
-                    Exported::Lines(self.export(question))
+            Input::Export(Ask { call, question }) => {
+                let exported = if self.allows(call.from, ctx.now()) && ctx.now() >= self.trouble.refusing_until {
+                    Exported::Lines(fitting(self.export(question), ctx.message_bytes_max()))
                 } else {
                     ctx.mark(mark!("directory.too_many"));
                     Exported::TooMany
@@ -159,9 +204,26 @@ impl Service for Directory {
         }
         Ok(())
     }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.trouble.late.drain(..).for_each(|(call, operation)| call.answer(operation, ctx));
+        Ok(())
+    }
 }
 
 impl Directory {
+    fn resolve(&mut self, call: Call<Resolve>, did: &str, ctx: &mut Ctx<'_, Self>) {
+        let is_refused = ctx.now() < self.trouble.refusing_until && did.bytes().last().is_some_and(|it| it % 2 == 0);
+        let operation = self.accounts.get(did).map(|account| account.last().clone());
+        if is_refused || did.ends_with(UNRESOLVABLE) {
+            ctx.mark(mark!("directory.ignored"));
+        } else if ctx.now() < self.trouble.slow_until {
+            self.trouble.late.push((call, operation));
+        } else {
+            call.answer(operation, ctx);
+        }
+    }
+
     /// Makes an operation durable if it is valid.
     fn submit(&mut self, submit: &Submit, ctx: &mut Ctx<'_, Self>) -> Result<Result<(), DirectoryError>, Halt> {
         let wall = ctx.wall().0 / 1_000;

@@ -6,7 +6,9 @@
 use crate::fact::{Fact, id};
 use crate::message::{Crawl, Follow, Hosts, Resolve, Sighting, Subscribe, Verify};
 use crate::stream::guard::{self, Guard};
-use crate::stream::intake::{self, Arrival, Intake, New, Recalled, Rounds, What};
+use crate::stream::intake::{self, Arrival, Intake, New, Progress, Recalled, What};
+use crate::stream::parts::fitting;
+use crate::stream::watchdog::Watchdog;
 use component::{Answer, Ask, Call, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use journal::Log;
@@ -16,8 +18,8 @@ use std::sync::Arc;
 
 /// Sightings in one answer.
 const PAGE: usize = 100;
-/// Entries that are written at once.
-const WRITES: usize = 1_000;
+/// Bytes of entries that are written at once.
+const WRITE_BYTES: usize = 256 * 1024;
 
 component::config! {
     /// Configuration of the mesh.
@@ -49,15 +51,17 @@ component::hears! {
 /// An entry of the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
-    /// An event.
+    /// An event, as 0.1.0 wrote it.
     Event {
         /// The address of the server, and the event's number there.
         server: (String, u64),
         did: String,
         what: What,
     },
-    /// What has followed from earlier entries.
+    /// What has followed from earlier entries, as 0.1.0 wrote it.
     Recalled(Recalled),
+    /// An event, and where its server is resumed after it.
+    Passed { server: (String, u64), did: String, what: What, progress: Progress },
 }
 
 /// The mesh.
@@ -66,12 +70,12 @@ pub struct Mesh {
     config: Arc<Config>,
     log: Log<Entry>,
     intake: Intake,
+    watchdog: Watchdog,
     /// Events that are seen as soon as they are durable.
-    unwritten: VecDeque<Arrival>,
+    unwritten: VecDeque<Entry>,
     sightings: VecDeque<Sighting>,
     /// Readers who have everything, each with its last sighting. They are answered as soon as there is a new one.
     waiting: Vec<(Call<Follow>, u64)>,
-    rounds: Rounds,
 }
 
 impl Service for Mesh {
@@ -83,27 +87,46 @@ impl Service for Mesh {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("mesh.log", ctx, |entry| entries.push(entry))?;
-        let intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None);
+        let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
+        intake.attach(ctx)?;
         let first = log.start();
-        let (unwritten, sightings, rounds) = (VecDeque::new(), VecDeque::new(), Rounds::default());
-        let waiting = Vec::new();
-        let mut mesh = Mesh { config: Arc::clone(config), log, intake, unwritten, sightings, waiting, rounds };
+        let (unwritten, sightings, waiting) = (VecDeque::new(), VecDeque::new(), Vec::new());
+        let mut mesh = Mesh {
+            config: Arc::clone(config),
+            log,
+            intake,
+            watchdog: Watchdog::default(),
+            unwritten,
+            sightings,
+            waiting,
+        };
         for (number, entry) in (first..).zip(entries) {
             match entry {
                 Entry::Event { server, did, what } => {
-                    mesh.intake.restore(&server.0, server.1, &did, &what);
+                    mesh.intake.replay(number, &server, &did, &what, None, ctx)?;
                     mesh.see(number, server, did, what, ctx);
                 }
-                Entry::Recalled(recalled) => mesh.intake.recall(recalled),
+                Entry::Passed { server, did, what, progress } => {
+                    mesh.intake.replay(number, &server, &did, &what, Some(progress), ctx)?;
+                    mesh.see(number, server, did, what, ctx);
+                }
+                Entry::Recalled(recalled) => mesh.intake.migrate(recalled, ctx)?,
             }
         }
+        mesh.intake.trim(mesh.log.next() - 1, ctx)?;
         // The others follow when the crawler names them again.
         let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
         known.iter().for_each(|server| mesh.intake.open(server, ctx));
+        mesh.watchdog.progress(ctx);
         Ok(mesh)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if matches!(heard, Heard::Batch(Answer { answer: Some(_), .. })) {
+            self.watchdog.progress(ctx);
+        }
+        // Some request is always open, so at least its timeout gets here.
+        self.watchdog.check(&self.intake, ctx);
         let mut arrival = match heard {
             Heard::Crawl(Ask { call, question }) => {
                 question.addresses().for_each(|server| self.intake.open(&server, ctx));
@@ -118,18 +141,19 @@ impl Service for Mesh {
                 return Ok(());
             }
             Heard::Hosts(Ask { call, question }) => {
-                call.answer(self.intake.hosts(&question, ctx.now()), ctx);
+                call.answer(fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
             Heard::Batch(answer) => self.intake.on_batch(answer, ctx),
             Heard::Resolved(answer) => self.intake.on_resolved(answer, ctx),
             Heard::Verified(answer) => self.intake.on_verified(answer, ctx),
         };
-        while let Some(it) = arrival {
-            let server = it.server.0;
-            if !matches!(it.what, What::Identity | What::Restated) {
-                self.intake.note(server, &it.did, &it.what);
-                self.unwritten.push_back(it);
+        while let Some(Arrival { server: (server, seq), did, what, .. }) = arrival {
+            // An `#identity` is logged too, or a restart would repeat its lookup.
+            if !matches!(what, What::Restated) {
+                self.intake.note(server, &did, &what);
+                let (progress, server) = (self.intake.advance(server), (self.intake.address(server).to_owned(), seq));
+                self.unwritten.push_back(Entry::Passed { server, did, what, progress });
             }
             arrival = self.intake.go_on(server as usize, ctx);
         }
@@ -140,23 +164,19 @@ impl Service for Mesh {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let count = self.unwritten.len();
+        self.intake.before_write(ctx)?;
         while !self.unwritten.is_empty() {
-            let some = self.unwritten.drain(..self.unwritten.len().min(WRITES));
-            let entry = |Arrival { server: (server, seq), did, what, .. }| {
-                let server = (self.intake.address(server).to_owned(), seq);
-                Entry::Event { server, did, what }
-            };
-            let entries: Vec<Entry> = some.map(entry).collect();
+            let fit = fitting(&self.unwritten, WRITE_BYTES).len();
+            let entries: Vec<Entry> = self.unwritten.drain(..fit).collect();
             let first = self.log.append_all(&entries, &mut ctx.disk())?;
             for (number, entry) in (first..).zip(entries) {
-                let Entry::Event { server, did, what } = entry else { unreachable!("only events were written") };
+                let Entry::Passed { server, did, what, .. } = entry else { unreachable!("only events were written") };
                 self.see(number, server, did, what, ctx);
             }
         }
         self.intake.settle(ctx);
         self.tell(ctx);
-        self.shorten(count, ctx)
+        self.shorten(ctx)
     }
 }
 
@@ -176,20 +196,19 @@ impl Mesh {
         let last = self.sightings.back().map_or(0, |last| last.number);
         for (call, after) in self.waiting.extract_if(.., |(_, after)| *after < last) {
             let next = self.sightings.partition_point(|sighting| sighting.number <= after);
-            call.answer(self.sightings.range(next..).take(PAGE).cloned().collect(), ctx);
+            call.answer(fitting(self.sightings.range(next..).take(PAGE).cloned(), ctx.message_bytes_max()), ctx);
         }
     }
 
-    /// Writes again what is known, and removes from the log what nobody needs any more.
-    fn shorten(&mut self, events: usize, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let oldest = self.sightings.front().map_or(self.log.next(), |sighting| sighting.number);
-        for recalled in self.rounds.go_on(&self.intake, &self.log, oldest, self.log.next(), events) {
-            self.log.append(&Entry::Recalled(recalled), ctx)?;
+    /// Cuts the log once half of it is no longer needed, and bounds the accounts in memory.
+    fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let next = self.log.next();
+        let oldest = self.sightings.front().map_or(next, |sighting| sighting.number);
+        if oldest - self.log.start() > (next - oldest).max(self.config.sightings as u64) {
+            self.intake.checkpoint(next - 1, ctx)?;
+            ctx.mark(mark!("mesh.log_cut", start = oldest));
+            self.log.cut_before(oldest, &mut ctx.disk())?;
         }
-        if let Some(start) = self.rounds.end(oldest) {
-            ctx.mark(mark!("mesh.log_cut", start = start));
-            self.log.cut_before(start, &mut ctx.disk())?;
-        }
-        Ok(())
+        self.intake.trim(next - 1, ctx)
     }
 }

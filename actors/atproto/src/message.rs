@@ -61,6 +61,17 @@ pub struct Operations {
 }
 
 impl Operations {
+    /// Fits an account's operations into a message of `bytes_max`. If they are too many, those that change neither key nor
+    /// server are left out; if that is not enough, all are, so that nothing follows from the reply.
+    pub fn reply(&self, mut operations: Vec<Blob>, bytes_max: usize) -> Vec<Blob> {
+        let fit = |operations: &[Blob]| operations.iter().map(|it| it.len() + 9).sum::<usize>() + 512 <= bytes_max;
+        if !fit(&operations) {
+            let question = Resolve { did: self.did.clone() };
+            operations.dedup_by_key(|operation| question.home(operation));
+        }
+        if fit(&operations) { operations } else { Vec::new() }
+    }
+
     /// Whether the account has had this key and this server, and no others since. It may not have gone away and come back.
     pub fn stay(&self, operations: &[Blob], home: &(String, String)) -> bool {
         let mut since = self.homes(operations).skip_while(|it| it.as_ref() != Some(home)).peekable();
@@ -120,16 +131,21 @@ pub struct Crawl {
 component::question!(Crawl => () = "atproto.crawl/1");
 
 impl Crawl {
-    /// The addresses in the form in which they are compared.
+    /// The addresses in the form in which accounts state them: `wss:` becomes `https:`. Overlong ones are left out.
     pub fn addresses(&self) -> impl Iterator<Item = String> {
-        self.servers.iter().map(|server| document::address(server))
+        let servers = self.servers.iter().filter(|server| server.len() <= crate::stream::intake::ADDRESS_BYTES_MAX);
+        servers.map(|server| document::address(server)).map(|address| match address.split_once("://") {
+            Some(("ws", host)) => format!("http://{host}"),
+            Some(("wss", host)) => format!("https://{host}"),
+            _ => address,
+        })
     }
 }
 
 /// Has a message of a stream verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verify {
-    /// The account's key, as `did:key`.
+    /// The account's key, as `did:key`, or a reference into the node's key cache.
     pub key: String,
     /// A `#commit` or a `#sync`.
     pub message: Blob,
@@ -336,3 +352,33 @@ pub struct Activate {
     pub moves: u32,
 }
 component::question!(Activate => () = "atproto.activate/1");
+
+/// Asks an archive for the relay's events after a cursor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replay {
+    /// As in [`Subscribe`].
+    pub cursor: u64,
+    /// From the previous reply. It saves the search for the cursor.
+    pub position: Option<u64>,
+    /// The reply must honour all deletions up to this event of the relay.
+    pub head: u64,
+}
+component::question!(Replay => Replayed = "atproto.replay/1");
+
+/// The reply to [`Replay`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Replayed {
+    /// The next events, without deleted records.
+    Page {
+        /// The events, or a [part](crate::stream::parts) of one.
+        batch: Batch,
+        /// Where the next request continues.
+        position: u64,
+        /// Whether events before or among these are missing.
+        has_gap: bool,
+    },
+    /// The archive has nothing after the cursor.
+    End,
+    /// The archive has not reached `head` yet.
+    Behind,
+}

@@ -1,12 +1,19 @@
 //! The metrics of a running relay, the mesh and the audit.
 
-use component::metrics::{Role, count};
+use component::metrics::{Role, count, switch};
 
 /// The metrics, by role.
 pub const METRICS: &[Role] = &[
     Role {
         role: "relay",
         metrics: &[
+            switch(
+                "relay_following",
+                "whether it reads any server's stream",
+                &["intake.following"],
+                &["intake.servers_lost"],
+            )
+            .needed(),
             count("relay_commits", "commits that were passed on", &["relay.sent"]),
             count("relay_barred", "commits that were not, because of the relay's policy", &["relay.barred"]),
             count("relay_refused", "commits that were not right, or known already", &["intake.refused"]),
@@ -28,6 +35,13 @@ pub const METRICS: &[Role] = &[
     Role {
         role: "mesh",
         metrics: &[
+            switch(
+                "mesh_following",
+                "whether it reads any server's stream",
+                &["intake.following"],
+                &["intake.servers_lost"],
+            )
+            .needed(),
             count("mesh_commits", "commits that were seen on their server's own stream", &["mesh.seen"]),
             count("mesh_refused", "commits that were not right, or known already", &["intake.refused"]),
             count("mesh_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),

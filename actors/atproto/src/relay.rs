@@ -1,26 +1,29 @@
 //! A relay: follows all servers, and passes their events on as one stream with numbers of its own.
 //!
-//! Events are numbered as entries of its log, so some numbers are left out. Those that have come meanwhile are written together.
-//! The log keeps a window of events for consumers, and what the relay knows of servers and accounts.
+//! Events that arrive together are written together. Its log keeps a window of them for consumers.
 //!
 //! It has a policy, of which it informs those who ask: it passes on a limited number of accounts of each server, and may have
 //! taken accounts down. A relay in a simulation can also hide commits and deny it, so that the audit has something to find.
 
+mod deletions;
+mod entry;
+#[cfg(test)]
+mod tests;
+mod window;
+
 use crate::fact::{Fact, id};
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
-use crate::stream::intake::{self, Arrival, Intake, New, Recalled, Rounds, What};
-use crate::stream::limits;
-use crate::stream::outlet::{self, Outlet};
+use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
+use crate::stream::watchdog::Watchdog;
+use crate::stream::{limits, outlet, parts};
 use crate::wire::{Cid, Frame};
 use component::{Answer, Ask, Ctx, Service};
-use contract::{Blob, Duration, Halt, mark};
+use contract::{Duration, Halt, mark};
+use entry::Event;
 use journal::Log;
-use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
 use std::sync::Arc;
+use window::{Recovered, Window};
 
-/// Bytes of events that are written at once. An event that exceeds this is the last one.
-const WRITE_BYTES: usize = 64 * 1024;
 /// Accounts in one answer.
 const PAGE: usize = 1_000;
 /// Servers, at most. Others are not followed.
@@ -62,27 +65,6 @@ component::hears! {
     }
 }
 
-/// An entry of the log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Entry {
-    /// An event that was passed on.
-    Event(Event),
-    /// What has followed from earlier entries.
-    Recalled(Recalled),
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct Event {
-    /// The number of the entry, and of the event.
-    seq: u64,
-    /// The address of the server, and the event's number there.
-    server: (String, u64),
-    did: String,
-    what: What,
-    /// The event with the relay's own number.
-    message: Blob,
-}
-
 /// What a relay is woken for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
@@ -98,14 +80,13 @@ pub enum Timer {
 #[derive(Clone, Debug)]
 pub struct Relay {
     config: Arc<Config>,
-    log: Log<Entry>,
-    /// Servers that want to be followed. They are apart, so that the first event is the log's first entry.
+    window: Window,
+    /// Servers that want to be followed.
     named: Log<String>,
     intake: Intake,
     /// Events that are passed on as soon as they are durable.
-    unwritten: VecDeque<Arrival>,
-    outlet: Outlet,
-    rounds: Rounds,
+    unwritten: Vec<(Event, Progress)>,
+    watchdog: Watchdog,
 }
 
 impl Service for Relay {
@@ -115,23 +96,24 @@ impl Service for Relay {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let log = Log::open("relay.log", ctx, |entry| entries.push(entry))?;
+        let window = Window::open(&config.outlet, ctx, |entry| entries.push(entry))?;
         let mut servers = Vec::new();
         let named = Log::open("relay.servers", ctx, |server| servers.push(server))?;
-        let intake = Intake::new("relay", &config.intake, None, Some(Arc::clone(&config.limits)));
-        let (unwritten, outlet, rounds) = (VecDeque::new(), Outlet::default(), Rounds::default());
-        let mut relay = Relay { config: Arc::clone(config), log, named, intake, unwritten, outlet, rounds };
-        relay.outlet.forget(relay.log.start() - 1);
+        let intake = Intake::new("relay", &config.intake, None, Some(Arc::clone(&config.limits))).overtaking();
+        let (unwritten, watchdog) = Default::default();
+        let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog };
+        relay.intake.attach(ctx)?;
         for entry in entries {
             match entry {
-                Entry::Event(event) => {
-                    let (server, seq) = &event.server;
-                    relay.intake.restore(server, *seq, &event.did, &event.what);
-                    relay.apply(event, ctx);
+                Recovered::Event(event, progress) => {
+                    relay.intake.replay(event.seq, &event.server, &event.did, &event.what, progress, ctx)?;
+                    state_relayed(*event, ctx);
                 }
-                Entry::Recalled(recalled) => relay.intake.recall(recalled),
+                Recovered::Recalled(recalled) => relay.intake.migrate(recalled, ctx)?,
             }
         }
+        relay.intake.trim(relay.window.next() - 1, ctx)?;
+        relay.watchdog.progress(ctx);
         servers.iter().for_each(|server| relay.intake.open(server, ctx));
         ctx.set_timer(Timer::KeepAlive, config.outlet.keep_alive);
         Ok(relay)
@@ -140,12 +122,13 @@ impl Service for Relay {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let arrival = match heard {
             Heard::Subscribe(ask) => {
-                self.outlet.serve(&ask, &self.config.outlet, ctx);
+                self.window.serve(&ask, ctx);
                 return Ok(());
             }
             Heard::Standing(Ask { call, question }) => {
                 // What the relay has dealt with is on its stream by then.
                 self.write_all(ctx)?;
+                self.intake.fetch(&question.did, ctx)?;
                 call.answer(self.standing(&question, ctx), ctx);
                 return Ok(());
             }
@@ -155,14 +138,19 @@ impl Service for Relay {
                 return Ok(());
             }
             Heard::Hosts(Ask { call, question }) => {
-                call.answer(self.intake.hosts(&question, ctx.now()), ctx);
+                call.answer(parts::fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
             Heard::Repos(Ask { call, question }) => {
-                call.answer(self.repos(&question), ctx);
+                call.answer(parts::fitting(self.repos(&question, ctx)?, ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
-            Heard::Batch(answer) => self.intake.on_batch(answer, ctx),
+            Heard::Batch(answer) => {
+                if answer.answer.is_some() {
+                    self.watchdog.progress(ctx);
+                }
+                self.intake.on_batch(answer, ctx)
+            }
             Heard::Resolved(answer) => self.intake.on_resolved(answer, ctx),
             Heard::Verified(answer) => self.intake.on_verified(answer, ctx),
         };
@@ -173,7 +161,10 @@ impl Service for Relay {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::KeepAlive => {
-                self.outlet.keep_alive(ctx);
+                self.window.erase(ctx)?;
+                self.write_all(ctx)?;
+                self.window.tell(ctx);
+                self.watchdog.check(&self.intake, ctx);
                 ctx.set_timer(Timer::KeepAlive, self.config.outlet.keep_alive);
             }
             Timer::Write => self.write_all(ctx)?,
@@ -193,7 +184,8 @@ impl Relay {
             let server = it.server.0;
             if self.passes(&it, ctx) {
                 self.intake.note(server, &it.did, &it.what);
-                self.unwritten.push_back(it);
+                let event = self.event(it, self.window.next() + self.unwritten.len() as u64);
+                self.unwritten.push((event, self.intake.advance(server)));
             }
             arrival = self.intake.go_on(server as usize, ctx);
         }
@@ -208,46 +200,17 @@ impl Relay {
 
     /// Makes events durable, and tells consumers.
     fn write_all(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let (before, mut count) = (self.outlet.seq(), 0);
-        while !self.unwritten.is_empty() {
-            let (mut events, mut bytes) = (Vec::new(), 0);
-            while let Some(it) = self.unwritten.pop_front_if(|_| bytes < WRITE_BYTES) {
-                bytes += it.message.len();
-                events.push(Entry::Event(self.event(it, self.log.next() + events.len() as u64)));
-            }
-            count += events.len();
-            self.log.append_all(&events, &mut ctx.disk())?;
-            for entry in events {
-                let Entry::Event(event) = entry else { unreachable!("only events were written") };
-                self.apply(event, ctx);
-            }
+        self.intake.before_write(ctx)?;
+        let events = std::mem::take(&mut self.unwritten);
+        if !events.is_empty() {
+            self.window.append(&events, ctx)?;
+            events.into_iter().for_each(|(event, _)| state_relayed(event, ctx));
+            self.window.tell(ctx);
         }
         self.intake.settle(ctx);
-        if count > 0 {
-            self.outlet.tell(before, ctx);
-            self.shorten(count, ctx)?;
-        }
-        Ok(())
-    }
-
-    /// Writes again what is known, and removes from the log what nobody needs any more.
-    fn shorten(&mut self, events: usize, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let oldest = self.outlet.oldest().unwrap_or(self.log.next());
-        for recalled in self.rounds.go_on(&self.intake, &self.log, oldest, self.log.next(), events) {
-            self.log.append(&Entry::Recalled(recalled), ctx)?;
-        }
-        if let Some(start) = self.rounds.end(oldest) {
-            ctx.mark(mark!("relay.log_cut", start = start));
-            self.log.cut_before(start, &mut ctx.disk())?;
-        }
-        Ok(())
-    }
-
-    fn apply(&mut self, Event { seq, did, what, message, .. }: Event, ctx: &mut Ctx<'_, Self>) {
-        if let What::Commit(New { head, .. }) = what {
-            ctx.state(Fact::Relayed { seq, did, rev: head.rev.to_string(), commit: id(&head.commit) });
-        }
-        self.outlet.add(seq, message, &self.config.outlet);
+        let last = self.window.next() - 1;
+        self.window.shorten(ctx, |ctx| self.intake.checkpoint(last, ctx))?;
+        self.intake.trim(last, ctx)
     }
 
     /// Follows servers that want it.
@@ -318,24 +281,29 @@ impl Relay {
     }
 }
 
+fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) {
+    if let What::Commit(New { head, .. }) = what {
+        ctx.state(Fact::Relayed { seq, did, rev: head.rev.to_string(), commit: id(&head.commit) });
+    }
+}
+
 /// What the relay says about itself.
 impl Relay {
     fn standing(&self, question: &message::Ask, ctx: &Ctx<'_, Self>) -> Standing {
         let server = self.intake.find(&question.server);
         Standing {
-            server_seq: server.map_or(0, |server| self.intake.seq(server)),
+            server_seq: server.map_or(0, |server| self.intake.dealt(server, &question.did)),
             is_slowed: server.is_some_and(|server| self.intake.is_slowed(server, ctx.now())),
-            seq: self.outlet.seq(),
+            seq: self.window.seq(),
             status: server.and_then(|server| self.bars(server, &question.did)).map(str::to_owned),
         }
     }
 
-    fn repos(&self, Repos { from, count }: &Repos) -> Vec<Repo> {
-        let mut repos: Vec<Repo> = self.intake.repos(from).take((*count as usize).min(PAGE)).collect();
-        for repo in &mut repos {
-            let barred = self.intake.find(&repo.server).and_then(|server| self.bars(server, &repo.did));
-            repo.status = repo.status.take().or(barred.map(str::to_owned));
+    fn repos(&self, Repos { from, count }: &Repos, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Repo>, Halt> {
+        let mut repos = self.intake.list(from, (*count as usize).min(PAGE), &mut ctx.disk())?;
+        for repo in repos.iter_mut().filter(|repo| self.draw(repo.did.as_bytes()) < self.config.taken_down) {
+            repo.status.get_or_insert_with(|| "takendown".to_owned());
         }
-        repos
+        Ok(repos)
     }
 }

@@ -4,10 +4,14 @@ use crate::audit::Audit;
 use crate::crawler::Crawler;
 use crate::directory::Directory;
 use crate::mesh::Mesh;
+use crate::metrics::METRICS;
 use crate::relay::Relay;
 use crate::server::Server;
 use crate::stream::worker::Worker;
 use crate::workload::Author;
+use crate::workload::consumer::Consumer;
+use crate::workload::mishaps::Mishaps;
+use crate::workload::watcher::Watcher;
 use component::client::Driver;
 
 component::roles! {
@@ -15,15 +19,18 @@ component::roles! {
     system "pds": "a personal data server: accounts with repositories, and a stream of what happens to them" {
         "server" => Server,
     }
-    system "relay": "passes on the events of all servers, except those that it bars or hides" only 1 node, {
+    system "relay": "passes on the events of all servers, except those that it bars or hides" only 1 node, ready METRICS, {
         "relay" => Relay,
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
-    system "mesh": "follows all servers itself, which it finds through the directory" only 1 node, {
+    system "mesh": "follows all servers itself, which it finds through the directory" only 1 node, ready METRICS, {
         "mesh" => Mesh,
         "crawler" => Crawler,
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
     system "audit": "finds out what the relay hides" only 1 node, { "audit" => Audit }
     client "author": "people who write, change their accounts, and move" { "author" => Driver<Author> }
+    client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
+    client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Driver<Mishaps> }
+    system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

@@ -3,10 +3,17 @@
 #![no_main]
 
 use atproto::identity::key::SigningKey;
+use atproto::message::Batch;
+use atproto::stream::parts::Joiner;
 use atproto::wire::{Frame, verify_commit, verify_sync};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
+    let mut joiner = Joiner::default();
+    for part in bytes.chunks(32) {
+        let batch = joiner.join(Batch { messages: vec![[b"\xffpart/1", part].concat().into()], cursor: 1 });
+        assert_eq!(batch.messages.is_empty(), joiner.is_joining());
+    }
     let Ok(frame) = Frame::decode(bytes) else { return };
     assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(&frame));
     let key = SigningKey::k256(&[7; 32]).expect("it is in range").public();

@@ -1,22 +1,32 @@
 //! An archive in a folder of this machine.
 
 use crate::opening;
+use crate::snapshot::Snapshot;
 use archive::message::{Proven, Read as Question, What};
 use archive::segment::{Message, SegmentError, SegmentId};
-use archive::store::{Stats, Store, StoreError};
+use archive::store::{Page, Stats, Store, StoreError};
+use atproto::wire::Frame;
+use atproto::wire::frame::FRAME_BYTES_MAX;
 use contract::host::Host;
-use contract::{Blob, Disk};
+use contract::{Blob, Disk, DiskError};
 use host::Local;
 use serde::de::IgnoredAny;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// Bytes that are read, and messages that become durable, together, at most.
 const PIECE: usize = 1 << 20;
-/// The protocol's longest message.
-const MESSAGE_BYTES_MAX: usize = 5_000_000;
+/// Messages beyond the protocol's limit are skipped. Input that has no end of a message within this length is no stream.
+const MESSAGE_BYTES_MAX: usize = 4 * FRAME_BYTES_MAX;
 const PAGE: u32 = 1_000;
+const PAGE_BYTES: usize = 16 << 20;
+/// An `ingest` that runs for this long locks `compact` out, so it erases deleted records itself.
+const ERASE_AFTER: Duration = Duration::from_secs(600);
+const ERASE_EVERY: Duration = Duration::from_secs(86_400);
+/// The pause between two steps of an erasure.
+const ERASE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why a command was not carried out.
 #[derive(Debug, thiserror::Error)]
@@ -65,19 +75,76 @@ impl Error {
     }
 }
 
-/// An open archive. Nobody else can open it meanwhile.
+/// An open archive. It has one writer at a time, and any number of [readers](Folder::read_only).
 pub struct Folder {
-    here: Local,
+    dir: PathBuf,
+    access: Access,
     store: Store,
-    _locks: Vec<File>,
+    skipped: u64,
+    erase_at: Instant,
+}
+
+enum Access {
+    Write { here: Box<Local>, _locks: Vec<File> },
+    Read(Snapshot),
+}
+
+impl Access {
+    fn disk(&mut self) -> Disk<'_> {
+        match self {
+            Access::Write { here, .. } => Disk::new(here.storage()),
+            Access::Read(snapshot) => Disk::new(snapshot),
+        }
+    }
+
+    fn writer(&mut self) -> Result<&mut Local, StoreError> {
+        match self {
+            Access::Write { here, .. } => Ok(here),
+            Access::Read(_) => {
+                Err(SegmentError::Disk { path: "the archive".to_owned(), error: DiskError::ReadOnly }.into())
+            }
+        }
+    }
 }
 
 impl Folder {
-    /// Opens the archive in a folder.
-    pub fn open(dir: &Path) -> Result<Folder, Error> {
-        if !dir.join("lock").exists() {
-            return Err(Error::None(dir.display().to_string()));
+    fn new(dir: &Path, access: Access, store: Store) -> Folder {
+        Folder { dir: dir.to_owned(), access, store, skipped: 0, erase_at: Instant::now() + ERASE_AFTER }
+    }
+
+    /// Opens the archive as it is now, even while another program writes. Takes no lock and changes no file. Open it again to
+    /// see later messages and deletions.
+    pub fn read_only(dir: &Path) -> Result<Folder, Error> {
+        opening::require_archive(dir)?;
+        let (store, snapshot) = opening::snapshot(dir)?;
+        Ok(Folder::new(dir, Access::Read(snapshot), store))
+    }
+
+    /// Runs a query, and repeats it on a new snapshot if the writer has compacted a segment under it.
+    fn query<T>(&mut self, query: impl Fn(&mut Store, &mut Disk<'_>) -> Result<T, StoreError>) -> Result<T, Error> {
+        for _ in 0..opening::ATTEMPTS {
+            let result = query(&mut self.store, &mut self.access.disk());
+            if !matches!(&self.access, Access::Read(snapshot) if snapshot.is_outdated) {
+                return Ok(result?);
+            }
+            *self = Folder::read_only(&self.dir)?;
         }
+        Err(Error::Busy(self.dir.display().to_string()))
+    }
+
+    /// How many messages [`Folder::ingest`] has skipped because they are invalid or beyond the protocol's limits.
+    pub fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// See [`Store::last_gap`].
+    pub fn last_gap(&self) -> u64 {
+        self.store.last_gap()
+    }
+
+    /// Opens the archive in a folder for writing.
+    pub fn open(dir: &Path) -> Result<Folder, Error> {
+        opening::require_archive(dir)?;
         Folder::create(dir)
     }
 
@@ -86,7 +153,7 @@ impl Folder {
         let mut here = opening::disk(dir)?;
         let locks = opening::lock(dir)?;
         let store = opening::store(&mut here)?;
-        Ok(Folder { here, store, _locks: locks })
+        Ok(Folder::new(dir, Access::Write { here: Box::new(here), _locks: locks }, store))
     }
 
     /// Adds the messages of an input. `added` hears how many there were in each piece.
@@ -116,27 +183,32 @@ impl Folder {
     }
 
     fn add(&mut self, messages: Vec<Blob>, added: &mut dyn FnMut(u64)) -> Result<(), Error> {
-        let time_us = u64::try_from(self.here.wall().0 / 1_000).unwrap_or(0);
+        let time_us = u64::try_from(self.access.writer()?.wall().0 / 1_000).unwrap_or(0);
         let before = self.store.last();
-        let disk = &mut Disk::new(self.here.storage());
+        let disk = &mut Disk::new(self.access.writer()?.storage());
         let is_over = messages.is_empty();
+        self.skipped += messages.iter().filter(|message| Frame::decode(message).is_err()).count() as u64;
         self.store.add(time_us, messages, disk)?;
         if !is_over {
             self.store.has_caught_up(disk);
         }
         self.store.tend(disk)?;
+        if Instant::now() >= self.erase_at {
+            self.store.erase(time_us, ERASE_EVERY, disk)?;
+            self.erase_at = Instant::now() + ERASE_PAUSE;
+        }
         added(self.store.last() - before);
         Ok(())
     }
 
     /// What follows has numbers of its own: it is from another relay, or from one that has lost its numbers.
     pub fn begin_anew(&mut self) -> Result<(), Error> {
-        Ok(self.store.begin_anew(&mut Disk::new(self.here.storage()))?)
+        Ok(self.store.begin_anew(&mut Disk::new(self.access.writer()?.storage()))?)
     }
 
     /// Makes a segment of the messages that are in none yet.
     pub fn seal(&mut self) -> Result<(), Error> {
-        self.store.seal(&mut Disk::new(self.here.storage()))?;
+        self.store.seal(&mut Disk::new(self.access.writer()?.storage()))?;
         Ok(())
     }
 
@@ -153,7 +225,8 @@ impl Folder {
     pub fn scan(&mut self, from: u64, did: Option<&str>, each: &mut dyn FnMut(&Message) -> bool) -> Result<(), Error> {
         let (mut after, mut missing) = (from.saturating_sub(1), Vec::new());
         while after < self.store.last() {
-            let (messages, lost) = self.store.messages(after, PAGE, &mut Disk::new(self.here.storage()))?;
+            let Page { messages, last, missing: lost, .. } =
+                self.query(|store, disk| store.page(after, PAGE, PAGE_BYTES, disk))?;
             missing.extend(lost);
             let is_wanted = |message: &&Message| {
                 did.is_none_or(|did| archive::segment::Subject::of(&message.bytes).is_ok_and(|it| it.did == did))
@@ -161,7 +234,7 @@ impl Folder {
             if !messages.iter().filter(is_wanted).all(&mut *each) {
                 return Ok(());
             }
-            after += u64::from(PAGE);
+            after = last;
         }
         self.is_whole(&missing)
     }
@@ -173,7 +246,7 @@ impl Folder {
     }
 
     fn read(&mut self, question: &Question) -> Result<What, Error> {
-        let shown = self.store.read(question, &mut Disk::new(self.here.storage()))?;
+        let shown = self.query(|store, disk| store.read(question, disk))?;
         // Nothing is missing from what was found.
         if matches!(shown.what, What::Message(None) | What::Proof(None)) {
             self.is_whole(&shown.missing)?;
@@ -198,17 +271,19 @@ impl Folder {
 
     /// Reads all files of a segment.
     pub fn verify(&mut self, index: usize) -> Result<(), Error> {
-        Ok(self.store.verify(index, &mut Disk::new(self.here.storage()))?)
+        self.query(|store, disk| store.verify(index, disk))
     }
 
-    /// Checks that all records that a later message deletes are hidden, and closes the archive. Reads all segments.
+    /// Checks that all records that a later message deletes are hidden, and closes the archive. Reads all segments,
+    /// except those that another program compacts meanwhile.
     pub fn verify_deletions(mut self) -> Result<(), Error> {
-        Ok(self.store.verify_deletions(self.here.random(), &mut Disk::new(self.here.storage()))?)
+        let random = self.access.writer().map_or(0, Host::random);
+        Ok(self.store.verify_deletions(random, &mut self.access.disk())?)
     }
 
     /// How much there is.
     pub fn stats(&mut self) -> Result<Stats, Error> {
-        Ok(self.store.stats(&mut Disk::new(self.here.storage()))?)
+        self.query(Store::stats)
     }
 
     /// The length of all segments.
@@ -218,7 +293,7 @@ impl Folder {
 
     /// Writes segments anew in which that percentage is deleted. Returns how many.
     pub fn compact(&mut self, share: u64) -> Result<usize, Error> {
-        Ok(self.store.compact_all(share, &mut Disk::new(self.here.storage()))?)
+        Ok(self.store.compact_all(share, &mut Disk::new(self.access.writer()?.storage()))?)
     }
 }
 

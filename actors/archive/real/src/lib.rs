@@ -14,6 +14,7 @@ pub mod folder;
 mod identities;
 mod mapped;
 mod opening;
+mod snapshot;
 
 pub use epochs::SharedEpochs;
 pub use identities::{IdentityFiles, IdentityReader};

@@ -6,16 +6,15 @@
 //! ```
 
 use atproto::identity::key::PublicKey;
+use atproto::identity::table::{K256, P256};
 use contract::Wall;
 
 /// Bytes of a compressed point: a tag for the sign of y, and x.
 const POINT_BYTES: usize = 33;
 const NANOS: i64 = 1_000_000_000;
 
-/// The four bits that say which key follows.
+/// The tag of an account without a key.
 const NO_KEY: u64 = 0;
-const K256: u64 = 0b0100;
-const P256: u64 = 0b1000;
 
 pub(super) type Packed = [u64; 5];
 

@@ -15,6 +15,7 @@
 use super::name::Name;
 use crate::planted::{Defect, Planted};
 use crate::words::{Ordering, Word, fence, spin_loop};
+use atproto::identity::table::check;
 
 /// The words of a slot: a line of the processor's cache.
 pub(super) const SLOT_WORDS: usize = 8;
@@ -86,17 +87,4 @@ impl<'w> Slot<'w> {
     fn store(self, record: &Record) {
         self.0[1..].iter().zip(record).for_each(|(word, value)| word.store(*value, Ordering::Relaxed));
     }
-}
-
-/// A check value that finds mixtures of records. It is not meant to withstand anyone who designs one.
-fn check(record: &Record) -> u32 {
-    let mixed = record.iter().fold(0x9e37_79b9_7f4a_7c15, |sum, word| mix(sum ^ word, 0xd6e8_feb8_6659_fd93));
-    (mixed >> 32) as u32
-}
-
-/// Both halves of a product, folded together: each bit of the result depends on all bits of both numbers.
-#[inline]
-pub(super) fn mix(a: u64, b: u64) -> u64 {
-    let product = u128::from(a) * u128::from(b);
-    (product >> 64) as u64 ^ product as u64
 }

@@ -1,7 +1,7 @@
 //! A table of fixed size: open addressing with linear probing.
 //!
 //! ```text
-//! words 0 to 7   format | seed | stage | unused
+//! words 0 to 7   format | seed | stage | two counters of a relay | unused
 //! then           slots of 8 words
 //! ```
 //!
@@ -10,15 +10,10 @@
 //! place.
 
 use super::name::Name;
-use super::slot::{Record, SLOT_WORDS, Slot, mix};
+use super::slot::{Record, SLOT_WORDS, Slot};
 use crate::planted::Planted;
 use crate::words::{Ordering, Words};
-
-/// The first word of every table. Another layout will have another one.
-const FORMAT: u64 = u64::from_le_bytes(*b"idtable1");
-
-/// Of 100 slots, at most so many may be in use. Beyond that, searches get long.
-const LOAD_MAX: usize = 70;
+use atproto::identity::table::{FORMAT, LOAD_MAX, home};
 
 /// How many searches prefetch together. With nothing between them, the processor looks up their pages at the same time.
 const GROUP: usize = 32;
@@ -250,10 +245,7 @@ impl<W: Words> Table<W> {
     }
 
     fn home(&self, name: Name) -> usize {
-        let [first, second] = name.0;
-        // The seed keeps others from choosing DIDs that all have the same home.
-        let hash = mix(first ^ self.seed, second ^ self.seed.rotate_left(32));
-        ((u128::from(hash) * self.slots as u128) >> 64) as usize
+        home(name.0, self.seed, self.slots)
     }
 
     fn after(&self, index: usize) -> usize {

@@ -2,11 +2,12 @@
 
 use super::builder::Sealed;
 use super::cluster::{Preset, join};
+use super::folder::Part;
 use super::index::{Cluster, Index};
 use super::mask::mask;
 use super::read::{Kept, Place, Segment};
 use super::shard::{Entry, Shard};
-use super::{Config, SegmentError};
+use super::{Config, Dictionary, Manifest, SegmentError};
 use contract::Disk;
 
 /// The level at which clusters are compressed again while a reader waits.
@@ -56,14 +57,27 @@ impl Segment {
         is_hidden: impl Fn(u64) -> bool,
         disk: &mut Disk<'_>,
     ) -> Result<Sealed, SegmentError> {
-        let preset = Preset::new(config.compression_level as i32, self.dictionary.as_deref());
+        self.compact_with(config, self.dictionary.as_deref().cloned(), is_hidden, disk)
+    }
+
+    /// Like [`Segment::compact`]. Compresses all clusters again if the dictionary is another one.
+    pub(crate) fn compact_with(
+        &mut self,
+        config: &Config,
+        dictionary: Option<Dictionary>,
+        is_hidden: impl Fn(u64) -> bool,
+        disk: &mut Disk<'_>,
+    ) -> Result<Sealed, SegmentError> {
+        let manifest = Manifest { dictionary: dictionary.as_ref().map(Dictionary::id), ..self.manifest.clone() };
+        let preset = Preset::new(config.compression_level as i32, dictionary.as_ref());
         let mut shards = Vec::new();
         for number in 0..self.manifest.shards.len() {
             let index = self.index(number, disk)?;
             let mut shard = Shard::new(preset.packer());
             for (cluster, entry) in index.clusters.iter().enumerate() {
                 let place = Place { shard: number, cluster };
-                if self.hides_more(&index, entry, number, &is_hidden) {
+                if manifest.dictionary != self.manifest.dictionary || self.hides_more(&index, entry, number, &is_hidden)
+                {
                     let kept = self.kept(&index, place, disk)?;
                     shard.push(entry.clone(), &self.remaining(entry, number, kept, &is_hidden));
                 } else {
@@ -73,7 +87,20 @@ impl Segment {
             shards.push(shard);
         }
         let messages = self.messages(disk)?.to_bytes();
-        Ok(Sealed::new(self.manifest.clone(), messages, shards, self.dictionary.as_deref().cloned()))
+        Ok(Sealed::new(manifest, messages, shards, dictionary))
+    }
+
+    /// Whether its dictionary may quote messages.
+    pub(crate) fn has_trained_dictionary(&self) -> bool {
+        self.dictionary.as_ref().is_some_and(|dictionary| !dictionary.is_standard())
+    }
+
+    /// A served cluster's messages after that one, as a cluster that needs no dictionary.
+    pub(crate) fn standalone(&self, place: Place, cluster: &[u8], after: u64) -> Result<Vec<u8>, SegmentError> {
+        let messages = self.unpacker.unpack(cluster).map_err(|_| self.damaged(Part::Data(place.shard)))?;
+        let (plain, _) =
+            join(messages.iter().filter(|it| it.seq > after).map(|it| (it.seq, it.time_us, &it.bytes[..])));
+        Ok(Preset::new(SERVING_LEVEL, None).packer().pack(&plain))
     }
 
     /// Whether the cluster has a record that is hidden. Those that were removed do not count, though their bits stay set.

@@ -1,6 +1,7 @@
 //! Dictionaries: what most messages have in common, so that even an account's only message compresses well.
 
 use super::merkle::Hash;
+use super::vocabulary::VOCABULARY;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use zstd::dict::{DecoderDictionary, from_samples};
@@ -20,8 +21,20 @@ pub struct Dictionary {
 pub struct DictionaryId(pub Hash);
 
 impl Dictionary {
+    /// At most `len` bytes of the protocol's own vocabulary; `None` for 0. It contains nothing from any account.
+    pub fn standard(len: usize) -> Option<Dictionary> {
+        let bytes = &VOCABULARY[VOCABULARY.len().saturating_sub(len)..];
+        Dictionary::new(bytes.to_vec()).filter(|_| len > 0)
+    }
+
+    pub(super) fn is_standard(&self) -> bool {
+        VOCABULARY.ends_with(&self.bytes)
+    }
+
     /// Trains a dictionary of at most `len` bytes. The same samples always make the same one, as long as zstd's version
     /// stays. `None` if there are too few samples: about a hundred times `len` is enough.
+    ///
+    /// The result quotes the samples, and keeps doing so after they are deleted. The store uses [`Dictionary::standard`].
     pub fn train(samples: &[&[u8]], len: usize) -> Option<Dictionary> {
         from_samples(samples, len.min(DICTIONARY_BYTES_MAX)).ok().and_then(Dictionary::new)
     }

@@ -92,6 +92,28 @@ impl Folder {
         files().filter(|name| !is_manifest(name)).try_for_each(|name| unlink(name, disk))
     }
 
+    /// Removes all segments but these, which are sorted, and makes all removals durable.
+    pub(crate) fn retain(&self, ids: &[SegmentId], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+        let found: BTreeSet<SegmentId> = self.files(disk)?.into_iter().map(|(id, _)| id).collect();
+        found.into_iter().filter(|id| ids.binary_search(id).is_err()).try_for_each(|id| self.remove(id, disk))?;
+        disk.sync_dir(HERE).map_err(at(HERE))
+    }
+
+    /// Removes all other dictionaries, and the draft of one.
+    pub(crate) fn retain_dictionaries(
+        &self,
+        ids: &BTreeSet<DictionaryId>,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), SegmentError> {
+        let prefix = format!("{}-dictionary", self.name);
+        let used: BTreeSet<String> = ids.iter().map(|id| format!("{prefix}-{id}")).collect();
+        let names = disk.list(HERE).map_err(at(HERE))?;
+        names
+            .iter()
+            .filter(|name| name.starts_with(&prefix) && !used.contains(*name))
+            .try_for_each(|name| unlink(name, disk))
+    }
+
     /// Reads a dictionary.
     ///
     /// # Errors
@@ -208,8 +230,7 @@ impl Folder {
         disk.sync_dir(HERE).map_err(at(HERE))
     }
 
-    /// Writes a dictionary, even if it seems to be there: its name may not be durable. Dictionaries are never removed. They
-    /// are few, and the next segment most likely uses the last one.
+    /// Writes a dictionary, even if it seems to be there: its name may not be durable.
     fn keep(&self, dictionary: &Dictionary, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         let draft = format!("{}-dictionary.{DRAFT}", self.name);
         write(&draft, dictionary.bytes(), disk)?;

@@ -21,6 +21,12 @@ pub struct Found {
     pub message: Message,
 }
 
+/// Where the first record of a message is.
+struct Position {
+    shard: usize,
+    record: u32,
+}
+
 impl Segment {
     /// The messages that changed a record, in the order of the stream. None if the archive has no such record.
     ///
@@ -64,11 +70,10 @@ impl Segment {
     /// A file cannot be read.
     pub fn by_seq(&mut self, seqs: RangeInclusive<u64>, disk: &mut Disk<'_>) -> Result<Vec<Found>, SegmentError> {
         let (from, to) = (*seqs.start().max(&self.manifest.seqs.0), *seqs.end().min(&self.manifest.seqs.1));
-        let messages = self.messages(disk)?;
         let mut places = BTreeSet::new();
         for seq in from..=to {
-            let record = messages.places[(seq - self.manifest.seqs.0) as usize];
-            places.extend(self.place_of(record, disk)?);
+            let Some(Position { shard, record }) = self.position(seq, disk)? else { continue };
+            places.extend(self.index(shard, disk)?.cluster_with(record).map(|cluster| Place { shard, cluster }));
         }
         self.messages_in(places, |message| seqs.contains(&message.seq), disk)
     }
@@ -111,13 +116,69 @@ impl Segment {
         Ok(Some(Proof { seq, index: index as u64, count: self.manifest.count(), siblings, message: message.bytes }))
     }
 
-    /// The cluster that has a record, by the record's place in the segment.
-    fn place_of(&mut self, mut record: u32, disk: &mut Disk<'_>) -> Result<Option<Place>, SegmentError> {
+    /// An account's clusters that reach beyond that message, each with the number of its first one.
+    pub(crate) fn clusters_after(
+        &mut self,
+        did: &str,
+        after: u64,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<(Place, u64)>, SegmentError> {
+        let mut found = Vec::new();
+        for place in self.clusters_of(did, disk)? {
+            let (first, last) = self.index(place.shard, disk)?.clusters[place.cluster].seqs;
+            found.extend((last > after).then_some((place, first)));
+        }
+        Ok(found)
+    }
+
+    /// The length of a message; 0 if it is removed or excluded.
+    pub(crate) fn stored_len(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<usize, SegmentError> {
+        let Some(Position { shard, record }) = self.position(seq, disk)? else { return Ok(0) };
+        let index = self.index(shard, disk)?;
+        let records = &index.records[record as usize..];
+        let is_its =
+            |it: &&Record| it.inner_off > 0 && (it.bin_off, it.inner_off) == (records[0].bin_off, records[0].inner_off);
+        Ok(records.iter().take_while(is_its).map(|it| it.i_len as usize).max().unwrap_or(0))
+    }
+
+    /// The shard whose file an error names.
+    pub(crate) fn shard_in(&self, error: &SegmentError) -> Option<usize> {
+        let (SegmentError::Missing(path) | SegmentError::Damaged(path) | SegmentError::Disk { path, .. }) = error;
+        let is_named = |part| self.store.path_of(self.manifest.id, part) == *path;
+        (0..self.manifest.shards.len()).find(|shard| is_named(Part::Data(*shard)) || is_named(Part::Index(*shard)))
+    }
+
+    /// Whether an excluded shard may have messages of that account.
+    pub(crate) fn excludes(&self, did: &str) -> bool {
+        !self.excluded.is_empty()
+            && self.excluded.contains(&self.manifest.shard_of(did))
+            && self.manifest.accounts.may_have(did)
+    }
+
+    /// Which of these messages are in excluded shards, as first and last numbers.
+    pub(crate) fn excluded_among(
+        &mut self,
+        seqs: RangeInclusive<u64>,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<(u64, u64)>, SegmentError> {
+        let mut ranges: Vec<(u64, u64)> = Vec::new();
+        for seq in *seqs.start().max(&self.manifest.seqs.0)..=*seqs.end().min(&self.manifest.seqs.1) {
+            match (self.position(seq, disk)?, ranges.last_mut()) {
+                (Some(_), _) => {}
+                (None, Some((_, last))) if *last + 1 == seq => *last = seq,
+                (None, _) => ranges.push((seq, seq)),
+            }
+        }
+        Ok(ranges)
+    }
+
+    /// None if the message is in an excluded shard.
+    fn position(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<Option<Position>, SegmentError> {
+        let mut record = self.messages(disk)?.places[(seq - self.manifest.seqs.0) as usize];
         for shard in 0..self.manifest.shards.len() {
             let records = self.manifest.shards[shard].records;
             if record < records {
-                let cluster = self.index(shard, disk)?.cluster_with(record);
-                return Ok(cluster.map(|cluster| Place { shard, cluster }));
+                return Ok((!self.excluded.contains(&shard)).then_some(Position { shard, record }));
             }
             record -= records;
         }

@@ -57,6 +57,7 @@ mod numbers;
 pub mod places;
 mod read;
 mod shard;
+mod vocabulary;
 
 pub use builder::{AddError, Builder, Sealed};
 pub use cluster::Unpacker;

@@ -14,6 +14,7 @@ use super::merkle;
 use super::message::{Message, Subject};
 use super::places::MessagePlaces;
 use contract::Disk;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -23,7 +24,9 @@ pub struct Segment {
     pub(super) store: Folder,
     pub(super) manifest: Manifest,
     pub(super) dictionary: Option<Arc<Dictionary>>,
-    unpacker: Unpacker,
+    pub(super) unpacker: Unpacker,
+    /// Shards that lookups by number skip, because they are damaged or lack deletions.
+    pub(crate) excluded: BTreeSet<usize>,
     /// Compresses clusters again, once that was necessary.
     pub(super) preset: Option<Preset>,
     indexes: Vec<Option<Arc<Index>>>,
@@ -57,7 +60,16 @@ impl Segment {
         let indexes = vec![None; manifest.shards.len()];
         let unpacker = Unpacker::new(dictionary.as_ref());
         let dictionary = dictionary.map(Arc::new);
-        Ok(Segment { store: store.clone(), manifest, dictionary, unpacker, preset: None, indexes, messages: None })
+        Ok(Segment {
+            store: store.clone(),
+            manifest,
+            dictionary,
+            unpacker,
+            excluded: BTreeSet::new(),
+            preset: None,
+            indexes,
+            messages: None,
+        })
     }
 
     /// What the segment consists of.
@@ -104,7 +116,7 @@ impl Segment {
     /// # Errors
     /// The first file that is missing, damaged or unreadable.
     pub fn verify(&mut self, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        (self.indexes, self.messages) = (vec![None; self.manifest.shards.len()], None);
+        self.unload();
         let messages = self.messages(disk)?;
         if merkle::root(&messages.leaves) != self.manifest.root {
             return Err(self.damaged(Part::Messages));
@@ -120,6 +132,11 @@ impl Segment {
             }
         }
         Ok(())
+    }
+
+    /// Frees the indexes until they are needed again.
+    pub(crate) fn unload(&mut self) {
+        (self.indexes, self.messages) = (vec![None; self.manifest.shards.len()], None);
     }
 
     /// Whether a message is the archived one, belongs to that account, and has the paths that the index says. Of a message

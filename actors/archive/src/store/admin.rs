@@ -39,7 +39,7 @@ impl Store {
         self.shelf.ids()
     }
 
-    /// Why the segment with that message cannot be read, if it is set aside.
+    /// Why the segment with that message cannot be read, in whole or in part.
     pub fn why(&self, seq: u64) -> Option<&SegmentError> {
         self.shelf.find(seq).and_then(|index| self.shelf.why(index))
     }
@@ -88,15 +88,5 @@ impl Store {
         let dictionaries: BTreeMap<_, _> = dictionaries.collect();
         let segments = self.shelf.readable().map(|segment| segment.manifest().disk_bytes());
         segments.sum::<u64>() + dictionaries.values().map(|len| *len as u64).sum::<u64>()
-    }
-
-    /// Writes all segments anew in which at least `share` percent is hidden and still on the disk. Returns how many.
-    ///
-    /// # Errors
-    /// A file cannot be read or written. Nothing is lost.
-    pub fn compact_all(&mut self, share: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
-        let written = (0..self.shelf.len()).map(|index| self.compact(index, share, disk));
-        let written = written.collect::<Result<Vec<bool>, _>>()?;
-        Ok(written.into_iter().filter(|is_written| *is_written).count())
     }
 }

@@ -6,6 +6,7 @@
 use super::{News, PAGE, Store, StoreError};
 use crate::rules::{self, Effect, Head};
 use crate::segment::{Message, Subject};
+use crate::tombstones::WORDS_MAX;
 use atproto::wire::Frame;
 use contract::Disk;
 use std::ops::Range;
@@ -51,6 +52,7 @@ impl Store {
                 if before.is_none() && self.shelf.lost().next().is_some() {
                     self.news.push(News::Unsure(seq, did.to_owned()));
                 }
+                self.needs_heads |= tree == before && self.window.head(did, seq).is_none();
                 if tree == before { Vec::new() } else { vec![None] }
             }
             Effect::SwitchOff | Effect::SwitchOn | Effect::Nothing => Vec::new(),
@@ -70,17 +72,26 @@ impl Store {
             if self.shelf.seqs(index).0 >= before {
                 break;
             }
-            let found = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| match path {
+            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| match path {
                 Some(path) => segment.record(did, path, disk),
                 None => segment.account(did, disk),
             });
-            let found = found?.into_iter().flatten().filter(|found| found.message.seq < before);
+            let found = found?.unwrap_or_default();
+            if !found.is_empty() {
+                self.candidates.insert(index);
+            }
+            let found = found.into_iter().filter(|found| found.message.seq < before);
             hidden.extend(found.flat_map(|found| {
                 let all = || Subject::of(&found.message.bytes).map_or(1, |subject| subject.paths.len() as u64);
                 found.record..found.record + path.map_or_else(all, |_| 1)
             }));
         }
-        Ok(self.tombstones.hide(hidden, disk)?)
+        self.hide_records(&hidden, disk)
+    }
+
+    /// Hides any number of records.
+    pub(super) fn hide_records(&mut self, records: &[u64], disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        Ok(records.chunks(WORDS_MAX).try_for_each(|part| self.tombstones.hide(part.iter().copied(), disk))?)
     }
 
     /// How an account stood before a message. `None` if it had written nothing, or if only a segment knows that is set aside.
@@ -89,7 +100,9 @@ impl Store {
             return Ok(Some(head));
         }
         for index in (0..self.shelf.len()).rev() {
-            let found = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| segment.account(did, disk));
+            let found = self
+                .shelf
+                .ask_about(index, did, self.standing.next_seq, disk, |segment, disk| segment.account(did, disk));
             let Some(found) = found? else { return Ok(None) };
             let earlier = found.iter().rev().filter(|found| found.message.seq < before);
             let head = earlier.into_iter().find_map(|it| rules::head(&Frame::decode(&it.message.bytes).ok()?));
@@ -102,10 +115,10 @@ impl Store {
 
     /// Takes back a segment that was set aside, if it can be read again.
     pub(super) fn take_back(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let Some(since) = self.shelf.take_back(&self.folder, index, disk)? else { return Ok(()) };
+        let Some(loss) = self.shelf.take_back(&self.folder, index, disk)? else { return Ok(()) };
         // It may be damaged once more while it is read.
-        if !self.hide_again(index, since, disk)? || self.shelf.why(index).is_some() {
-            self.shelf.set_aside(index, since);
+        if !self.hide_again(index, loss.since, disk)? || self.shelf.why(index).is_some() {
+            self.shelf.set_aside(loss);
         }
         Ok(())
     }

@@ -14,6 +14,8 @@
 mod admin;
 mod completeness;
 mod deletions;
+mod entries;
+mod erasure;
 mod hiding;
 mod serving;
 mod shelf;
@@ -27,6 +29,8 @@ use crate::segment::{
 use crate::tombstones::{self, PlainEpochs, Tombstones};
 use atproto::wire::Frame;
 use contract::{Blob, Disk, DiskError, Halt, Open};
+use entries::{Entry, Erased, Recovered};
+use erasure::Pass;
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use shelf::Shelf;
@@ -35,6 +39,8 @@ use std::sync::Arc;
 use window::Window;
 
 pub use admin::Stats;
+pub use serving::Page;
+pub(crate) use serving::{Bounded, Bounds};
 
 const MESSAGES_LOG: &str = "archive.log";
 const TOMBSTONES_LOG: &str = "tombstones.log";
@@ -43,19 +49,19 @@ const LOG_FILE_BYTES: u64 = 16 << 20;
 /// Exists from each start until it is certain that the log has lost nothing. The log itself says so only once: its recovery cuts off
 /// a damaged end, and a crash may follow.
 const BEHIND: &str = "archive.behind";
-/// Segments that share a dictionary.
-const DICTIONARY_SEGMENTS: usize = 16;
 /// Messages that are looked at together.
 const PAGE: u64 = 1_000;
-/// How many times its own length a dictionary is made from.
-const DICTIONARY_SAMPLES: usize = 100;
+/// A window is sealed early once it has this many bytes for each message that it could hold, within the next two bounds.
+const MESSAGE_BYTES: usize = 8 << 10;
+const WINDOW_BYTES_MIN: usize = 16 << 20;
+const WINDOW_BYTES_MAX: usize = 1 << 30;
 
 component::config! {
     /// How an archive is stored.
     pub struct Config {
         segments: Arc<segment::Config> = part(),
         window_messages: usize = count(10_000, 1..=10_000_000, "messages that a segment has"),
-        dictionary_bytes: usize = bytes(64 << 10, 0..=1 << 20, "length of the dictionaries for compression; 0 for none"),
+        dictionary_bytes: usize = bytes(64 << 10, 0..=1 << 20, "maximum length of the dictionary for compression; 0 for none"),
         compact_share: u64 = count(30, 1..=100, "percentage of a segment's records that must be hidden before it is written anew"),
         epoch_words: u64 = count(1 << 12, 1..=1 << 26, "64-record words whose memory is reserved together"),
     }
@@ -99,17 +105,6 @@ pub enum News {
     Unsure(u64, String),
 }
 
-/// An entry of the log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Entry {
-    /// How things stood when the window began.
-    Window(Standing),
-    /// A message, and when it arrived.
-    Message(u64, Blob),
-    /// The stream begins anew.
-    Anew,
-}
-
 /// What does not follow from the segments.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Standing {
@@ -121,10 +116,12 @@ struct Standing {
     cursor: u64,
     /// Whether the stream has begun anew, so that commits may come again.
     is_anew: bool,
-    /// Accounts that are switched off.
+    /// Accounts that are switched off. The log has an entry for each.
+    #[serde(skip)]
     off: BTreeSet<String>,
-    /// Segments that are set aside: the first message of each, and the first one whose deletions are missing in it.
-    lost: BTreeMap<u64, u64>,
+    /// The last message before the latest gap in the stream.
+    gap: u64,
+    erased: Erased,
 }
 
 type Cache = BTreeMap<(SegmentId, Place), (usize, Option<Blob>)>;
@@ -142,8 +139,16 @@ pub struct Store {
     is_begun: bool,
     /// Whether messages may be missing that readers have seen.
     is_behind: bool,
-    /// The segment that is looked at next.
+    /// Whether the log's files may hold messages that are not in the window.
+    has_leftovers: bool,
+    /// Whether replaying the log needs a sealed commit, which compaction could remove, to see that a `#sync` changes nothing.
+    needs_heads: bool,
+    /// Segments that may have reached `compact_share`.
+    candidates: BTreeSet<usize>,
+    /// The candidate that is checked next.
     turn: usize,
+    /// The erasure in progress.
+    pass: Option<Pass>,
     /// How often the store was tended since the disk has refused to read a segment.
     waited: u64,
     tombstones: Tombstones<PlainEpochs>,
@@ -165,15 +170,15 @@ impl Store {
         planted: Planted,
         disk: &mut Disk<'_>,
     ) -> Result<(Store, Vec<News>), StoreError> {
-        let mut entries = Vec::new();
+        let mut recovered = Recovered::default();
         let was_behind = create_marker(BEHIND, disk).map_err(Failure::Refused)?;
-        let log = Log::recover((MESSAGES_LOG, LOG_FILE_BYTES), random[0], disk, |_, entry| entries.push(entry))?;
+        let log = Log::recover((MESSAGES_LOG, LOG_FILE_BYTES), random[0], disk, |_, entry| recovered.push(entry))?;
         let is_behind = was_behind || log.torn() > 0;
         if !is_behind {
             let _ = disk.unlink(BEHIND);
         }
-        let begun = |entry: &Entry| if let Entry::Window(standing) = entry { Some(standing.next_seq) } else { None };
-        let begun = entries.iter().rev().find_map(begun).unwrap_or(1);
+        let standing = recovered.standing.unwrap_or_else(|| Standing { next_seq: 1, ..Standing::default() });
+        let begun = standing.next_seq;
         let (folder, ids) = Folder::open("archive", planted, disk)?;
         let shelf = Shelf::open(&folder, &ids, begun, disk)?;
         let settings = tombstones::Config { log: TOMBSTONES_LOG, file_bytes: LOG_FILE_BYTES, spare_entries: 1_000 };
@@ -181,13 +186,17 @@ impl Store {
         let mut store = Store {
             config: Arc::clone(config),
             log,
-            standing: Standing { next_seq: 1, ..Standing::default() },
+            standing,
             window: Window::default(),
             folder,
             shelf,
             is_begun: true,
             is_behind,
+            has_leftovers: recovered.has_leftovers,
+            needs_heads: false,
+            candidates: BTreeSet::new(),
             turn: 0,
+            pass: None,
             waited: 0,
             tombstones: tombstones.with(planted),
             packed: Cache::new(),
@@ -195,18 +204,9 @@ impl Store {
             planted,
         };
         store.remove_draft(begun, disk)?;
-        for entry in entries {
-            match entry {
-                Entry::Window(standing) => {
-                    for (first_seq, since) in &standing.lost {
-                        store.shelf.find(*first_seq).into_iter().for_each(|index| store.shelf.set_aside(index, *since));
-                    }
-                    (store.standing, store.window) = (standing, Window::default());
-                }
-                Entry::Message(time_us, bytes) => store.take(time_us, &bytes, disk)?,
-                Entry::Anew => (store.standing.cursor, store.standing.is_anew) = (0, true),
-            }
-        }
+        store.candidates.extend(0..store.shelf.len());
+        recovered.lost.into_iter().for_each(|loss| store.shelf.set_aside(loss));
+        recovered.tail.into_iter().try_for_each(|entry| store.apply(entry, disk))?;
         // The last segment may have been written shortly before the process ended, and the log does not know it yet.
         let used = store.shelf.readable().next_back().map_or(0, |segment| segment.manifest().records().end);
         let next = store.standing.next_record.max(used).max(store.tombstones.end());
@@ -233,11 +233,39 @@ impl Store {
 
     /// The log goes on from here: it no longer needs the messages that are in segments.
     fn begin_window(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        self.standing.lost = self.shelf.lost().collect();
-        let at = self.log.append_all(&[Entry::Window(self.standing.clone())], disk)?;
+        let (at, off) = (self.log.next(), self.standing.off.iter().cloned().map(Entry::Off));
+        let end = Entry::End(Standing { off: BTreeSet::new(), ..self.standing });
+        let checkpoint = [Entry::Begin].into_iter().chain(off).chain(self.shelf.lost().map(Entry::Lost)).chain([end]);
+        entries::append(&mut self.log, checkpoint, disk)?;
         self.log.cut_before(at, disk)?;
-        self.is_begun = true;
+        (self.is_begun, self.has_leftovers, self.needs_heads) = (true, false, false);
         Ok(())
+    }
+
+    /// Makes entries durable, then applies them.
+    fn commit(&mut self, new: Vec<Entry>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let split = new.iter().flat_map(|entry| match entry {
+            Entry::Message(time_us, bytes) => entries::split(*time_us, bytes),
+            other => vec![other.clone()],
+        });
+        entries::append(&mut self.log, split, disk)?;
+        new.into_iter().try_for_each(|entry| self.apply(entry, disk))
+    }
+
+    fn apply(&mut self, entry: Entry, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        match entry {
+            Entry::Message(time_us, bytes) => self.take(time_us, &bytes, disk)?,
+            Entry::Anew => (self.standing.cursor, self.standing.is_anew, self.standing.gap) = (0, true, self.last()),
+            Entry::Gap => self.standing.gap = self.last(),
+            Entry::Erased(erased) => self.standing.erased = erased,
+            _ => unreachable!("recovery consumes checkpoints and parts"),
+        }
+        Ok(())
+    }
+
+    /// The last message before the latest gap in the stream, or 0. Records up to it may have been deleted in the gap.
+    pub fn last_gap(&self) -> u64 {
+        self.standing.gap
     }
 
     /// What has happened since the last call.
@@ -266,7 +294,8 @@ impl Store {
         self.standing.cursor
     }
 
-    /// Takes the next messages of the stream. Leaves out those that it has, and what is no event.
+    /// Takes the next messages of the stream. Leaves out those that it has, and what is no event. Records
+    /// `OutdatedCursor` as a [gap](Store::last_gap).
     ///
     /// # Errors
     /// Some of the messages may be in the log, and then they count.
@@ -277,19 +306,22 @@ impl Store {
         }
         let mut new = Vec::new();
         for bytes in messages {
-            if let Some(seq) = event(&bytes).filter(|seq| *seq > self.standing.cursor) {
-                self.standing.cursor = seq;
-                if !self.standing.is_anew || !self.is_repeated(&bytes, disk)? {
-                    new.push(bytes);
+            match event(&bytes) {
+                Some(seq) if seq > self.standing.cursor => {
+                    self.standing.cursor = seq;
+                    if !self.standing.is_anew || !self.is_repeated(&bytes, disk)? {
+                        new.push(Entry::Message(time_us, bytes));
+                    }
                 }
+                // A stream that resumes at a known event has skipped nothing.
+                Some(_) => _ = new.pop_if(|last| matches!(last, Entry::Gap)),
+                None if matches!(Frame::decode(&bytes), Ok(Frame::Info(it)) if it.name == "OutdatedCursor") => {
+                    new.push(Entry::Gap)
+                }
+                None => {}
             }
         }
-        if new.is_empty() {
-            return Ok(self.news());
-        }
-        let entries: Vec<Entry> = new.iter().map(|bytes| Entry::Message(time_us, bytes.clone())).collect();
-        self.log.append_all(&entries, disk)?;
-        new.iter().try_for_each(|bytes| self.take(time_us, bytes, disk))?;
+        self.commit(new, disk)?;
         Ok(self.news())
     }
 
@@ -299,9 +331,7 @@ impl Store {
     /// # Errors
     /// The log cannot be written.
     pub fn begin_anew(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        self.log.append_all(&[Entry::Anew], disk)?;
-        (self.standing.cursor, self.standing.is_anew) = (0, true);
-        Ok(())
+        self.commit(vec![Entry::Anew], disk)
     }
 
     /// Whether a commit is no later than what its account has written. It would take back later changes.
@@ -329,18 +359,22 @@ impl Store {
 
 /// What is sealed.
 impl Store {
-    /// Makes a segment of the new messages if there are enough. Then looks at one older segment: takes it back if it was set
-    /// aside, or removes what is deleted if that is much. Call it after [`Store::add`], when its news have been told.
+    /// Makes a segment of the new messages if there are enough, takes back segments that were restored, and compacts one that
+    /// has reached `compact_share`. Call it after [`Store::add`], when its news have been told.
     ///
     /// # Errors
     /// A file cannot be written. Nothing is lost.
     pub fn tend(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
-        if self.window.len() >= self.config.window_messages {
+        let bytes_max =
+            self.config.window_messages.saturating_mul(MESSAGE_BYTES).clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
+        if self.window.len() >= self.config.window_messages || self.window.bytes() >= bytes_max {
             self.seal(disk)?;
-            self.turn = (self.turn + 1) % self.shelf.len();
-            self.take_back(self.turn, disk)?;
-            self.compact(self.turn, self.config.compact_share, disk)?;
+            let lost: Vec<usize> = (0..self.shelf.len()).filter(|index| self.shelf.why(*index).is_some()).collect();
+            if let Some(turn) = self.shelf.len().checked_rem(lost.len()) {
+                self.take_back(lost[turn], disk)?;
+            }
         }
+        self.compact_candidate(disk)?;
         self.read_again(disk)?;
         Ok(self.news())
     }
@@ -365,50 +399,25 @@ impl Store {
         let Some((first, _)) = self.window.iter().next() else { return Ok(()) };
         let mut builder = Builder::new((*self.config.segments).clone(), first.seq, self.standing.next_record);
         self.window.iter().try_for_each(|(message, _)| builder.add(message.clone()))?;
-        let dictionary = self.dictionary(&builder);
-        let Some(sealed) = builder.seal(dictionary.as_deref()) else { return Ok(()) };
+        let dictionary = Dictionary::standard(self.config.dictionary_bytes);
+        let Some(sealed) = builder.seal(dictionary.as_ref()) else { return Ok(()) };
+        if self.shelf.len() == 0 {
+            // Creates the log of deletions. Without it, each reader would have to check that there were none.
+            self.tombstones.checkpoint(disk)?;
+        }
         let id = self.folder.write(&sealed, disk)?;
         let (segment, hidden) = shelf::tried(|| {
             let mut segment = Segment::open(&self.folder, id, disk)?;
             let hidden = hidden_in(&self.window, &mut segment, disk)?;
             Ok((segment, hidden))
         })??;
-        self.tombstones.hide(hidden, disk)?;
+        self.hide_records(&hidden, disk)?;
+        self.candidates.insert(self.shelf.len());
         self.standing.next_record = segment.manifest().records().end;
         self.shelf.push(segment);
         self.window = Window::default();
         self.news.push(News::Sealed(id));
         self.begin_window(disk)
-    }
-
-    /// The last segment's dictionary, or a new one from time to time, because what people write about changes.
-    fn dictionary(&self, builder: &Builder) -> Option<Arc<Dictionary>> {
-        let len = self.config.dictionary_bytes;
-        match self.shelf.readable().next_back() {
-            _ if len == 0 => None,
-            Some(last) if !self.shelf.len().is_multiple_of(DICTIONARY_SEGMENTS) => last.shared_dictionary(),
-            _ => Dictionary::train(&builder.samples(len * DICTIONARY_SAMPLES), len).map(Arc::new),
-        }
-    }
-
-    /// Writes a segment anew if at least `share` percent of its records are hidden and still on the disk.
-    fn compact(&mut self, index: usize, share: u64, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
-        let is_hidden = |record| self.tombstones.is_hidden(record);
-        let compacted = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
-            let (records, waste) = (segment.manifest().records(), segment.waste(is_hidden, disk)?);
-            if waste == 0 || waste * 100 < (records.end - records.start) * share {
-                return Ok(None);
-            }
-            segment.compact(&self.config.segments, is_hidden, disk).map(Some)
-        });
-        let Some(compacted) = compacted?.flatten() else { return Ok(false) };
-        let (old, new) = (self.shelf.ids()[index], self.folder.write(&compacted, disk)?);
-        self.shelf.replace(index, shelf::tried(|| Segment::open(&self.folder, new, disk))??);
-        // What cannot be removed now is removed at the next start.
-        let _ = self.folder.remove(old, disk);
-        self.packed.retain(|(id, _), _| *id != old);
-        self.news.push(News::Compacted(new));
-        Ok(true)
     }
 }
 

@@ -19,39 +19,117 @@ type Missing = Vec<(u64, u64)>;
 /// Messages as they are stored, each with a mark for every record that is hidden.
 type Stored = Vec<(Message, Vec<bool>)>;
 
+/// An upper bound on what a reply needs for a message or cluster besides its bytes.
+const ITEM_OVERHEAD: usize = 20;
+
+/// A part of the stream.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Page {
+    /// The visible messages.
+    pub messages: Vec<Message>,
+    /// The last number that the page covers. The next page starts after it.
+    pub last: u64,
+    /// The first and last numbers of messages that cannot be read.
+    pub missing: Vec<(u64, u64)>,
+}
+
+/// Which part of an answer a reader wants.
+#[derive(Clone, Copy)]
+pub(crate) struct Bounds {
+    /// Skips the messages of a stream or account up to this one.
+    pub after: u64,
+    /// Only a single message or cluster may be longer.
+    pub bytes_max: usize,
+    /// Whether the reader knows the current format of clusters.
+    pub as_stored: bool,
+}
+
+/// A part of an answer.
+pub(crate) struct Bounded {
+    pub shown: Shown,
+    /// The number after which the answer continues, if it does.
+    pub more_after: Option<u64>,
+}
+
+/// The bytes left in a page. Its first item always fits.
+#[derive(Clone, Copy)]
+struct Room {
+    left: usize,
+    is_empty: bool,
+}
+
+impl Room {
+    fn takes(&mut self, len: usize) -> bool {
+        let fits = std::mem::take(&mut self.is_empty) || len + ITEM_OVERHEAD <= self.left;
+        self.left = self.left.saturating_sub(len + ITEM_OVERHEAD);
+        fits
+    }
+}
+
 impl Store {
-    /// Answers a reader.
+    /// Answers a reader, however long the answer is.
     ///
     /// # Errors
     /// The disk refuses.
     pub fn read(&mut self, question: &Read, disk: &mut Disk<'_>) -> Result<Shown, StoreError> {
+        Ok(self.read_within(question, Bounds { after: 0, bytes_max: usize::MAX, as_stored: false }, disk)?.shown)
+    }
+
+    pub(crate) fn read_within(
+        &mut self,
+        question: &Read,
+        bounds: Bounds,
+        disk: &mut Disk<'_>,
+    ) -> Result<Bounded, StoreError> {
+        let mut more_after = None;
         let (what, missing) = match question {
             Read::Record { did, path } => {
                 let (message, missing) = self.record(did, path, disk)?;
                 (What::Message(message), missing)
             }
             Read::Stream { after, count } => {
-                let (messages, missing) = self.messages(*after, *count, disk)?;
-                let messages = messages.into_iter().map(|message| (message.seq, message.bytes.into()));
-                (What::Messages(messages.collect()), missing)
+                let (end, after) = (self.end_of(*after, *count), bounds.after.max(*after));
+                let page = self.page(after, end.saturating_sub(after) as u32, bounds.bytes_max, disk)?;
+                more_after = (page.last < end).then_some(page.last);
+                let messages = page.messages.into_iter().map(|message| (message.seq, message.bytes.into()));
+                (What::Messages(messages.collect()), page.missing)
             }
             Read::Account { did } if self.standing.off.contains(did) => {
                 (What::Packed(Vec::new(), Vec::new()), Vec::new())
             }
-            Read::Account { did } => {
-                let open = self.window.of(did).filter_map(|(message, hidden)| {
-                    Some((message.seq, Blob::from(&visible(&message.bytes, hidden, false)?[..])))
-                });
-                let open = open.collect();
-                let (packed, missing) = self.packed(did, disk)?;
-                (What::Packed(packed, open), missing)
-            }
+            Read::Account { did } => return self.account(did, bounds, disk),
             Read::Proof { seq } => {
                 let (proof, missing) = self.proof(*seq, disk)?;
                 (What::Proof(proof), missing)
             }
         };
-        Ok(Shown { as_of: self.last(), what, missing })
+        Ok(Bounded { shown: Shown { as_of: self.last(), what, missing }, more_after })
+    }
+
+    /// The last existing number that a read of the stream covers.
+    pub(crate) fn end_of(&self, after: u64, count: u32) -> u64 {
+        after.saturating_add(u64::from(count).min(PAGE)).min(self.last())
+    }
+
+    /// Like [`Store::messages`], but stops before the messages exceed `bytes_max`. A longer message gets a page of its own.
+    ///
+    /// # Errors
+    /// The disk refuses.
+    pub fn page(&mut self, after: u64, count: u32, bytes_max: usize, disk: &mut Disk<'_>) -> Result<Page, StoreError> {
+        let (mut last, mut room) = (after, Room { left: bytes_max, is_empty: true });
+        while last < self.end_of(after, count) && room.takes(self.stored_len(last + 1, disk)?) {
+            last += 1;
+        }
+        let (messages, missing) = self.messages(after, (last - after) as u32, disk)?;
+        Ok(Page { messages, last, missing })
+    }
+
+    fn stored_len(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
+        let Some(index) = self.shelf.find(seq) else { return Ok(self.window.get(seq).map_or(0, |it| it.bytes.len())) };
+        let len =
+            self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| segment.stored_len(seq, disk));
+        Ok(len?.unwrap_or(0))
     }
 
     /// The commit with the record's current version. Earlier ones are hidden, so the latest one decides.
@@ -67,7 +145,7 @@ impl Store {
         }
         let mut missing = Vec::new();
         for index in (0..self.shelf.len()).rev() {
-            let found = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
+            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| {
                 let Some(latest) = segment.record(did, path, disk)?.pop() else { return Ok(None) };
                 let first = segment.first_record(latest.message.seq, disk)?;
                 Ok(Some((latest, first)))
@@ -120,12 +198,14 @@ impl Store {
             if first > *seqs.end() || last < *seqs.start() {
                 continue;
             }
-            let found =
-                self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| segment.by_seq(seqs.clone(), disk));
-            let Some(found) = found? else {
+            let found = self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| {
+                Ok((segment.by_seq(seqs.clone(), disk)?, segment.excluded_among(seqs.clone(), disk)?))
+            });
+            let Some((found, excluded)) = found? else {
                 missing.push((first, last));
                 continue;
             };
+            missing.extend(excluded);
             for found in found {
                 let subject = Subject::of(&found.message.bytes).map_err(AddError::Frame)?;
                 let hidden = hidden(found.record, &subject, &self.tombstones);
@@ -137,37 +217,68 @@ impl Store {
         Ok((messages, missing))
     }
 
-    /// An account's clusters. Those with hidden records are compressed again, and kept until more is hidden.
-    fn packed(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(Vec<Packed>, Missing), StoreError> {
-        let (mut packed, mut missing) = (Vec::new(), Vec::new());
-        for index in 0..self.shelf.len() {
-            let (tombstones, cache, planted) = (&self.tombstones, &mut self.packed, self.planted);
-            let clusters = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
-                let places = segment.clusters_of(did, disk)?;
-                let clusters =
-                    places.into_iter().map(|place| cluster(segment, place, tombstones, cache, planted, disk));
-                let clusters = clusters.collect::<Result<Vec<_>, _>>()?;
-                let dictionary = segment.dictionary().map(Blob::from);
-                let packed = |cluster| Packed { dictionary: dictionary.clone(), cluster };
-                Ok(clusters.into_iter().flatten().map(packed).collect::<Vec<_>>())
-            });
-            match clusters? {
-                Some(clusters) => packed.extend(clusters),
-                None => missing.push(self.shelf.seqs(index)),
+    /// An account's clusters and unsealed messages. Clusters with hidden records are compressed again, and kept until more is hidden.
+    fn account(&mut self, did: &str, bounds: Bounds, disk: &mut Disk<'_>) -> Result<Bounded, StoreError> {
+        let (mut packed, mut open, mut missing, mut more_after) = (Vec::new(), Vec::new(), Vec::new(), None);
+        let (mut room, now) = (Room { left: bounds.bytes_max, is_empty: true }, self.standing.next_seq);
+        'segments: for index in 0..self.shelf.len() {
+            if self.shelf.seqs(index).1 <= bounds.after {
+                continue;
+            }
+            let places =
+                self.shelf.ask_about(index, did, now, disk, |it, disk| it.clusters_after(did, bounds.after, disk))?;
+            missing.extend(places.is_none().then(|| self.shelf.seqs(index)));
+            for (place, first) in places.into_iter().flatten() {
+                let found = self.shelf.ask_about(index, did, now, disk, |segment, disk| {
+                    let found = cluster(segment, place, &self.tombstones, &mut self.packed, self.planted, disk)?;
+                    let Some(cluster) = found else { return Ok(None) };
+                    // A trained dictionary may quote deleted records. A cluster that was sealed since the last page overlaps it.
+                    if bounds.as_stored && !segment.has_trained_dictionary() && first > bounds.after {
+                        return Ok(Some(Packed { dictionary: segment.dictionary().map(Blob::from), cluster }));
+                    }
+                    Ok(Some(Packed {
+                        dictionary: None,
+                        cluster: segment.standalone(place, &cluster, bounds.after)?.into(),
+                    }))
+                });
+                let Some(found) = found? else {
+                    missing.push(self.shelf.seqs(index));
+                    break;
+                };
+                if found
+                    .as_ref()
+                    .is_some_and(|it| !room.takes(it.cluster.len() + it.dictionary.as_ref().map_or(0, |it| it.len())))
+                {
+                    more_after = Some(first - 1);
+                    break 'segments;
+                }
+                packed.extend(found);
             }
         }
-        Ok((packed, missing))
+        let unsealed: Vec<_> =
+            self.window.of(did).filter(|(it, _)| more_after.is_none() && it.seq > bounds.after).collect();
+        for (message, hidden) in unsealed.into_iter().rev() {
+            let Some(bytes) = visible(&message.bytes, hidden, false) else { continue };
+            if !room.takes(bytes.len()) {
+                more_after = Some(message.seq - 1);
+                break;
+            }
+            open.push((message.seq, Blob::from(&bytes[..])));
+        }
+        // Readers get the latest message first.
+        open.reverse();
+        Ok(Bounded { shown: Shown { as_of: self.last(), what: What::Packed(packed, open), missing }, more_after })
     }
 
     /// A proof shows the whole message, so there is none once something in it is hidden.
     fn proof(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<(Option<Box<Proven>>, Missing), StoreError> {
         let Some(index) = self.shelf.find(seq) else { return Ok((None, Vec::new())) };
-        let found = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
-            let Some(proof) = segment.prove(seq, disk)? else { return Ok(None) };
-            Ok(Some((segment.first_record(seq, disk)?, Proven { root: segment.manifest().root, proof })))
+        let found = self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| {
+            let proven = segment.prove(seq, disk)?.map(|proof| Proven { root: segment.manifest().root, proof });
+            Ok((proven, segment.first_record(seq, disk)?, segment.excluded_among(seq..=seq, disk)?))
         });
-        let Some(found) = found? else { return Ok((None, vec![self.shelf.seqs(index)])) };
-        let Some((first, proven)) = found else { return Ok((None, Vec::new())) };
+        let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.shelf.seqs(index)])) };
+        let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
         let is_hidden = self.tombstones.any(first..first + subject.paths.len() as u64);
         let is_visible = !is_hidden && !self.standing.off.contains(subject.did);

@@ -1,11 +1,14 @@
 //! The segments, also those that cannot be read.
 //!
-//! A disk may destroy what it kept. A segment of which something cannot be read is *set aside*: answers leave it out and
+//! A disk may destroy what it kept. A shard with a damaged file is *set aside*, and so is a whole segment if its manifest,
+//! dictionary or list of messages is damaged: answers leave it out and
 //! say so, and everything else goes on. Once its files are there again, it is taken back ([`hiding`](super::hiding)).
 
 use super::News;
 use crate::segment::{Folder, Segment, SegmentError, SegmentId};
 use contract::Disk;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// How often something is read before it counts as lost. A device may return the contents of another place once.
 const TRIES: usize = 3;
@@ -23,7 +26,9 @@ struct Slot {
     id: SegmentId,
     /// The numbers of its first and last message.
     seqs: (u64, u64),
-    segment: Result<Segment, Lost>,
+    /// None if all of it is set aside.
+    segment: Option<Segment>,
+    lost: Option<Lost>,
 }
 
 /// Why a segment was set aside.
@@ -32,6 +37,32 @@ struct Lost {
     why: SegmentError,
     /// The first message whose deletions may be missing in it.
     since: u64,
+}
+
+/// What is set aside of a segment, as the log stores it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Loss {
+    pub first_seq: u64,
+    /// The first message whose deletions may be missing there.
+    pub since: u64,
+    /// None for the whole segment.
+    pub shards: Option<BTreeSet<usize>>,
+}
+
+impl Slot {
+    fn loss(&self) -> Option<Loss> {
+        let since = self.lost.as_ref()?.since;
+        Some(Loss { first_seq: self.id.first_seq, since, shards: self.segment.as_ref().map(|it| it.excluded.clone()) })
+    }
+
+    fn set_aside(&mut self, shards: Option<BTreeSet<usize>>, why: SegmentError, since: u64) {
+        match (&mut self.segment, shards) {
+            (Some(segment), Some(shards)) => segment.excluded.extend(shards),
+            _ => self.segment = None,
+        }
+        let lost = self.lost.get_or_insert(Lost { why, since });
+        lost.since = lost.since.min(since);
+    }
 }
 
 impl Shelf {
@@ -45,7 +76,12 @@ impl Shelf {
         for (id, next) in ids.iter().zip(ends) {
             let segment = tried(|| Segment::open(folder, *id, disk))?.map_err(|why| shelf.lose(why, end));
             let last = segment.as_ref().map_or(next.saturating_sub(1), |segment| segment.manifest().seqs.1);
-            shelf.slots.push(Slot { id: *id, seqs: (id.first_seq, last), segment });
+            shelf.slots.push(Slot {
+                id: *id,
+                seqs: (id.first_seq, last),
+                lost: segment.as_ref().err().cloned(),
+                segment: segment.ok(),
+            });
         }
         Ok(shelf)
     }
@@ -80,12 +116,12 @@ impl Shelf {
         self.slots.last().map_or(0, |slot| slot.seqs.1)
     }
 
-    /// Those that can be read.
+    /// Those that can be read, at least in part.
     pub fn readable(&self) -> impl DoubleEndedIterator<Item = &Segment> {
-        self.slots.iter().filter_map(|slot| slot.segment.as_ref().ok())
+        self.slots.iter().filter_map(|slot| slot.segment.as_ref())
     }
 
-    /// Reads something of a segment. None if it is set aside, or was now: `now` is the next message's number.
+    /// Reads something of a segment. None if any of it is set aside, or was now: `now` is the next message's number.
     ///
     /// # Errors
     /// The disk refuses.
@@ -96,21 +132,52 @@ impl Shelf {
         disk: &mut Disk<'_>,
         mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
     ) -> Result<Option<T>, SegmentError> {
+        let found = self.ask_intact(index, now, disk, |segment, disk| {
+            segment.excluded.is_empty().then(|| read(segment, disk)).transpose()
+        });
+        Ok(found?.flatten())
+    }
+
+    /// Like [`Shelf::ask`], but needs only the shard of that account.
+    pub fn ask_about<T>(
+        &mut self,
+        index: usize,
+        did: &str,
+        now: u64,
+        disk: &mut Disk<'_>,
+        mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
+    ) -> Result<Option<T>, SegmentError> {
+        let found = self.ask_intact(index, now, disk, |segment, disk| {
+            (!segment.excludes(did)).then(|| read(segment, disk)).transpose()
+        });
+        Ok(found?.flatten())
+    }
+
+    /// Like [`Shelf::ask`], for a read that skips excluded shards. Repeats it after excluding another one.
+    pub fn ask_intact<T>(
+        &mut self,
+        index: usize,
+        now: u64,
+        disk: &mut Disk<'_>,
+        mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
+    ) -> Result<Option<T>, SegmentError> {
         let slot = &mut self.slots[index];
-        let Ok(segment) = &mut slot.segment else { return Ok(None) };
-        match tried(|| read(segment, disk))? {
-            Ok(found) => Ok(Some(found)),
-            Err(why) => {
-                self.slots[index].segment = Err(self.lose(why, now));
-                Ok(None)
-            }
+        while let Some(segment) = &mut slot.segment {
+            let why = match tried(|| read(segment, disk))? {
+                Ok(found) => return Ok(Some(found)),
+                Err(why) => why,
+            };
+            let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
+            self.news.push(News::Lost(why.clone()));
+            slot.set_aside(shard.map(|shard| BTreeSet::from([shard])), why, now);
         }
+        Ok(None)
     }
 
     /// Adds the next segment.
     pub fn push(&mut self, segment: Segment) {
         let (id, seqs) = (segment.manifest().id, segment.manifest().seqs);
-        self.slots.push(Slot { id, seqs, segment: Ok(segment) });
+        self.slots.push(Slot { id, seqs, segment: Some(segment), lost: None });
     }
 
     /// Removes the last segment.
@@ -120,35 +187,38 @@ impl Shelf {
 
     /// Puts another edition in a segment's place.
     pub fn replace(&mut self, index: usize, segment: Segment) {
-        self.slots[index] = Slot { id: segment.manifest().id, segment: Ok(segment), ..self.slots[index].clone() };
+        self.slots[index] =
+            Slot { id: segment.manifest().id, seqs: self.seqs(index), segment: Some(segment), lost: None };
     }
 
     /// Why a segment was set aside, if it was.
     pub fn why(&self, index: usize) -> Option<&SegmentError> {
-        self.slots[index].segment.as_ref().err().map(|lost| &lost.why)
+        self.slots[index].lost.as_ref().map(|lost| &lost.why)
     }
 
-    /// The segments that are set aside: the number of each one's first message, and of the first message whose deletions are
-    /// missing in it.
-    pub fn lost(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.slots.iter().filter_map(|slot| Some((slot.id.first_seq, slot.segment.as_ref().err()?.since)))
+    /// Everything that is set aside.
+    pub fn lost(&self) -> impl Iterator<Item = Loss> {
+        self.slots.iter().filter_map(Slot::loss)
     }
 
     /// Which segment has the message with that number.
     pub fn find(&self, seq: u64) -> Option<usize> {
-        self.slots.iter().position(|slot| (slot.seqs.0..=slot.seqs.1).contains(&seq))
+        let index = self.slots.partition_point(|slot| slot.seqs.0 <= seq).checked_sub(1)?;
+        (seq <= self.seqs(index).1).then_some(index)
     }
 
-    /// Sets a segment aside that lacks deletions since that message.
-    pub fn set_aside(&mut self, index: usize, since: u64) {
-        let Slot { id, segment, .. } = &mut self.slots[index];
-        let why = segment.as_ref().err().map(|lost| lost.why.clone());
-        let why = why.unwrap_or_else(|| SegmentError::Damaged(format!("the segment of message {}", id.first_seq)));
-        *segment = Err(Lost { why, since });
+    /// Sets aside what lacks deletions.
+    pub fn set_aside(&mut self, Loss { first_seq, since, shards }: Loss) {
+        if let Some(index) = self.find(first_seq) {
+            self.slots[index].set_aside(
+                shards,
+                SegmentError::Damaged(format!("the segment of message {first_seq}")),
+                since,
+            );
+        }
     }
 
-    /// Reads all of a segment that is set aside. If everything is right, it is used again. Returns the first message whose
-    /// deletions are missing in it.
+    /// Reads all of a damaged segment. If everything is right, it is used again. Returns what was set aside.
     ///
     /// # Errors
     /// The disk refuses.
@@ -157,19 +227,19 @@ impl Shelf {
         folder: &Folder,
         index: usize,
         disk: &mut Disk<'_>,
-    ) -> Result<Option<u64>, SegmentError> {
+    ) -> Result<Option<Loss>, SegmentError> {
         let slot = &mut self.slots[index];
-        let Err(lost) = &mut slot.segment else { return Ok(None) };
+        let Some(lost) = &mut slot.lost else { return Ok(None) };
         let read = tried(|| {
             let mut segment = Segment::open(folder, slot.id, disk)?;
             segment.verify(disk).map(|()| segment)
         });
         match read? {
             Ok(segment) => {
-                let since = lost.since;
-                slot.segment = Ok(segment);
+                let loss = slot.loss();
+                (slot.segment, slot.lost) = (Some(segment), None);
                 self.news.push(News::Back(slot.id));
-                Ok(Some(since))
+                Ok(loss)
             }
             Err(why) => {
                 lost.why = why;

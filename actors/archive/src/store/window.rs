@@ -14,6 +14,7 @@ pub struct Window {
     messages: Vec<(Message, Vec<bool>)>,
     /// Where the messages of each account are.
     accounts: BTreeMap<String, Vec<usize>>,
+    bytes: usize,
 }
 
 impl Window {
@@ -22,12 +23,24 @@ impl Window {
         let subject = Subject::of(&message.bytes);
         let (did, records) = subject.map_or((String::new(), 1), |it| (it.did.to_owned(), it.paths.len()));
         self.accounts.entry(did).or_default().push(self.messages.len());
+        self.bytes += message.bytes.len();
         self.messages.push((message, vec![false; records]));
     }
 
     /// How many messages there are.
     pub fn len(&self) -> usize {
         self.messages.len()
+    }
+
+    /// Their total length.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// The message with that number.
+    pub fn get(&self, seq: u64) -> Option<&Message> {
+        let index = self.messages.binary_search_by_key(&seq, |(message, _)| message.seq).ok()?;
+        Some(&self.messages[index].0)
     }
 
     /// Hides earlier versions of a record.

@@ -37,7 +37,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The most words that one entry of the log, or one checkpoint, may hold. They fit into a record of the log.
-const WORDS_MAX: usize = 32_768;
+pub(crate) const WORDS_MAX: usize = 32_768;
 /// Words that are copied together.
 const PAGE_WORDS: u64 = 512;
 const PAGES_PER_CHECKPOINT: usize = WORDS_MAX / PAGE_WORDS as usize;

@@ -2,13 +2,17 @@
 //!
 //! What cannot be answered stays without an answer, and whoever has asked repeats it.
 
+use crate::admission::Pools;
 use crate::dial::{Dialer, Reach};
 use crate::directory::Directory;
+use crate::http::is_status;
 use atproto::message::{Export, Exported, Operations, Resolve};
+use atproto::stream::parts::fitting;
 use component::{Answered, Asked, Question};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Blob, Context, Halt, ProcessId, inbox, mark, message};
+use contract::{Actor, Addr, Blob, Context, Duration, Halt, ProcessId, Time, inbox, mark, message};
 use host::{Door, work_beside};
+use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::sync::Arc;
@@ -17,8 +21,12 @@ use tokio::sync::mpsc::{Receiver, Sender};
 
 /// Questions that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 10_000;
-/// Questions that are asked at the same time.
+/// Requests of one kind that run at the same time.
 const AT_ONCE: usize = 64;
+/// The same for the sites of `did:web` accounts. Dead ones keep their places until they time out.
+const SITES_AT_ONCE: usize = 256;
+/// The shortest time between two failures in the log.
+const LOG_EVERY: Duration = Duration::from_secs(1);
 
 /// Its configuration.
 #[derive(Clone, Debug)]
@@ -81,6 +89,7 @@ pub enum Waiting {
 #[derive(Clone, Debug)]
 pub struct Gateway {
     questions: Sender<Waiting>,
+    quiet_until: Time,
 }
 
 impl Actor for Gateway {
@@ -88,9 +97,10 @@ impl Actor for Gateway {
     type Inbox = Inbox;
     type Timer = ();
 
-    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let config = config.clone();
-        Ok(Gateway { questions: work_beside("accounts", OPEN_MAX, |questions| serve(config, questions))? })
+    fn boot(config: &Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        let (config, bytes_max) = (config.clone(), ctx.message_bytes_max());
+        let questions = work_beside("accounts", OPEN_MAX, move |questions| serve(config, bytes_max, questions))?;
+        Ok(Gateway { questions, quiet_until: Time::ZERO })
     }
 
     fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
@@ -103,7 +113,11 @@ impl Actor for Gateway {
             Inbox::Done(Done::Resolved(reply_to, answered)) => ctx.send(reply_to, answered),
             Inbox::Done(Done::Operations(reply_to, answered)) => ctx.send(reply_to, answered),
             Inbox::Done(Done::Exported(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Failed(why)) => ctx.mark(mark!("accounts.failed", why = why)),
+            Inbox::Done(Done::Failed(_)) if ctx.now() < self.quiet_until => {}
+            Inbox::Done(Done::Failed(why)) => {
+                self.quiet_until = ctx.now() + LOG_EVERY;
+                ctx.mark(mark!("accounts.failed", why = why));
+            }
             Inbox::Done(Done::Wrong(why)) => return Err(Halt::new(why)),
         }
         Ok(())
@@ -114,7 +128,7 @@ impl Actor for Gateway {
     }
 }
 
-async fn serve(Config { address, reach, door }: Config, mut questions: Receiver<Waiting>) {
+async fn serve(Config { address, reach, door }: Config, bytes_max: usize, mut questions: Receiver<Waiting>) {
     let directory = match Dialer::new(reach).and_then(|dialer| Directory::new(&address, dialer)) {
         Ok(directory) => directory,
         Err(why) => {
@@ -122,19 +136,30 @@ async fn serve(Config { address, reach, door }: Config, mut questions: Receiver<
             return;
         }
     };
-    let places = Arc::new(Semaphore::new(AT_ONCE));
+    let pools = Pools::default();
+    let [sites, lookups, histories, pages] =
+        [SITES_AT_ONCE, AT_ONCE, AT_ONCE, AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
     while let Some(waiting) = questions.recv().await {
-        // It is never closed.
-        let Ok(place) = Arc::clone(&places).acquire_owned().await else { return };
-        let (directory, door) = (directory.clone(), door.clone());
+        let (place, turns) = match &waiting {
+            Waiting::Resolve(asked) if asked.question.did.starts_with("did:web:") => {
+                (pools.enter("sites", OPEN_MAX, asked.id), &sites)
+            }
+            Waiting::Resolve(asked) => (pools.enter("lookups", OPEN_MAX, asked.id), &lookups),
+            // These are repeated under new ids, so a queue would fill with requests that nobody waits for.
+            Waiting::Operations(asked) => (pools.enter("histories", AT_ONCE, asked.id), &histories),
+            Waiting::Export(asked) => (pools.enter("pages", AT_ONCE, asked.id), &pages),
+        };
+        let Some(place) = place else { continue };
+        let (directory, door, turns) = (directory.clone(), door.clone(), Arc::clone(turns));
         tokio::spawn(async move {
-            door.put(answer(&directory, waiting).await.unwrap_or_else(Done::Failed));
+            let _turn = turns.acquire().await;
+            door.put(answer(&directory, waiting, bytes_max).await.unwrap_or_else(Done::Failed));
             drop(place);
         });
     }
 }
 
-async fn answer(directory: &Directory, waiting: Waiting) -> Result<Done, String> {
+async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> Result<Done, String> {
     fn answered<Q: Question>(id: u64, answer: Q::Answer) -> Answered<Q> {
         Answered { id, answer }
     }
@@ -152,16 +177,18 @@ async fn answer(directory: &Directory, waiting: Waiting) -> Result<Done, String>
                 None => Vec::new(),
             };
             let operations = operations.iter().map(|operation| Blob::from(operation.get().as_bytes().to_vec()));
-            Done::Operations(reply_to, answered(id, operations.collect()))
+            Done::Operations(reply_to, answered(id, question.reply(operations.collect(), bytes_max)))
         }
         Waiting::Export(Asked { id, reply_to, question: Export { after, count } }) => {
             let answer = match directory.at(&format!("/export?after={after}&count={count}")).await {
                 Ok(lines) => {
                     let lines = lines.unwrap_or_default();
                     let lines = lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-                    Exported::Lines(lines.map(|line| Blob::from(line.to_vec())).collect())
+                    // No valid line is cut. The crawler reports the others, and skips them.
+                    let lines = lines.map(|line| Blob::from(&line[..line.len().min(bytes_max / 2)]));
+                    Exported::Lines(fitting(lines, bytes_max))
                 }
-                Err(why) if why.contains("429") => Exported::TooMany,
+                Err(why) if is_status(&why, StatusCode::TOO_MANY_REQUESTS) => Exported::TooMany,
                 Err(why) => return Err(why),
             };
             Done::Exported(reply_to, answered(id, answer))

@@ -3,17 +3,11 @@
 //! `did:plc:` accounts are in a directory that everybody uses. `did:web:` accounts state themselves on their own server.
 
 use crate::dial::{Dialer, Target};
-use atproto::identity::document::Document;
-use http_body_util::{BodyExt, Empty, Limited};
+use crate::http::Http;
+use atproto::identity::document::{DOCUMENT_BYTES_MAX, Document};
+use hyper::Uri;
 use hyper::body::Bytes;
-use hyper::{StatusCode, Uri};
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
-use std::time::Duration;
-use tokio::time::timeout;
 
-/// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
 /// The longest answer. A page of all operations has about 1 MB.
 const BYTES: usize = 8 << 20;
 
@@ -21,7 +15,7 @@ const BYTES: usize = 8 << 20;
 #[derive(Clone)]
 pub struct Directory {
     address: String,
-    client: Client<Dialer, Empty<Bytes>>,
+    http: Http,
 }
 
 /// An account's home: its key as `did:key`, and the address of its server.
@@ -34,8 +28,7 @@ impl Directory {
     /// Says how to write it.
     pub fn new(address: &str, dialer: Dialer) -> Result<Directory, String> {
         let address = Self::read(address)?;
-        let client = Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(dialer);
-        Ok(Directory { address, client })
+        Ok(Directory { address, http: Http::new(dialer) })
     }
 
     /// Checks an address without using it.
@@ -70,8 +63,8 @@ impl Directory {
         match did.strip_prefix("did:web:") {
             // A path or a port is not allowed in this protocol.
             Some(host) if host.contains([':', '/', '%', '@', '?', '#']) => Ok(None),
-            Some(host) => self.get(&format!("https://{host}/.well-known/did.json")).await,
-            None => self.get(&format!("{}/{did}", self.address)).await,
+            Some(host) => self.http.get(&format!("https://{host}/.well-known/did.json"), DOCUMENT_BYTES_MAX).await,
+            None => self.http.get(&format!("{}/{did}", self.address), DOCUMENT_BYTES_MAX).await,
         }
     }
 
@@ -80,32 +73,8 @@ impl Directory {
     /// # Errors
     /// Same as [`Self::home`].
     pub async fn at(&self, path: &str) -> Result<Option<Bytes>, String> {
-        self.get(&format!("{}{path}", self.address)).await
+        self.http.get(&format!("{}{path}", self.address), BYTES).await
     }
-
-    async fn get(&self, url: &str) -> Result<Option<Bytes>, String> {
-        let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let uri = url.parse().map_err(|error: hyper::http::uri::InvalidUri| failed(&error))?;
-        let get = async {
-            let answer = self.client.get(uri).await.map_err(|error| failed(&whole(&error)))?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), BYTES).collect().await.map_err(|error| failed(&error))?;
-            Ok::<_, String>((status, body.to_bytes()))
-        };
-        let (status, body) = timeout(PATIENCE, get).await.map_err(|_| failed(&"no answer"))??;
-        match status {
-            StatusCode::OK => Ok(Some(body)),
-            // Some say that there is no such account with the first one.
-            StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => Ok(None),
-            status => Err(failed(&status)),
-        }
-    }
-}
-
-/// An error with its causes, which say more.
-fn whole(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |error| error.source());
-    causes.last().map_or_else(|| error.to_string(), ToString::to_string)
 }
 
 #[cfg(test)]

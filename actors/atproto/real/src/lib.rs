@@ -21,12 +21,15 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod accounts;
+mod admission;
+mod batches;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod dial;
 pub mod directory;
 pub mod follow;
 pub mod front;
+mod http;
 pub mod relays;
 pub mod servers;
 pub mod upstream;

@@ -4,11 +4,13 @@
 //! has dealt with an event, that event is on its stream before anything that comes from then on. So each answer is followed by a look at
 //! what comes next.
 
+use crate::admission::Pools;
 use crate::dial::{Dialer, Reach};
 use crate::directory::Directory;
 use crate::servers;
 use crate::upstream::{Server, connect};
 use atproto::message::{Ask, Host, Hosts, Standing, Subscribe};
+use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
@@ -95,7 +97,9 @@ impl Actor for Gateway {
     type Inbox = Inbox;
     type Timer = ();
 
-    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
+    fn boot(config: &Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        // The role's readiness is about a relay of our own.
+        ctx.mark(contract::mark!("intake.following"));
         let stream = servers::Config { reach: config.reach, may_be_relay: true, door: config.door.clone() };
         let (config, address) = (config.clone(), config.address.clone());
         Ok(Gateway {
@@ -117,7 +121,9 @@ impl Actor for Gateway {
             Inbox::Stream(_) | Inbox::Done(_) if from != ctx.me() => {}
             Inbox::Stream(done) => servers::tell(done, ctx)?,
             Inbox::Done(Done::Answered(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Hosts(reply_to, answered)) => ctx.send(reply_to, answered),
+            Inbox::Done(Done::Hosts(reply_to, Answered { id, answer })) => {
+                ctx.send(reply_to, Answered { id, answer: fitting(answer, ctx.message_bytes_max()) });
+            }
             Inbox::Done(Done::Failed(why)) => ctx.mark(mark!("relays.failed", why = why)),
         }
         Ok(())
@@ -132,7 +138,10 @@ async fn serve(Config { address, reach, door }: Config, mut questions: Receiver<
     let made = Dialer::new(reach).and_then(|dialer| Ok((Directory::new(&address, dialer.clone())?, dialer)));
     // Without one, the other thread says why.
     let Ok((relay, dialer)) = made else { return };
+    let pools = Pools::default();
     while let Some(question) = questions.recv().await {
+        let (Question::Ask(Asked { id, .. }) | Question::Hosts(Asked { id, .. })) = &question;
+        let Some(place) = pools.enter("relay", OPEN_MAX, *id) else { continue };
         let (relay, dialer, door, address) = (relay.clone(), dialer.clone(), door.clone(), address.clone());
         tokio::spawn(async move {
             let done = match question {
@@ -144,6 +153,7 @@ async fn serve(Config { address, reach, door }: Config, mut questions: Receiver<
                 }
             };
             door.put(done.unwrap_or_else(Done::Failed));
+            drop(place);
         });
     }
 }
@@ -181,9 +191,14 @@ async fn standing(relay: &Directory, dialer: &Dialer, address: String, question:
         Some(repo) => Some(repo["status"].as_str().unwrap_or(UNKNOWN).to_owned()),
     };
     let host = host.unwrap_or_default();
+    let server_seq = host["seq"].as_u64().unwrap_or(0);
+    if server_seq == 0 {
+        // It does not follow the server, so there is nothing to wait for on its stream.
+        return Ok(Standing { server_seq, is_slowed: false, seq: 0, status });
+    }
     let next = timeout(PATIENCE, next_event(dialer, address)).await;
     Ok(Standing {
-        server_seq: host["seq"].as_u64().unwrap_or(0),
+        server_seq,
         is_slowed: host["status"] == "throttled",
         seq: next.map_err(|_| "the relay is silent".to_owned())??,
         status,

@@ -3,33 +3,35 @@
 //! Whoever follows a server asks for its events, some at a time ([`Subscribe`]). Only then are they read from the connection, so a
 //! slow reader slows the server down, and nothing piles up here.
 
+use crate::admission::{Pools, wall};
+use crate::batches::Batches;
 use crate::dial::{Dialer, Reach};
+use crate::http::{Http, is_status};
 use crate::upstream::{Pauses, Server, Upstream, connect};
-use atproto::message::{Batch, Subscribe};
-use atproto::wire::Frame;
+use atproto::identity::syntax::Datetime;
+use atproto::message::Subscribe;
+use atproto::stream::parts;
+use atproto::stream::status::StatusRequest;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Blob, Context, Halt, ProcessId, inbox, mark, message};
-use futures_util::FutureExt;
+use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
 use host::{Door, work_beside};
+use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 /// Questions that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 100_000;
 /// Connections that are made at the same time.
 const DIALS: usize = 200;
-/// Messages in one answer, and bytes after which it ends.
-const BATCH: (usize, usize) = (50, 96 * 1024);
-/// Longer messages are left out: processes send each other at most 1 MiB. Those of the network have 5 KiB on average.
-const MESSAGE_BYTES: usize = 900 * 1024;
-/// A reader gets an answer after this time, even if nothing has happened.
-const KEEP_ALIVE: Duration = Duration::from_secs(3);
+/// Requests for the status of accounts that run at the same time, for each server.
+const STATUSES: usize = 4;
+/// The longest reply to one.
+const STATUS_BYTES: usize = 16 * 1024;
 
 /// Its configuration.
 #[derive(Clone, Debug)]
@@ -124,7 +126,17 @@ pub(crate) async fn serve(Config { reach, may_be_relay, door }: Config, mut ques
     let dials = Arc::new(Semaphore::new(DIALS));
     // Two readers, such as a relay and the mesh, each have a connection of their own.
     let mut readers = BTreeMap::new();
+    let (http, pools) = (Http::new(dialer.clone()), Pools::default());
     while let Some(asked) = questions.recv().await {
+        if let Some(request) = StatusRequest::of(&asked.question) {
+            let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };
+            let (http, door) = (http.clone(), door.clone());
+            tokio::spawn(async move {
+                status(&http, &asked, &door).await;
+                drop(place);
+            });
+            continue;
+        }
         let place = readers.len();
         let reader = readers.entry((asked.question.server.clone(), asked.reply_to.process())).or_insert_with(|| {
             let (sender, questions) = channel(4);
@@ -139,14 +151,30 @@ pub(crate) async fn serve(Config { reach, may_be_relay, door }: Config, mut ques
     }
 }
 
+/// Asks a server whether an account is active. After a failure there is no reply, so the request is repeated.
+async fn status(http: &Http, asked: &Asked<Subscribe>, door: &Door) {
+    let Some(request) = StatusRequest::of(&asked.question) else { return };
+    let refusals = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED];
+    let json = match http.get(&request.url(), STATUS_BYTES).await {
+        Ok(json) => json.and_then(|json| serde_json::from_slice::<serde_json::Value>(&json).ok()),
+        Err(why) if refusals.into_iter().any(|status| is_status(&why, status)) => None,
+        Err(why) => {
+            door.put(Done::Lost(request.server.to_owned(), why));
+            return;
+        }
+    };
+    let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
+    let answer = request.reply(json.is_some_and(|json| json["active"] == true), &time);
+    door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer }));
+}
+
 /// Somebody who follows a server.
 struct Reader {
     door: Door,
     may_be_relay: bool,
     dialer: Dialer,
     dials: Arc<Semaphore>,
-    /// The connection, and the event after which it goes on.
-    upstream: Option<(Upstream, u64)>,
+    upstream: Option<Batches>,
     pauses: Pauses,
 }
 
@@ -154,31 +182,32 @@ impl Reader {
     async fn stay(mut self, mut questions: Receiver<Asked<Subscribe>>) {
         let mut next_dial = Instant::now();
         while let Some(mut asked) = questions.recv().await {
-            let cursor = asked.question.cursor.unwrap_or(0);
-            if self.upstream.as_ref().is_none_or(|(_, at)| *at != cursor) {
+            let cursor = |asked: &Asked<Subscribe>| asked.question.cursor.unwrap_or(0);
+            while !self.upstream.as_ref().is_some_and(|upstream| upstream.is_at(cursor(&asked))) {
                 self.upstream = None;
                 sleep_until(next_dial).await;
-                let server = Server { address: asked.question.server.clone(), cursor: Some(cursor) };
-                self.upstream = self.dial(server).await.map(|upstream| (upstream, cursor));
-                // It has asked again meanwhile.
+                let after = parts::plain(cursor(&asked));
+                let server = Server { address: asked.question.server.clone(), cursor: Some(after) };
+                self.upstream = self.dial(server).await.map(|upstream| Batches::new(upstream, after));
+                // It has asked again meanwhile, perhaps with another cursor.
                 while let Ok(later) = questions.try_recv() {
                     asked = later;
                 }
+                if self.upstream.is_none() {
+                    break;
+                }
             }
-            let Some((upstream, at)) = &mut self.upstream else {
+            let Some(upstream) = &mut self.upstream else {
                 next_dial = Instant::now() + self.pauses.next(false);
                 continue;
             };
-            match read(upstream, at).await {
-                Ok(batch) => {
-                    let answered = Answered { id: asked.id, answer: batch };
-                    self.door.put(Done::Answered(asked.reply_to, answered));
-                }
-                Err(why) => {
-                    self.door.put(Done::Lost(asked.question.server, why));
-                    self.upstream = None;
-                    next_dial = Instant::now() + self.pauses.next(true);
-                }
+            if let Some(batch) = upstream.next(cursor(&asked)).await {
+                self.door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: batch }));
+            }
+            if let Some(why) = upstream.end() {
+                self.door.put(Done::Lost(asked.question.server, why));
+                self.upstream = None;
+                next_dial = Instant::now() + self.pauses.next(true);
             }
         }
     }
@@ -197,25 +226,4 @@ impl Reader {
             }
         }
     }
-}
-
-/// Waits for a message, and reads what has come with it.
-async fn read(upstream: &mut Upstream, cursor: &mut u64) -> Result<Batch, String> {
-    let mut messages: Vec<Blob> = Vec::new();
-    let mut bytes = 0;
-    let mut next = match timeout(KEEP_ALIVE, upstream.next()).await {
-        Ok(first) => Some(first?),
-        Err(_) => None,
-    };
-    while let Some(payload) = next {
-        *cursor = Frame::decode(&payload).ok().and_then(|frame| frame.seq()).unwrap_or(*cursor);
-        if payload.len() <= MESSAGE_BYTES {
-            bytes += payload.len();
-            messages.push(Blob::from(&*payload));
-        }
-        let is_full = messages.len() >= BATCH.0 || bytes >= BATCH.1;
-        // An error comes again with the next question.
-        next = if is_full { None } else { upstream.next().now_or_never().and_then(Result::ok) };
-    }
-    Ok(Batch { messages, cursor: *cursor })
 }

@@ -25,6 +25,9 @@ const SILENCE: Duration = Duration::from_secs(30);
 /// The first pause after a failure, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 
+/// A frame beyond the protocol's limit is still read up to this size, so that the connection survives it.
+const READ_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
+
 /// A server to follow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Server {
@@ -99,7 +102,10 @@ async fn read(place: usize, mut upstream: Upstream, cursor: &mut Option<u64>, ne
                 *cursor = Frame::decode(&payload).ok().and_then(|frame| frame.seq()).or(*cursor);
                 news.send(News::Message(place, Instant::now(), payload)).await.ok()?;
             }
-            Err(why) => return Some(why),
+            Err(why) => {
+                *cursor = cursor.map(|cursor| cursor + u64::from(upstream.is_blocked));
+                return Some(why);
+            }
         }
     }
 }
@@ -133,6 +139,8 @@ pub(crate) struct Upstream {
     is_asked: bool,
     /// Whether it is a relay, which passes on what others say.
     pub(crate) is_relay: bool,
+    /// Whether the next frame is too long to read. Its number is unknown, so each new connection skips one more number.
+    pub(crate) is_blocked: bool,
 }
 
 pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore) -> Result<Upstream, String> {
@@ -140,14 +148,14 @@ pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore)
     let _place = dials.acquire().await.map_err(|error| error.to_string())?;
     let uri = stream(&server.address, server.cursor)?;
     let stream = dialer.dial(&Target::of(&uri)?).await?;
-    let limits = Limits::default().max_payload_len(Some(FRAME_BYTES_MAX));
+    let limits = Limits::default().max_payload_len(Some(READ_BYTES_MAX));
     let greeter = ClientBuilder::from_uri(uri).limits(limits);
     let greeted = timeout(GREETING, greeter.connect_on(stream))
         .await
         .map_err(|_| "it does not answer as a WebSocket should".to_owned())?;
     let (socket, response) = greeted.map_err(|error| error.to_string())?;
     let name = response.headers().get("server").and_then(|name| name.to_str().ok()).unwrap_or_default();
-    Ok(Upstream { socket, heard: Instant::now(), is_asked: false, is_relay: name.contains(RELAY) })
+    Ok(Upstream { socket, heard: Instant::now(), is_asked: false, is_relay: name.contains(RELAY), is_blocked: false })
 }
 
 impl Upstream {
@@ -162,7 +170,10 @@ impl Upstream {
                         return Ok(message.into_payload());
                     }
                 }
-                Ok(Some(Err(error))) => return Err(error.to_string()),
+                Ok(Some(Err(error))) => {
+                    self.is_blocked |= matches!(error, tokio_websockets::Error::PayloadTooLong { .. });
+                    return Err(error.to_string());
+                }
                 Ok(None) => return Err("the server has closed the connection".to_owned()),
                 Err(_) if self.is_asked => return Err(format!("silent for {} s", 2 * SILENCE.as_secs())),
                 Err(_) => {

@@ -1,6 +1,7 @@
 //! What the audit has found out since it started, for people.
 
 use crate::message::{Finding, Findings, Found, Sighting};
+use crate::stream::parts::fitting;
 use contract::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,6 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 const KEPT: usize = 10_000;
 /// Findings in one answer.
 const PAGE: usize = 500;
+/// Stands for the servers that do not fit into a reply.
+const OTHERS: &str = "other servers";
 
 /// The audit's verdicts.
 #[derive(Clone, Debug, Default)]
@@ -36,12 +39,49 @@ impl Report {
         }
     }
 
-    pub(super) fn answer(&self, question: &Findings, mut found: Found) -> Found {
+    /// `unread` has the server of each unread commit. Counts and findings each get half of `bytes_max`.
+    pub(super) fn answer<'a>(
+        &'a self,
+        question: &Findings,
+        mut found: Found,
+        unread: impl Iterator<Item = &'a str>,
+        bytes_max: usize,
+    ) -> Found {
+        let mut counts: BTreeMap<_, _> =
+            self.counts.iter().map(|((server, it), count)| ((&**server, *it), *count)).collect();
+        unread.for_each(|server| *counts.entry((server, "unread")).or_default() += 1);
+        // Servers with missing commits are named first. The others are summed up, so that the totals stay right.
+        let mut rows: Vec<_> = counts.clone().into_iter().collect();
+        rows.sort_by_key(|((_, verdict), count)| (verdict.starts_with("arrived"), std::cmp::Reverse(*count)));
+        for ((server, verdict), count) in &rows[fitting(&rows, bytes_max / 2).len()..] {
+            counts.remove(&(server, verdict));
+            *counts.entry((OTHERS, verdict)).or_default() += count;
+        }
+        found.counts =
+            counts.into_iter().map(|((server, it), count)| (server.to_owned(), it.to_owned(), count)).collect();
         let next = self.missing.partition_point(|finding| finding.number <= question.after);
-        let counts =
-            self.counts.iter().map(|((server, verdict), count)| (server.clone(), (*verdict).to_owned(), *count));
-        found.counts = counts.collect();
-        found.missing = self.missing.range(next..).take(PAGE).cloned().collect();
+        found.missing = fitting(self.missing.range(next..).take(PAGE).cloned(), bytes_max / 2);
         found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::identity::syntax::Tid;
+    use crate::wire::Cid;
+
+    #[test]
+    fn a_reply_fits_into_a_message_and_keeps_the_totals() {
+        let mut report = Report::default();
+        for number in 0..300 {
+            let (server, did) = ((format!("https://{number}.test"), 1), "a".repeat(200));
+            let (rev, commit, key) = (Tid::new(1, 1).unwrap(), Cid::of_raw(b""), String::new());
+            report.note(Sighting { number, server, did, rev, commit, key }, "hidden", 0, Duration::ZERO);
+        }
+        let found = report.answer(&Findings { after: 0 }, Found::default(), ["ignored"; 2].into_iter(), 4_096);
+        assert!(contract::codec::encode(&found).unwrap().len() < 4_096 && !found.missing.is_empty());
+        assert!(found.counts.contains(&("ignored".to_owned(), "unread".to_owned(), 2)));
+        assert_eq!(found.counts.iter().map(|(.., count)| count).sum::<u64>(), 302);
     }
 }

@@ -11,6 +11,8 @@ pub mod pace;
 
 use crate::identity::directory::Entry;
 use crate::message::{Crawl, Export, Exported};
+use crate::stream::intake::ADDRESS_BYTES_MAX;
+use crate::stream::parts::fitting;
 use component::{Answer, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, Time, mark};
@@ -20,8 +22,6 @@ use std::sync::Arc;
 
 /// Requests a second at the start.
 const FIRST_RATE: u32 = 2;
-/// Longer addresses are ignored. A host name has at most 253 characters.
-const SERVER_BYTES_MAX: usize = 300;
 /// Further servers are ignored. The public directory names about 16,000.
 const SERVERS_MAX: usize = 200_000;
 /// Servers in one message to the mesh, at most.
@@ -70,8 +70,8 @@ pub struct Crawler {
     open: BTreeMap<u64, Time>,
     /// The place after which to go on. All before it was read, is being read, or is in `again`.
     next: u64,
-    /// Places after which to ask again.
-    again: BTreeSet<u64>,
+    /// Places after which to ask again, each with the end of its page.
+    again: BTreeMap<u64, u64>,
     /// Whether the last answer was empty.
     is_at_end: bool,
     servers: BTreeSet<String>,
@@ -91,7 +91,7 @@ impl Service for Crawler {
             backoff: Backoff::default(),
             open: BTreeMap::new(),
             next: 0,
-            again: BTreeSet::new(),
+            again: BTreeMap::new(),
             is_at_end: false,
             servers: BTreeSet::new(),
             untold: BTreeSet::new(),
@@ -134,12 +134,13 @@ impl Service for Crawler {
 
 impl Crawler {
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let count = self.config.page;
-        let after = self.again.pop_first().unwrap_or_else(|| {
+        let (after, end) = self.again.pop_first().unwrap_or_else(|| {
             let after = self.next;
-            self.next += u64::from(count);
-            after
+            self.next += u64::from(self.config.page);
+            (after, self.next)
         });
+        // Only the rest of a page that was cut short: more would be cut again, and overlap all later pages.
+        let count = (end - after) as u32;
         // A repetition is a request like any other, so it has to wait for its turn.
         let timeout = self.backoff.timeout(self.config.answer_within, ctx.now());
         let id = ctx.ask(self.config.directory, Export { after, count }, once(timeout));
@@ -160,25 +161,30 @@ impl Crawler {
     fn read(&mut self, answer: Answer<Export>, ctx: &mut Ctx<'_, Self>) {
         let Answer { id, question: Export { after, count }, answer, .. } = answer;
         let now = ctx.now();
+        let end = after.saturating_add(count.into());
         let sent = self.open.remove(&id).unwrap_or(now);
         match answer {
             Some(Exported::Lines(lines)) => {
                 self.pace.accepted(sent, now);
                 let servers = self.servers.len();
-                self.learn(&lines, after, after.saturating_add(count.into()), ctx);
+                self.learn(&lines, after, end, ctx);
                 if self.servers.len() > servers {
                     ctx.mark(mark!("crawler.found", servers = self.servers.len()));
                 }
             }
             Some(Exported::TooMany) => {
                 self.pace.refused(sent, now);
-                self.again.insert(after);
+                self.repeat(after, end);
             }
             None => {
                 ctx.mark(mark!("crawler.unanswered"));
-                self.again.insert(after);
+                self.repeat(after, end);
             }
         }
+    }
+
+    fn repeat(&mut self, after: u64, end: u64) {
+        self.again.entry(after).and_modify(|other| *other = end.max(*other)).or_insert(end);
     }
 
     /// Reads a page that should reach from `after` to `end`.
@@ -200,13 +206,13 @@ impl Crawler {
             }
         }
         if last < end {
-            self.again.insert(last);
+            self.repeat(last, end);
         }
     }
 
     fn note(&mut self, Entry { did, operation, .. }: Entry) {
         let server = operation.profile().and_then(|profile| profile.document(did).server);
-        let Some(server) = server.filter(|server| server.len() <= SERVER_BYTES_MAX) else { return };
+        let Some(server) = server.filter(|server| server.len() <= ADDRESS_BYTES_MAX) else { return };
         if self.servers.len() < SERVERS_MAX && self.servers.insert(server.to_string()) {
             self.untold.insert(server.to_string());
         }
@@ -215,7 +221,7 @@ impl Crawler {
     /// Tells the mesh about servers, one message at a time.
     fn tell(&self, ctx: &mut Ctx<'_, Self>) {
         if !self.untold.is_empty() && ctx.open::<Crawl>() == 0 {
-            let servers = self.untold.iter().take(TOLD_MAX).cloned().collect();
+            let servers = fitting(self.untold.iter().take(TOLD_MAX).cloned(), ctx.message_bytes_max());
             ctx.ask(self.config.mesh, Crawl { servers }, RETRY);
         }
     }

@@ -6,8 +6,8 @@ const DID_KEY_PREFIX: &str = "did:key:";
 const BASE58_PREFIX: char = 'z';
 
 /// How a multikey names the curve of the point that follows.
-const CODEC_K256: [u8; 2] = [0xe7, 0x01];
-const CODEC_P256: [u8; 2] = [0x80, 0x24];
+pub(super) const CODEC_K256: [u8; 2] = [0xe7, 0x01];
+pub(super) const CODEC_P256: [u8; 2] = [0x80, 0x24];
 
 const SIGNATURE_BYTES: usize = 64;
 const COMPRESSED_BYTES: usize = 33;

@@ -9,3 +9,5 @@ pub mod directory;
 pub mod document;
 pub mod key;
 pub mod syntax;
+#[doc(hidden)]
+pub mod table;

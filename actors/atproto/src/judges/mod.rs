@@ -3,12 +3,19 @@
 use component::judge;
 use component::oracle::OracleKind;
 
+pub(crate) mod accounts;
 pub mod audits;
+pub(crate) mod replays;
 pub mod streams;
 #[cfg(test)]
 mod tests;
 
 /// The judges that scenario files can name.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<streams::Streams>(), judge::<audits::Audits>()]
+    vec![
+        judge::<streams::Streams>(),
+        judge::<audits::Audits>(),
+        judge::<replays::Replays>(),
+        judge::<accounts::Accounts>(),
+    ]
 }

@@ -8,14 +8,17 @@
 //! and the new server begins to serve it.
 
 pub mod account;
+mod mishaps;
 pub mod repository;
 
 use crate::fact::{Fact, id};
 use crate::identity::syntax::{Datetime, Tid};
 use crate::message::{self, Activate, Adopt, Crawl, Submit, Subscribe, Write};
 use crate::stream::outlet::{self, Outlet};
+use crate::stream::status::StatusRequest;
 use crate::wire::frame::{AccountEvent, IdentityEvent};
 use crate::wire::{Cid, Frame};
+use crate::workload::mishaps::Mishap;
 use account::{Account, Change, Secret, Status};
 use component::{Answer, Ask, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
@@ -23,7 +26,7 @@ use contract::{Blob, Halt, codec, mark};
 use journal::Log;
 use repository::{Envelope, Writes};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The address of a server, as accounts state it.
@@ -39,6 +42,8 @@ pub fn process(address: &str, count: usize) -> usize {
 
 /// The latest clock reading that revisions use. They have 53 bits, which end in 2255, and each must exceed the one before.
 const LATEST_MICROSECONDS: u64 = (1 << 53) - (1 << 40);
+/// Larger events take several entries of the log.
+const PART_BYTES: usize = 256 * 1024;
 
 component::config! {
     /// Configuration of a server.
@@ -78,6 +83,23 @@ component::hears! {
     }
 }
 
+component::hears! {
+    /// [`Heard`], and the requests of the workload `mishaps`.
+    #[non_exhaustive]
+    #[allow(missing_docs, reason = "see `Heard`")]
+    pub enum Input {
+        Subscribe(Ask<Subscribe>),
+        Write(Ask<Write>),
+        Submitted(Answer<Submit>),
+        Adopt(Ask<Adopt>),
+        Adopted(Answer<Adopt>),
+        Activate(Ask<Activate>),
+        Activated(Answer<Activate>),
+        Noted(Answer<Crawl>),
+        Mishap(Ask<Mishap>),
+    }
+}
+
 /// An entry of the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
@@ -93,6 +115,10 @@ enum Entry {
     Sent(Blob),
     /// An event that says nothing new, or nothing true.
     Noise(Blob),
+    /// A part of a large event.
+    Part { offset: usize, bytes: Blob },
+    /// The parts are complete, and stand for `Sent` or `Noise`.
+    Joined { is_true: bool },
 }
 
 /// A server.
@@ -103,11 +129,16 @@ pub struct Server {
     accounts: BTreeMap<String, Account>,
     outlet: Outlet,
     backoff: Backoff,
+    parts: Vec<u8>,
+    /// The stream to which the server is about to go back.
+    backup: Option<Outlet>,
+    /// Accounts that were reactivated without an event. They stay active, so that a consumer can find that out at any time.
+    revived: BTreeSet<String>,
 }
 
 impl Service for Server {
     type Config = Config;
-    type Heard = Heard;
+    type Heard = Input;
     /// Time to give consumers a sign of life.
     type Timer = ();
 
@@ -115,7 +146,8 @@ impl Service for Server {
         let mut entries = Vec::new();
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
         let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
-        let mut server = Server { config, log, accounts, outlet, backoff: Backoff::default() };
+        let (backoff, parts, revived) = (Backoff::default(), Vec::new(), BTreeSet::new());
+        let mut server = Server { config, log, accounts, outlet, backoff, parts, backup: None, revived };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -129,26 +161,33 @@ impl Service for Server {
         Ok(server)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if heard.is_timeout() {
             self.backoff.timed_out(ctx.now());
         }
+        if !matches!(heard, Input::Subscribe(_)) {
+            self.go_back(ctx);
+        }
         match heard {
-            Heard::Subscribe(ask) => self.outlet.serve(&ask, &self.config.outlet, ctx),
-            Heard::Write(Ask { call, question }) => {
+            Input::Subscribe(ask) => match StatusRequest::of(&ask.question) {
+                Some(request) => ask.call.answer(self.status(request, ctx), ctx),
+                None => self.outlet.serve(&ask, &self.config.outlet, ctx),
+            },
+            Input::Mishap(Ask { call, question }) => call.answer(self.suffer(question, ctx)?, ctx),
+            Input::Write(Ask { call, question }) => {
                 let done = self.change(question, ctx)?;
                 call.answer(done, ctx);
             }
-            Heard::Submitted(Answer { question, answer, .. }) => match answer {
+            Input::Submitted(Answer { question, answer, .. }) => match answer {
                 Some(Ok(())) => self.settle(&question, ctx)?,
                 Some(Err(why)) => return Err(Halt::new(format!("the directory refuses a sound operation: {why}"))),
                 None => self.carry_out(&question.did, ctx),
             },
-            Heard::Adopt(Ask { call, question }) => {
+            Input::Adopt(Ask { call, question }) => {
                 self.adopt(&question.account, ctx)?;
                 call.answer((), ctx);
             }
-            Heard::Adopted(Answer { question, answer, .. }) => {
+            Input::Adopted(Answer { question, answer, .. }) => {
                 let account = codec::decode::<Account>(&question.account);
                 let account = account.unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
                 match answer {
@@ -156,19 +195,19 @@ impl Service for Server {
                     None => self.carry_out(&account.did, ctx),
                 }
             }
-            Heard::Activate(Ask { call, question: Activate { did, moves } }) => {
+            Input::Activate(Ask { call, question: Activate { did, moves } }) => {
                 let is_new = |account: &&Account| (account.moves, account.status) == (moves, Status::Arriving);
                 if self.accounts.get(&did).filter(is_new).is_some() {
                     self.arrive(&did, Entry::Activated, ctx)?;
                 }
                 call.answer((), ctx);
             }
-            Heard::Activated(Answer { question, answer, .. }) => {
+            Input::Activated(Answer { question, answer, .. }) => {
                 if answer.is_none() {
                     self.hand_over(&question.did, ctx);
                 }
             }
-            Heard::Noted(answer) => {
+            Input::Noted(answer) => {
                 if answer.answer.is_none() {
                     self.announce_itself(ctx);
                 }
@@ -178,20 +217,21 @@ impl Service for Server {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.go_back(ctx);
         self.outlet.keep_alive(ctx);
         ctx.set_timer((), self.config.outlet.keep_alive);
         Ok(())
     }
 }
 
-impl Heard {
+impl Input {
     fn is_timeout(&self) -> bool {
         matches!(
             self,
-            Heard::Submitted(Answer { answer: None, .. })
-                | Heard::Adopted(Answer { answer: None, .. })
-                | Heard::Activated(Answer { answer: None, .. })
-                | Heard::Noted(Answer { answer: None, .. })
+            Input::Submitted(Answer { answer: None, .. })
+                | Input::Adopted(Answer { answer: None, .. })
+                | Input::Activated(Answer { answer: None, .. })
+                | Input::Noted(Answer { answer: None, .. })
         )
     }
 }
@@ -223,7 +263,10 @@ impl Server {
     /// Makes entries durable, applies them, and tells consumers.
     fn write(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let before = self.outlet.seq();
-        self.log.append_all(&entries, &mut ctx.disk())?;
+        let entries: Vec<Entry> = entries.into_iter().flat_map(split).collect();
+        for some in entries.split_inclusive(|entry| matches!(entry, Entry::Part { .. })) {
+            self.log.append_all(some, &mut ctx.disk())?;
+        }
         entries.into_iter().for_each(|entry| self.apply(entry, ctx));
         if self.outlet.seq() > before {
             self.outlet.tell(before, ctx);
@@ -236,7 +279,19 @@ impl Server {
             Entry::Account(account) => _ = self.accounts.insert(account.did.clone(), *account),
             Entry::Planned(did, plan) => self.account(&did).plan = Some(plan),
             Entry::Settled(did) => self.account(&did).settle(),
-            Entry::Activated(did) => self.account(&did).status = Status::Active,
+            Entry::Activated(did) => {
+                if std::mem::replace(&mut self.account(&did).status, Status::Active) == Status::Deactivated {
+                    self.revived.insert(did);
+                }
+            }
+            Entry::Part { offset, bytes } => {
+                self.parts.truncate(offset);
+                self.parts.extend_from_slice(&bytes);
+            }
+            Entry::Joined { is_true } => {
+                let message = std::mem::take(&mut self.parts);
+                self.sent(message.into(), is_true, ctx);
+            }
             Entry::Sent(message) => self.sent(message, true, ctx),
             Entry::Noise(message) => self.sent(message, false, ctx),
         }
@@ -250,6 +305,7 @@ impl Server {
         let server = self.config.index;
         let frame = Frame::decode(&message).unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
         let Some(seq) = frame.seq() else { unreachable!("events have numbers") };
+        self.report(&frame, seq, ctx);
         match &frame {
             Frame::Commit(event) if is_true => {
                 let (did, rev, commit) = (event.repo.to_owned(), event.rev.to_owned(), id(&event.commit));
@@ -293,7 +349,15 @@ impl Server {
         if account.plan.is_some() || !(account.status == Status::Active || is_off) {
             return Ok(false);
         }
+        // An account moves in one message.
+        let can_move = || codec::encode(account).is_ok_and(|bytes| bytes.len() + 512 < ctx.message_bytes_max());
         let change = match change {
+            message::Change::Active(false) | message::Change::Delete | message::Change::Move(_)
+                if self.revived.contains(&did) =>
+            {
+                return Ok(false);
+            }
+            message::Change::Move(_) if !can_move() => return Ok(false),
             message::Change::Records(writes) => return self.records(&did, writes, ctx),
             message::Change::Active(is_active) => {
                 return self.announce(&did, is_active, (!is_active).then_some("deactivated"), ctx);
@@ -469,6 +533,17 @@ impl Server {
             return Ok(());
         }
         self.write(vec![Entry::Account(Box::new(account))], ctx)
+    }
+}
+
+fn split(entry: Entry) -> Vec<Entry> {
+    match &entry {
+        Entry::Sent(message) | Entry::Noise(message) if message.len() > PART_BYTES => {
+            let part = |(index, bytes)| Entry::Part { offset: index * PART_BYTES, bytes: Blob::from(bytes) };
+            let end = Entry::Joined { is_true: matches!(entry, Entry::Sent(_)) };
+            message.chunks(PART_BYTES).enumerate().map(part).chain([end]).collect()
+        }
+        _ => vec![entry],
     }
 }
 

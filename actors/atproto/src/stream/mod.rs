@@ -1,13 +1,20 @@
 //! Streams of events (`com.atproto.sync.subscribeRepos`) from both ends.
 //!
 //! - [`outlet`]: what a server or relay keeps for its consumers, and which cursors it accepts
+//! - [`parts`]: bounds replies in bytes, and splits large events
 //! - [`guard`]: a small filter that tells new commits from those that may be known
 //! - [`intake`]: follows many servers, verifies what they send, and drops what is known or wrong
 //! - [`limits`]: how many events a relay accepts from a server
+//! - [`status`]: asks a server whether an account is active
+//! - [`store`]: the accounts and keys of an intake, on disk
 //! - [`worker`]: verifies commits for an intake, beside it
 
 pub mod guard;
 pub mod intake;
 pub mod limits;
 pub mod outlet;
+pub mod parts;
+pub mod status;
+pub mod store;
+pub(crate) mod watchdog;
 pub mod worker;

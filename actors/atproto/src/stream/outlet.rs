@@ -11,15 +11,30 @@
 //! A consumer that was up to date and then falls behind by more than `buffer` events gets the error `ConsumerTooSlow`. It
 //! can connect again, and catch up at its own pace.
 
+use super::parts;
 use crate::message::{Batch, Subscribe};
 use crate::wire::Frame;
 use crate::wire::frame::{Notice, StreamError};
 use component::{Ask, Call, Ctx, Service};
-use contract::{Blob, Duration, mark};
-use std::collections::{BTreeSet, VecDeque};
+use contract::{Blob, Duration, Time, mark};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+
+/// The `server` of a front's live stream, which is never too slow.
+pub(crate) const FEED: &str = "#feed";
+/// The `server` of a front's replay: see [`Outlet::replay`].
+pub(crate) const REPLAY: &str = "#replay";
+/// The reasons of `OutdatedCursor`.
+pub(crate) const TOO_OLD: &str = "the events after this cursor are no longer kept";
+const UNDONE: &str = "the relay was restored from a backup: events may come again under new numbers";
 
 /// Messages in one answer.
-const BATCH: usize = 50;
+const BATCH: usize = 500;
+/// The kept events may have so many bytes on average, or [`WINDOW_BYTES`] in all if that is more.
+const EVENT_BYTES: usize = 8 << 10;
+const WINDOW_BYTES: usize = 256 << 20;
+/// How long events beyond `window` are kept for a consumer that has stopped asking.
+const RETAINED_FOR: Duration = Duration::from_secs(5);
 /// Connections that are remembered. Beyond that, some may fall behind without an error.
 const CONNECTIONS: usize = 1_000;
 
@@ -43,9 +58,27 @@ pub struct Outlet {
     /// Events up to this one may be missing.
     gone: u64,
     /// Consumers who have everything, and wait for more.
-    waiting: Vec<Call<Subscribe>>,
+    waiting: Vec<Waiting>,
     /// Connections that were up to date.
     current: BTreeSet<u64>,
+    /// The size of `events`.
+    bytes: usize,
+    /// Numbers that were skipped after restores.
+    skipped: Vec<Range<u64>>,
+    /// Connections that a burst must not overtake.
+    readers: BTreeMap<u64, Reader>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Waiting {
+    call: Call<Subscribe>,
+    cursor: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Reader {
+    cursor: u64,
+    asked: Time,
 }
 
 impl Outlet {
@@ -68,57 +101,130 @@ impl Outlet {
     pub fn add(&mut self, seq: u64, message: Blob, config: &Config) {
         assert!(seq > self.seq, "numbers only grow");
         self.seq = seq;
+        self.bytes += message.len();
         self.events.push_back((seq, message));
-        while self.events.len() > config.window {
-            self.gone = self.events.pop_front().map_or(self.gone, |(seq, _)| seq);
+        self.trim(config);
+    }
+
+    fn trim(&mut self, config: &Config) {
+        let bytes_max = WINDOW_BYTES.max(config.window.saturating_mul(EVENT_BYTES));
+        while let Some((seq, message)) = self.events.front() {
+            let is_read = || self.readers.values().all(|reader| reader.cursor >= *seq);
+            if self.bytes <= bytes_max && !(self.events.len() > config.window && is_read()) {
+                break;
+            }
+            (self.gone, self.bytes) = (*seq, self.bytes - message.len());
+            self.events.pop_front();
         }
     }
 
     /// Answers a consumer, or keeps it waiting if it has everything.
     pub fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, config: &Config, ctx: &mut Ctx<'_, S>) {
-        let Ask { call, question: Subscribe { connection, cursor, .. } } = ask;
-        let (call, connection) = (*call, *connection);
-        let cursor = cursor.unwrap_or(self.seq);
-        if cursor > self.seq {
+        let (call, connection) = (ask.call, ask.question.connection);
+        let asked = ask.question.cursor.unwrap_or(self.seq);
+        let cursor = parts::plain(asked);
+        if cursor > self.head() {
             return call.answer(refusal("FutureCursor", cursor), ctx);
         }
-        if self.seq - cursor > config.buffer && self.current.remove(&connection) {
+        let behind = (self.events.len() - self.index_after(cursor)) as u64;
+        if behind > config.buffer && ask.question.server != FEED && self.current.remove(&connection) {
             ctx.mark(mark!("outlet.consumer_full", limit = "buffer"));
             return call.answer(refusal("ConsumerTooSlow", cursor), ctx);
         }
-        if cursor == self.seq {
-            self.waiting.retain(|waiting| waiting.id != call.id);
-            self.waiting.push(call);
+        if behind == 0 {
+            self.waiting.retain(|waiting| waiting.call.id != call.id);
+            self.waiting.push(Waiting { call, cursor });
             self.current.insert(connection);
             if self.current.len() > CONNECTIONS {
                 self.current.pop_first();
             }
         } else {
-            call.answer(self.after(cursor), ctx);
+            call.answer(self.after(asked, ctx.message_bytes_max()), ctx);
         }
     }
 
     /// Tells those who wait what has happened.
-    pub fn tell<S: Service>(&mut self, before: u64, ctx: &mut Ctx<'_, S>) {
-        for call in std::mem::take(&mut self.waiting) {
-            call.answer(self.after(before), ctx);
+    pub fn tell<S: Service>(&mut self, _before: u64, ctx: &mut Ctx<'_, S>) {
+        self.keep_alive(ctx);
+    }
+
+    /// Replies to those who wait, even if nothing has happened.
+    pub fn keep_alive<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
+        self.readers.retain(|_, reader| ctx.now().since(reader.asked) < RETAINED_FOR);
+        for Waiting { call, cursor } in std::mem::take(&mut self.waiting) {
+            call.answer(self.after(cursor, ctx.message_bytes_max()), ctx);
         }
     }
 
-    /// Gives those who wait a sign of life.
-    pub fn keep_alive<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
-        self.tell(self.seq, ctx);
+    fn after(&self, asked: u64, bytes_max: usize) -> Batch {
+        self.page(asked, (1..self.gone).contains(&parts::plain(asked)), bytes_max, Blob::clone)
     }
 
-    fn after(&self, cursor: u64) -> Batch {
-        let first = self.events.partition_point(|(seq, _)| *seq <= cursor);
-        let is_outdated = cursor > 0 && cursor < self.gone;
-        let notice = Frame::Info(Notice { name: "OutdatedCursor", message: None });
-        let notice = is_outdated.then(|| Blob::from(notice.encode()));
-        let events = self.events.range(first..).take(BATCH);
-        let last = events.clone().next_back().map_or(cursor, |(seq, _)| *seq);
-        Batch { messages: notice.into_iter().chain(events.map(|(_, message)| message.clone())).collect(), cursor: last }
+    fn page(&self, asked: u64, is_too_old: bool, bytes_max: usize, view: impl Fn(&Blob) -> Blob) -> Batch {
+        let cursor = parts::plain(asked);
+        let events = self.events.range(self.index_after(cursor)..).take(BATCH);
+        let mut batch = parts::page(asked, events.map(|(seq, message)| (*seq, view(message))), bytes_max);
+        if batch.messages.is_empty() {
+            batch.cursor = self.head();
+        }
+        // The last skipped number is the cursor of those who have had the notice.
+        let is_undone = self.skipped.iter().any(|seqs| (seqs.start..seqs.end - 1).contains(&cursor));
+        let reasons = [is_undone.then_some(UNDONE), is_too_old.then_some(TOO_OLD)];
+        batch.messages.splice(..0, reasons.into_iter().flatten().map(outdated));
+        batch
     }
+
+    fn index_after(&self, cursor: u64) -> usize {
+        self.events.partition_point(|(seq, _)| *seq <= cursor)
+    }
+}
+
+/// What only a relay needs.
+impl Outlet {
+    pub(crate) fn gone(&self) -> u64 {
+        self.gone
+    }
+
+    /// The last number that is used or skipped.
+    pub(crate) fn head(&self) -> u64 {
+        self.seq.max(self.skipped.last().map_or(0, |seqs| seqs.end - 1))
+    }
+
+    /// Leaves out numbers that may have been used before a restore.
+    pub(crate) fn skip(&mut self, seqs: Range<u64>) {
+        self.skipped.push(seqs);
+    }
+
+    /// Keeps the events that this connection has not read, beyond `window` but within the limit in bytes.
+    pub(crate) fn retain_for(&mut self, request: &Subscribe, config: &Config, now: Time) {
+        let cursor = request.cursor.map_or(self.seq, parts::plain);
+        self.readers.insert(request.connection, Reader { cursor, asked: now });
+        self.trim(config);
+    }
+
+    /// Replies at once with a view of the events, and also tells cursor 0 that older ones are gone. Without a cursor, it only
+    /// tells the number of the last event.
+    pub(crate) fn replay(&self, asked: Option<u64>, bytes_max: usize, view: impl Fn(&Blob) -> Blob) -> Batch {
+        match asked {
+            None => Batch { messages: Vec::new(), cursor: self.seq },
+            Some(asked) if parts::plain(asked) > self.head() => refusal("FutureCursor", asked),
+            Some(asked) => self.page(asked, parts::plain(asked) < self.gone, bytes_max, view),
+        }
+    }
+
+    /// Changes the first event after `cursor`, and returns it with its number.
+    pub(crate) fn rewrite_next(&mut self, cursor: u64, change: impl FnOnce(&Blob) -> Blob) -> Option<(u64, Blob)> {
+        let index = self.index_after(cursor);
+        let (seq, message) = self.events.get_mut(index)?;
+        self.bytes -= message.len();
+        *message = change(message);
+        self.bytes += message.len();
+        Some((*seq, message.clone()))
+    }
+}
+
+pub(crate) fn outdated(why: &str) -> Blob {
+    Frame::Info(Notice { name: "OutdatedCursor", message: Some(why) }).encode().into()
 }
 
 fn refusal(error: &str, cursor: u64) -> Batch {
@@ -131,7 +237,7 @@ mod tests {
 
     /// What follows a cursor: the numbers of the events, and 0 for a notice.
     fn after(outlet: &Outlet, cursor: u64) -> (Vec<u64>, u64) {
-        let Batch { messages, cursor } = outlet.after(cursor);
+        let Batch { messages, cursor } = outlet.after(cursor, 1 << 20);
         (messages.iter().map(|message| Frame::decode(message).unwrap().seq().unwrap_or(0)).collect(), cursor)
     }
 

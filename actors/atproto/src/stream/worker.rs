@@ -1,5 +1,6 @@
 //! Verifies commits for an intake. Signatures take nearly all the time that an event costs, so there are several workers.
 
+use super::store::keys::Keys;
 use crate::identity::key::PublicKey;
 use crate::message::{Verified, Verify};
 use crate::wire::commit::CommitError;
@@ -26,6 +27,7 @@ component::config! {
 pub struct Worker {
     config: Arc<Config>,
     keys: BTreeMap<String, PublicKey>,
+    cache: Keys,
 }
 
 impl Service for Worker {
@@ -34,12 +36,14 @@ impl Service for Worker {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(Worker { config: Arc::clone(config), keys: BTreeMap::new() })
+        Ok(Worker { config: Arc::clone(config), keys: BTreeMap::new(), cache: Keys::default() })
     }
 
     fn hear(&mut self, Ask { call, question }: Ask<Verify>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Verify { key, message } = question;
-        call.answer(self.verify(key, &message), ctx);
+        // After a miss, the intake sends the key itself.
+        let key = self.cache.resolve(key, &mut ctx.disk());
+        call.answer(key.map_or(Verified::OtherKey, |key| self.verify(key, &message)), ctx);
         Ok(())
     }
 }

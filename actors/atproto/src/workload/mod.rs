@@ -1,5 +1,10 @@
 //! People who write, change their accounts, and move.
 
+pub(crate) mod consumer;
+
+pub mod mishaps;
+pub(crate) mod watcher;
+
 use crate::message::{Change, Write};
 use component::client::Driver;
 use component::{Client, Ctx, To};

@@ -1,5 +1,6 @@
 //! `stormproof archive`: an archive in a folder of this machine, its commands, flags and help.
 
+mod keys;
 mod show;
 
 use crate::folder::{Error, Folder};
@@ -55,9 +56,15 @@ the example verify-proof in actors/archive needs nothing but BLAKE3.")]
     /// Removes what is deleted from the disk as well.
     #[command(after_help = "Examples:
   stormproof archive compact
-  stormproof archive compact --share 0
+  stormproof archive compact --share 10
 Proofs for what remains stay valid.")]
     Compact(Compact),
+    /// Fills the key cache of a stopped relay or mesh from the directory's export.
+    #[command(after_help = "Examples:
+  stormproof archive import-keys data/relay-0 export.jsonl
+The export must reach the last 24 hours. Its signatures are not checked. Skips operations that cannot be read,
+and accounts that the node has looked up lately.")]
+    ImportKeys(keys::ImportKeys),
 }
 
 #[derive(Args, Clone)]
@@ -122,8 +129,8 @@ struct Prove {
 
 #[derive(Args)]
 struct Compact {
-    /// Only segments in which at least this percentage of the records is deleted.
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(0..=100))]
+    /// Only segments in which at least this percentage of the records is deleted. Above 0, deleted records may remain.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=100))]
     share: u64,
     #[command(flatten)]
     common: Common,
@@ -154,6 +161,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
             Err(failure) => return failure.report(args.common.json),
         },
         Command::Stats(common) => (common.clone(), show::stats(&common)),
+        Command::ImportKeys(args) => return args.main(),
         Command::Compact(args) => (args.common.clone(), compact(&args)),
     };
     match result {
@@ -177,7 +185,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
 
 impl Common {
     fn open(&self) -> Result<Folder, Error> {
-        Folder::open(&self.dir)
+        Folder::read_only(&self.dir)
     }
 }
 
@@ -207,13 +215,20 @@ fn ingest(args: &Ingest) -> Result<Outcome, Error> {
         folder.seal()?;
     }
     let mut text = format!("added {added} messages");
+    let skipped = folder.skipped();
+    if skipped > 0 {
+        text.push_str(&format!(
+            "\nwarning: skipped {skipped} messages that are invalid or beyond the protocol's limits"
+        ));
+    }
+    text.push_str(&show::gap_warning(folder.last_gap()));
     if let Some(why) = folder.damage() {
         text.push_str(&format!(
             "\nwarning: {why}. Restore the file from a copy; what is deleted meanwhile is hidden then."
         ));
     }
     let damaged = folder.damage().map(ToString::to_string);
-    Outcome::of(text, json!({ "added": added, "damaged": damaged }))
+    Outcome::of(text, json!({ "added": added, "skipped": skipped, "damaged": damaged }))
 }
 
 fn verify(common: &Common) -> Result<Outcome, Error> {
@@ -259,12 +274,16 @@ fn prove(args: &Prove) -> Result<Outcome, Error> {
 }
 
 fn compact(args: &Compact) -> Result<Outcome, Error> {
-    let mut folder = args.common.open()?;
+    let mut folder = Folder::open(&args.common.dir)?;
     let before = folder.disk_bytes();
     let written = folder.compact(args.share)?;
     let freed = before.saturating_sub(folder.disk_bytes());
-    let text = format!("wrote {written} segments anew, which freed {freed} bytes");
-    Outcome::of(text, json!({ "segments": written, "freed": freed }))
+    let mut text = format!("wrote {written} segments anew, which freed {freed} bytes");
+    let damaged = folder.damage().map(ToString::to_string);
+    if let Some(why) = &damaged {
+        text.push_str(&format!("\nwarning: {why}, so its segment keeps deleted records. Restore the file and repeat."));
+    }
+    Outcome::of(text, json!({ "segments": written, "freed": freed, "damaged": damaged }))
 }
 
 /// A line that is replaced while a long command works, if somebody looks at it.

@@ -81,13 +81,14 @@ pub(super) fn is_proof(file: &[u8]) -> bool {
 }
 
 pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {
-    let stats = common.open()?.stats()?;
+    let mut folder = common.open()?;
+    let stats = folder.stats()?;
     let saved = 100.0 - 100.0 * stats.disk_bytes as f64 / stats.message_bytes.max(1) as f64;
     let saved = if stats.segments == 0 { String::new() } else { format!(": {saved:.1} % less") };
     let lost = if stats.lost == 0 {
         String::new()
     } else {
-        format!(", and {} that cannot be read: `verify` names the file", stats.lost)
+        format!(", and {} that are damaged: `verify` names the file", stats.lost)
     };
     let text = format!(
         "segments  {}{lost}\nmessages  {}, and {} that are in no segment yet\nrecords   {}, of which {} are deleted\n\
@@ -101,10 +102,18 @@ pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {
         stats.message_bytes
     );
     Outcome::of(
-        text,
+        text + &gap_warning(folder.last_gap()),
         json!({
             "cursor": stats.cursor, "segments": stats.segments, "damaged": stats.lost, "messages": stats.messages, "waiting": stats.waiting, "records": stats.records,
-            "deleted": stats.hidden, "disk_bytes": stats.disk_bytes, "message_bytes": stats.message_bytes,
+            "deleted": stats.hidden, "disk_bytes": stats.disk_bytes, "message_bytes": stats.message_bytes, "last_gap": folder.last_gap(),
         }),
     )
+}
+
+/// A further line of output if the stream has a gap.
+pub(super) fn gap_warning(last_gap: u64) -> String {
+    if last_gap == 0 {
+        return String::new();
+    }
+    format!("\nwarning: events may be missing after message {last_gap}, and with them deletions of earlier records")
 }

@@ -29,7 +29,7 @@ const EXIT_CODES: &str =
     "A cluster file starts the relay, the mesh and the audit: `stormproof cluster up atproto.toml`.
 
 Exit codes:
-  0 done, and everything was right · 1 something was refused, or is hidden · 2 usage · 3 no server could be reached
+  0 done, and everything was right · 1 something was refused, or is hidden or unread · 2 usage · 3 no server could be reached
   7 standard output could not be written";
 /// How long processes of the cluster are asked.
 const RETRY: Retry = Retry {
@@ -156,10 +156,14 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
         crate::upstream::stream(server, None)
             .map_err(|why| failure(USAGE, why, "write https://HOST or http://HOST:PORT"))?;
     }
+    let servers: Vec<String> = Crawl { servers: args.servers.clone() }.addresses().collect();
+    if servers.len() < args.servers.len() {
+        return Err(failure(USAGE, "an address is too long", "a host name has at most 253 characters"));
+    }
     let (mut told, mut failed) = (Vec::new(), None);
     for name in ["mesh", "relay"] {
         let Some(client) = role(&cluster, name) else { continue };
-        match client.ask(Crawl { servers: args.servers.clone() }, RETRY).await {
+        match tell(&client, &servers).await {
             Ok(()) => told.push(name),
             // A relay that somebody else runs is not told.
             Err(error) => failed = Some(error),
@@ -173,4 +177,12 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
     let text = format!("the {} now follow{} them", told.join(" and the "), if told.len() == 1 { "s" } else { "" });
     let _ = args.common.print(text.as_bytes(), &json!({ "servers": args.servers, "told": told }));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Names servers, as many at a time as fit into a message.
+async fn tell(client: &Client, servers: &[String]) -> Result<(), AskError> {
+    for some in servers.chunks(1_000) {
+        client.ask(Crawl { servers: some.to_vec() }, RETRY).await?;
+    }
+    Ok(())
 }

@@ -40,7 +40,7 @@ async fn hosts(client: Client) -> Result<Vec<Host>, AskError> {
     let (mut hosts, mut from) = (Vec::<Host>::new(), String::new());
     loop {
         let page = client.ask(Hosts { from, count: PAGE }, RETRY).await?;
-        let is_last = page.len() < PAGE as usize;
+        let is_last = page.is_empty();
         hosts.extend(page);
         match hosts.last() {
             // The next address is greater than this one.

@@ -20,12 +20,17 @@ struct Reason {
     text: &'static str,
 }
 
-const REASONS: [Reason; 4] = [
+const REASONS: [Reason; 5] = [
     Reason {
         verdict: "hidden",
         title: "Left out without a reason",
         text: "The relay says that it has dealt with these changes and that it passes these accounts on. Its stream was read without a \
             gap, and they are not on it. The author's signature was checked.",
+    },
+    Reason {
+        verdict: "unread",
+        title: "Not read by the relay",
+        text: "The relay does not follow these servers, or has not got as far as these changes. They may still arrive.",
     },
     Reason {
         verdict: "throttled",
@@ -78,9 +83,14 @@ pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failu
         output::replace(out, page(cluster.name(), &found).as_bytes())
             .map_err(|error| failure(USAGE, format!("{}: {error}", out.display()), "name another file: --out FILE"))?;
     }
-    let text = format!("{}: {hidden} changes were left out without a reason\n", out.display());
+    let mut text = format!("{}: {hidden} changes were left out without a reason\n", out.display());
+    let unread = count(&found, |verdict| verdict == "unread");
+    if unread > 0 {
+        let _ =
+            writeln!(text, "the relay has not read {unread} changes; `stormproof atproto crawl` names servers to it");
+    }
     let _ = common.print(text.as_bytes(), &json);
-    Ok(ExitCode::from(u8::from(hidden > 0)))
+    Ok(ExitCode::from(u8::from(hidden + unread > 0)))
 }
 
 fn date(ms: u64) -> String {
@@ -95,7 +105,9 @@ fn count(found: &Found, is_counted: impl Fn(&str) -> bool) -> u64 {
 fn page(cluster: &str, found: &Found) -> String {
     let arrived = count(found, |verdict| verdict.starts_with("arrived"));
     let (all, hidden) = (count(found, |_| true), count(found, |verdict| verdict == "hidden"));
+    let unread = count(found, |verdict| verdict == "unread");
     let answer = match hidden {
+        0 if unread > 0 => format!("It has not read {unread} of the changes."),
         0 => "It has left out nothing without saying why.".to_owned(),
         1 => "It has left out one change without a reason.".to_owned(),
         many => format!("It has left out {many} changes without a reason."),
@@ -111,7 +123,7 @@ apps. What a relay leaves out, nobody sees there. This audit has read the server
 relay passed on: {arrived} have arrived, {} have not, and {} are still being waited for.</p>",
         escape(cluster),
         all - arrived,
-        found.open
+        found.open.saturating_sub(unread)
     );
     if !found.is_whole {
         page += "<p class=\"note\">The audit began when the relay had been running already. It does not judge what was before.</p>";
@@ -142,6 +154,9 @@ fn changes<'a>(missing: impl Iterator<Item = &'a Finding>) -> String {
         accounts.entry((&finding.did, &finding.server)).or_default().push(finding);
         listed += 1;
     }
+    if listed == 0 {
+        return String::new();
+    }
     let mut text = format!(
         "<details open><summary>The last {listed}, by account</summary><table><tr><th>account<th>changes<th>last one<th>waited for<th>its commit"
     );
@@ -170,7 +185,7 @@ body{font:17px/1.55 system-ui,sans-serif;color:#1c2430;background:#f6f7f9;margin
 h1{font-size:1.9rem;line-height:1.2;margin:0 0 .6rem}h2{font-size:1.2rem;margin:0}h2 span{float:right}
 .answer{font-size:1.25rem;font-weight:600}.note{color:#5a6575}
 section{background:#fff;border-left:5px solid #9aa5b4;border-radius:4px;padding:1rem 1.2rem;margin:1.2rem 0;box-shadow:0 1px 3px #0002}
-.hidden{border-color:#c0392b}.throttled{border-color:#d68910}
+.hidden,.unread{border-color:#c0392b}.throttled{border-color:#d68910}
 .servers{columns:2;padding-left:1.2rem;color:#3d4859}table{border-collapse:collapse;width:100%;font-size:.82rem}
 details{overflow-x:auto}summary{cursor:pointer;color:#1f5fa8}th,td{text-align:left;padding:.3rem .7rem .3rem 0;border-bottom:1px solid #e6e9ee;white-space:nowrap}
 code{font-size:.75rem}a{color:#1f5fa8}";

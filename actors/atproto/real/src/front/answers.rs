@@ -121,15 +121,15 @@ const HOME: &str = "This is a relay of the AT Protocol.
 ";
 
 async fn list_hosts(relay: &Client, (from, limit): (String, u32)) -> Answer {
-    let mut hosts = relay.ask(Hosts { from, count: limit + 1 }, RETRY).await?;
-    let next = (hosts.len() > limit as usize).then(|| hosts.pop()).flatten().map(|host| host.address);
+    let ask = |from, count| relay.ask(Hosts { from, count }, RETRY);
+    let (hosts, next) = gather(from, limit, ask, |host| &host.address).await?;
     let hosts: Vec<Value> = hosts.iter().filter(|host| host.seq > 0).map(describe).collect();
     Ok(json_response(&with_cursor(json!({ "hosts": hosts }), next)))
 }
 
 async fn list_repos(relay: &Client, (from, limit): (String, u32)) -> Answer {
-    let mut repos = relay.ask(Repos { from, count: limit + 1 }, RETRY).await?;
-    let next = (repos.len() > limit as usize).then(|| repos.pop()).flatten().map(|repo| repo.did);
+    let ask = |from, count| relay.ask(Repos { from, count }, RETRY);
+    let (repos, next) = gather(from, limit, ask, |repo| &repo.did).await?;
     let listed = repos.iter().filter_map(|repo| {
         let (rev, commit) = repo.head?;
         let mut listed = status(repo);
@@ -138,6 +138,24 @@ async fn list_repos(relay: &Client, (from, limit): (String, u32)) -> Answer {
     });
     let listed: Vec<Value> = listed.collect();
     Ok(json_response(&with_cursor(json!({ "repos": listed }), next)))
+}
+
+/// Up to `limit` items, and the name of the next. The relay bounds its replies in bytes, so only an empty one ends the list.
+async fn gather<T, F: Future<Output = Result<Vec<T>, AskError>>>(
+    mut from: String,
+    limit: u32,
+    ask: impl Fn(String, u32) -> F,
+    name: fn(&T) -> &String,
+) -> Result<(Vec<T>, Option<String>), AskError> {
+    let mut items = Vec::new();
+    while items.len() <= limit as usize {
+        let page = ask(from, limit + 1 - items.len() as u32).await?;
+        let Some(last) = page.last() else { return Ok((items, None)) };
+        from = format!("{}\0", name(last));
+        items.extend(page);
+    }
+    let next = items.pop().map(|item| name(&item).clone());
+    Ok((items, next))
 }
 
 fn with_cursor(mut page: Value, cursor: Option<String>) -> Value {
@@ -257,6 +275,17 @@ fn authorise(config: &Config, head: &Parts) -> Result<(), Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_reply_does_not_end_a_list() {
+        use futures_util::FutureExt;
+        let ask = |from: String, _| async move {
+            Ok(["a", "b", "c"].map(String::from).into_iter().filter(|it| *it >= from).take(1).collect())
+        };
+        let list = |limit| gather::<String, _>(String::new(), limit, ask, |it| it).now_or_never().unwrap().unwrap();
+        assert_eq!((list(2).0.concat(), list(2).1), ("ab".to_owned(), Some("c".to_owned())));
+        assert_eq!((list(3).0.concat(), list(3).1), ("abc".to_owned(), None));
+    }
 
     #[test]
     fn a_page_has_limits() {

@@ -14,14 +14,13 @@
 mod answers;
 mod consumer;
 mod feed;
-mod replay;
 
 use crate::dial::Dialer;
 use crate::upstream::RELAY;
 use answers::{Refusal, answer};
 use client::Client;
 use consumer::Consumer;
-use feed::Feed;
+use feed::SharedFeed;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
@@ -59,13 +58,13 @@ pub struct Config {
 
 struct Front {
     config: Config,
-    feed: Arc<Feed>,
+    feed: Arc<SharedFeed>,
     places: Arc<Semaphore>,
 }
 
 /// Serves until the listener fails for good.
 pub async fn serve(listener: TcpListener, config: Config) {
-    let feed = Feed::begin(config.relay.clone());
+    let feed = SharedFeed::begin(config.relay.clone());
     let front = Arc::new(Front { config, feed, places: Arc::new(Semaphore::new(CONNECTIONS)) });
     loop {
         match listener.accept().await {

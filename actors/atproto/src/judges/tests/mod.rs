@@ -1,4 +1,6 @@
 //! What each judge must reject and accept, and what it waits for.
 
+mod accounts;
 mod audits;
+mod replays;
 mod streams;

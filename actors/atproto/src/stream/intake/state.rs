@@ -1,8 +1,6 @@
-//! What an intake knows of servers and accounts, and how that survives a restart.
+//! How events change what an intake knows of servers and accounts.
 //!
-//! All of it follows from the events that were passed on, which the owner's log has. So that the log need not keep them for ever,
-//! its owner writes what is known into it again, a few accounts with each batch of events. After a whole round, everything before
-//! the round can go.
+//! [`Recalled`] and [`Rounds`] serve owners that keep all accounts in their own log, as the relay and the mesh of 0.1.0 did.
 
 use super::{Intake, Source, What};
 use crate::identity::syntax::Tid;
@@ -31,38 +29,6 @@ pub struct Head {
     pub data: Cid,
 }
 
-/// What is known of an account.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Known {
-    /// Key and server, as the directory said; `None` if they may have changed.
-    pub(super) identity: Option<(String, String)>,
-    /// How often it may have changed. Answers of the directory from before that are out of date.
-    pub(super) changes: u64,
-    pub(super) head: Option<Head>,
-    /// How it stands on servers, nearly always on one.
-    places: Vec<Place>,
-}
-
-#[derive(Clone, Debug)]
-struct Place {
-    server: u32,
-    /// Whether events were passed on from there.
-    is_counted: bool,
-    /// Why it is switched off there.
-    off: Option<String>,
-}
-
-impl Known {
-    fn place(&mut self, server: u32) -> &mut Place {
-        let found = self.places.iter().position(|place| place.server == server);
-        let found = found.unwrap_or_else(|| {
-            self.places.push(Place { server, is_counted: false, off: None });
-            self.places.len() - 1
-        });
-        &mut self.places[found]
-    }
-}
-
 /// A part of what is known, as it stands in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Recalled {
@@ -75,7 +41,7 @@ pub enum Recalled {
 /// An account, as it stands in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Account {
-    did: String,
+    pub(super) did: String,
     head: Option<Head>,
     /// For each server whether events were passed on from there, and why the account is switched off there.
     places: Vec<(String, bool, Option<String>)>,
@@ -99,7 +65,7 @@ impl Intake {
         let source = &mut self.sources[server as usize];
         (source.seq, source.cursor) = (seq, seq);
         if let What::Account(off) = what {
-            self.switch(server, did, off.clone());
+            self.switch(server, did, off.as_deref());
         }
         self.note(server, did, what);
     }
@@ -107,36 +73,43 @@ impl Intake {
     /// Notes an event that is passed on. Earlier revisions of the account are known from now on, and are refused. Those that the
     /// owner keeps back are not: they may come again, from a server for which it has room.
     pub fn note(&mut self, server: u32, did: &str, what: &What) {
-        let known = self.accounts.entry(did.to_owned()).or_default();
         if let What::Commit(new) = what {
-            known.head = Some(new.head);
+            self.accounts.change(did).head = Some(new.head);
             self.guard.iter_mut().for_each(|guard| guard.add(did, new.head.rev));
         }
-        if !std::mem::replace(&mut known.place(server).is_counted, true) {
-            self.sources[server as usize].limits.accounts += 1;
+        // Any server may send an `#identity`, so it says nothing about where the account is.
+        if !matches!(what, What::Identity) {
+            self.place(server, did);
         }
     }
 
-    pub(super) fn switch(&mut self, server: u32, did: &str, off: Option<String>) {
-        self.accounts.entry(did.to_owned()).or_default().place(server).off = off;
+    /// Makes a server the account's own. A move or a deletion frees the place that it had.
+    fn place(&mut self, server: u32, did: &str) {
+        let (account, source) = (self.accounts.change(did), &mut self.sources[server as usize]);
+        let left = account.server.replace(source.address.clone()).filter(|_| account.is_counted);
+        account.is_counted = account.status(&source.address) != Some("deleted");
+        source.limits.accounts += u64::from(account.is_counted);
+        if let Some(left) = left.and_then(|left| self.find(&left)) {
+            self.sources[left as usize].limits.accounts -= 1;
+        }
     }
 
-    fn place(&self, server: u32, did: &str) -> Option<&Place> {
-        self.accounts.get(did)?.places.iter().find(|place| place.server == server)
+    pub(super) fn switch(&mut self, server: u32, did: &str, off: Option<&str>) {
+        self.accounts.change(did).set_status(&self.sources[server as usize].address, off);
     }
 
     pub(super) fn is_off(&self, server: u32, did: &str) -> bool {
-        self.place(server, did).is_some_and(|place| place.off.is_some())
+        self.accounts.get(did).is_some_and(|account| account.status(self.address(server)).is_some())
     }
 
-    /// How many accounts events were passed on of, from this server.
+    /// How many accounts this server has, without those that have moved away or are deleted.
     pub fn accounts(&self, server: u32) -> u64 {
         self.sources[server as usize].limits.accounts
     }
 
-    /// Whether events of this account were passed on, from this server.
+    /// Whether an account is one of them.
     pub fn has_account(&self, server: u32, did: &str) -> bool {
-        self.place(server, did).is_some_and(|place| place.is_counted)
+        self.accounts.get(did).is_some_and(|it| it.is_counted && it.server.as_deref() == Some(self.address(server)))
     }
 
     /// Servers in the order of their addresses.
@@ -156,20 +129,7 @@ impl Intake {
 
     /// Accounts in the order of their names, from this one on.
     pub fn repos(&self, from: &str) -> impl Iterator<Item = Repo> {
-        let from = (Bound::Included(from), Bound::Unbounded);
-        let passed_on =
-            self.accounts.range::<str, _>(from).filter(|(_, known)| known.places.iter().any(|it| it.is_counted));
-        passed_on.map(|(did, known)| {
-            // The server that speaks for it, as far as that is known.
-            let home = known.identity.as_ref().and_then(|(_, server)| self.names.get(server));
-            let at_home = known.places.iter().rfind(|place| home.is_none_or(|home| place.server == *home));
-            Repo {
-                did: did.clone(),
-                server: at_home.map(|place| self.sources[place.server as usize].address.clone()).unwrap_or_default(),
-                head: known.head.map(|head| (head.rev, head.commit)),
-                status: at_home.and_then(|place| place.off.clone()),
-            }
-        })
+        self.accounts.in_memory(from).filter_map(|(did, account)| account.repo(did))
     }
 
     /// Takes in what the log says.
@@ -183,14 +143,16 @@ impl Intake {
             }
             Recalled::Accounts(accounts) => {
                 for Account { did, head, places } in accounts {
-                    for (address, is_counted, off) in places {
-                        let server = self.number(&address);
-                        if is_counted {
-                            self.note(server, &did, &What::Identity);
-                        }
-                        self.switch(server, &did, off);
+                    let account = self.accounts.change(&did);
+                    account.head = head;
+                    places.iter().for_each(|(address, _, off)| account.set_status(address, off.as_deref()));
+                    // The entry does not name the account's own server, but one that it has left calls it inactive.
+                    let counted = places.iter().filter(|(_, is_counted, _)| *is_counted);
+                    let own = counted.max_by_key(|(_, _, off)| off.is_none());
+                    if let Some((address, ..)) = own.filter(|_| account.server.is_none()) {
+                        let server = self.number(address);
+                        self.place(server, &did);
                     }
-                    self.accounts.entry(did).or_default().head = head;
                 }
             }
         }
@@ -219,13 +181,11 @@ impl Rounds {
             entries.extend(servers.chunks(ENTRY).map(|some| Recalled::Servers(some.to_vec())));
         }
         let Some((_, from)) = &mut self.current else { return entries };
-        let mut accounts = intake.accounts.range::<str, _>((Bound::Included(&**from), Bound::Unbounded));
-        let some = accounts.by_ref().take((events * ACCOUNTS_EACH).min(ENTRY)).map(|(did, known)| Account {
-            did: did.clone(),
-            head: known.head,
-            places: (known.places.iter())
-                .map(|it| (intake.sources[it.server as usize].address.clone(), it.is_counted, it.off.clone()))
-                .collect(),
+        let mut accounts = intake.accounts.in_memory(from);
+        let some = accounts.by_ref().take((events * ACCOUNTS_EACH).min(ENTRY)).map(|(did, account)| {
+            let inactive = account.inactive.iter().map(|it| (it.server.clone(), false, Some(it.status.clone())));
+            let own = account.repo(did).map(|repo| (repo.server, true, repo.status));
+            Account { did: did.clone(), head: account.head, places: inactive.chain(own).collect() }
         });
         entries.push(Recalled::Accounts(some.collect()));
         // After the last one, there is none whose name begins with this character.

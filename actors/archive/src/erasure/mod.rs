@@ -1,0 +1,159 @@
+//! The oracle for deleted content. It judges raw bytes, whereas [`judge`](crate::judge) judges what a reply claims to show.
+//!
+//! - **B3** No part of a reply, such as a proof or dictionary, contains a deleted record or one of an inactive account.
+//! - **B4** After an erasure, no file contains a record that was deleted before it. An erasure follows each deletion.
+
+pub(crate) mod inspect;
+
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+use std::collections::BTreeMap;
+
+component::facts! {
+    /// Facts about the contents of records.
+    pub enum Fact {
+        /// The archive has taken a message.
+        Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
+        /// The bytes of a reply contain these records.
+        Received { as_of: u64, records: Vec<u64> } = "reader.received",
+        /// A file contains these records, after the deletions up to `as_of` were erased.
+        Stored { as_of: u64, file: String, records: Vec<u64> } = "archive.stored",
+        /// All files were reported.
+        Inspected { as_of: u64 } = "archive.inspected",
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Erasure {
+    /// By contents, which several records may share.
+    versions: BTreeMap<u64, Vec<Version>>,
+    trees: BTreeMap<String, u64>,
+    /// Whether each account is active, from each message on.
+    activity: BTreeMap<String, BTreeMap<u64, bool>>,
+    last: u64,
+    last_deletion: u64,
+    inspected: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Version {
+    did: String,
+    path: String,
+    deleted: Option<u64>,
+}
+
+impl Erasure {
+    fn take(&mut self, seq: u64, did: &str, kind: &str, records: &[String], tree: u64) {
+        let is_new_tree = matches!(kind, "commit" | "sync") && self.trees.insert(did.to_owned(), tree) != Some(tree);
+        if matches!(kind, "on" | "off" | "deleted") {
+            self.activity.entry(did.to_owned()).or_default().insert(seq, kind == "on");
+        }
+        let changes: BTreeMap<&str, &str> = records.iter().filter_map(|it| it.rsplit_once(':')).collect();
+        for version in self.versions.values_mut().flatten().filter(|it| it.did == did && it.deleted.is_none()) {
+            if kind == "deleted" || kind == "sync" && is_new_tree || changes.contains_key(&*version.path) {
+                (version.deleted, self.last_deletion) = (Some(seq), seq);
+            }
+        }
+        for (path, cid) in changes {
+            if let Ok(cid @ 1..) = cid.parse() {
+                self.versions.entry(cid).or_default().push(Version {
+                    did: did.to_owned(),
+                    path: path.to_owned(),
+                    deleted: None,
+                });
+            }
+        }
+        self.last = seq;
+    }
+
+    fn is_active(&self, did: &str, as_of: u64) -> bool {
+        self.activity.get(did).and_then(|it| it.range(..=as_of).next_back()).is_none_or(|(_, is_active)| *is_active)
+    }
+
+    /// The first of the records that no permitted account still has.
+    fn forbidden(&self, records: &[u64], as_of: u64, is_permitted: impl Fn(&str) -> bool) -> Option<String> {
+        let is_live = |it: &Version| it.deleted.is_none_or(|seq| seq > as_of) && is_permitted(&it.did);
+        let mut known = records.iter().filter_map(|cid| self.versions.get(cid));
+        let Version { did, path, .. } = known.find(|versions| !versions.iter().any(is_live))?.last()?;
+        Some(format!("{did}/{path} as of message {as_of}"))
+    }
+}
+
+impl Judge for Erasure {
+    type Fact = Fact;
+    const NAME: &'static str = "erasure";
+    const ABOUT: &'static str =
+        "deleted records are in no reply or proof of the archive, and leave all its files (B3, B4)";
+    const INVARIANTS: &'static [&'static str] = &["B3", "B4", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        match fact {
+            // A restart reports messages again.
+            Fact::Took { seq, .. } if seq <= self.last => {}
+            Fact::Took { seq, did, kind, records, tree } => self.take(seq, &did, &kind, &records, tree),
+            Fact::Received { as_of, records } => {
+                if let Some(record) = self.forbidden(&records, as_of, |did| self.is_active(did, as_of)) {
+                    return Err(Self::broken("B3", "a reply contains a deleted record", record));
+                }
+            }
+            Fact::Stored { as_of, file, records } => {
+                if let Some(record) = self.forbidden(&records, as_of, |_| true) {
+                    return Err(Self::broken("B4", "a file contains an erased record", format!("{file} has {record}")));
+                }
+            }
+            Fact::Inspected { as_of } => self.inspected = as_of,
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        !matches!(fact, Fact::Took { .. })
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        (self.inspected < self.last_deletion)
+            .then(|| format!("the erasure of what message {} deletes", self.last_deletion))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Erasure;
+    use component::judge::judge;
+    use component::trial::check;
+
+    fn after_an_update(story: &str) {
+        let start = "
+            archive archive.took seq=1 did=anna kind=commit records=[a/1:5 a/2:6 a/3:6] tree=1
+            archive archive.took seq=2 did=anna kind=commit records=[a/1:7 a/3:0] tree=2
+        ";
+        check(judge::<Erasure>(), &format!("{start}{story}"));
+    }
+
+    #[test]
+    fn files_lose_deleted_records() {
+        after_an_update(
+            "
+            archive archive.stored as_of=1 file=log records=[5 6 7]
+            pending the erasure
+            archive archive.stored as_of=2 file=log records=[6 7]
+            archive archive.inspected as_of=2
+            pending nothing
+            archive archive.stored as_of=2 file=log records=[5]      <- B4",
+        );
+    }
+
+    #[test]
+    fn replies_contain_only_live_records_of_active_accounts() {
+        after_an_update("reader reader.received as_of=2 records=[5]      <- B3");
+        for kind in ["off", "deleted", "sync"] {
+            after_an_update(&format!(
+                "
+                archive archive.took seq=3 did=anna kind={kind} records=[] tree=9
+                reader reader.received as_of=2 records=[6 7]
+                reader reader.received as_of=3 records=[7]      <- B3"
+            ));
+        }
+    }
+}

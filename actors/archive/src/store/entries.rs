@@ -1,0 +1,149 @@
+//! The entries of `archive.log`. Long messages and tables span several entries, and count once their last entry is written.
+
+use super::Standing;
+use super::shelf::Loss;
+use contract::codec::BODY_MAX;
+use contract::{Blob, Disk};
+use journal::{Failure, Log};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most bytes of one append, with room for its framing.
+const GROUP_BYTES: usize = BODY_MAX - 1_024;
+/// An upper bound on the numbers in an entry.
+const ENTRY_OVERHEAD: usize = 64;
+
+/// An entry of the log. New variants go at the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Entry {
+    /// A checkpoint of 0.1.0. It shares its file with the messages before it.
+    Window(Version1),
+    /// A message, and when it arrived.
+    Message(u64, Blob),
+    /// The stream begins anew.
+    Anew,
+    /// A part of a message of `len` bytes.
+    Part { time_us: u64, offset: usize, len: usize, bytes: Blob },
+    /// Events are missing here.
+    Gap,
+    /// An erasure has finished.
+    Erased(Erased),
+    /// Starts a checkpoint, and a file.
+    Begin,
+    /// An inactive account, within a checkpoint.
+    Off(String),
+    /// A damaged segment, within a checkpoint.
+    Lost(Loss),
+    /// Completes a checkpoint.
+    End(Standing),
+}
+
+/// The last erasure.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Erased {
+    pub time_us: u64,
+    /// No file has what the messages up to this one delete.
+    pub seq: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Version1 {
+    next_seq: u64,
+    next_record: u64,
+    cursor: u64,
+    is_anew: bool,
+    off: BTreeSet<String>,
+    lost: BTreeMap<u64, u64>,
+}
+
+impl Entry {
+    fn len_max(&self) -> usize {
+        let contents = match self {
+            Entry::Message(_, bytes) | Entry::Part { bytes, .. } => bytes.len(),
+            Entry::Off(did) => did.len(),
+            Entry::Lost(loss) => loss.shards.as_ref().map_or(0, |shards| shards.len() * size_of::<u64>()),
+            _ => 0,
+        };
+        ENTRY_OVERHEAD + contents
+    }
+}
+
+/// The entries for a message.
+pub(super) fn split(time_us: u64, message: &Blob) -> Vec<Entry> {
+    let (len, part_len) = (message.len(), GROUP_BYTES - ENTRY_OVERHEAD);
+    if len <= part_len {
+        return vec![Entry::Message(time_us, message.clone())];
+    }
+    let parts = message.chunks(part_len).enumerate();
+    parts.map(|(nth, part)| Entry::Part { time_us, offset: nth * part_len, len, bytes: part.into() }).collect()
+}
+
+/// Appends entries with as few syncs as the log's limit allows.
+pub(super) fn append(
+    log: &mut Log<Entry>,
+    entries: impl Iterator<Item = Entry>,
+    disk: &mut Disk<'_>,
+) -> Result<(), Failure> {
+    let mut entries = entries.peekable();
+    while let Some(first) = entries.next() {
+        let (mut len, mut group) = (first.len_max(), vec![first]);
+        while let Some(entry) = entries.next_if(|entry| len + entry.len_max() <= GROUP_BYTES) {
+            len += entry.len_max();
+            group.push(entry);
+        }
+        // A cut removes whole files only, so a checkpoint must not share one with older messages.
+        if matches!(group[0], Entry::Begin) {
+            log.replace_from(log.next(), &group, disk)?;
+        } else {
+            log.append_all(&group, disk)?;
+        }
+    }
+    Ok(())
+}
+
+/// The last complete checkpoint of a log, and the entries after it.
+#[derive(Default)]
+pub(super) struct Recovered {
+    pub standing: Option<Standing>,
+    pub lost: Vec<Loss>,
+    /// Parts are joined into messages.
+    pub tail: Vec<Entry>,
+    /// Whether the files may hold more than these messages.
+    pub has_leftovers: bool,
+    pending_off: BTreeSet<String>,
+    pending_lost: Vec<Loss>,
+    pending_message: Vec<u8>,
+}
+
+impl Recovered {
+    pub fn push(&mut self, entry: Entry) {
+        match entry {
+            Entry::Window(Version1 { next_seq, next_record, cursor, is_anew, off, lost }) => {
+                self.standing = Some(Standing { next_seq, next_record, cursor, is_anew, off, ..Standing::default() });
+                self.lost =
+                    lost.into_iter().map(|(first_seq, since)| Loss { first_seq, since, shards: None }).collect();
+                self.has_leftovers = true;
+                self.tail.clear();
+            }
+            Entry::Begin => (self.pending_off, self.pending_lost) = (BTreeSet::new(), Vec::new()),
+            Entry::Off(did) => _ = self.pending_off.insert(did),
+            Entry::Lost(loss) => self.pending_lost.push(loss),
+            Entry::End(standing) => {
+                self.standing = Some(Standing { off: std::mem::take(&mut self.pending_off), ..standing });
+                self.lost = std::mem::take(&mut self.pending_lost);
+                self.has_leftovers |= !self.tail.is_empty();
+                self.tail.clear();
+            }
+            Entry::Part { time_us, offset, len, bytes } => {
+                // A crash may have left the first parts of a message.
+                self.has_leftovers = true;
+                self.pending_message.truncate(offset);
+                self.pending_message.extend_from_slice(&bytes);
+                if self.pending_message.len() == len {
+                    self.tail.push(Entry::Message(time_us, std::mem::take(&mut self.pending_message).into()));
+                }
+            }
+            Entry::Message(..) | Entry::Anew | Entry::Gap | Entry::Erased(_) => self.tail.push(entry),
+        }
+    }
+}

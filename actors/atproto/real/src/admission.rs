@@ -1,0 +1,111 @@
+//! Decides which HTTP requests may start: no duplicates, a bounded number, and none to a host that has said to wait.
+
+use atproto::identity::syntax::Datetime;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+/// A longer `Retry-After` is cut to this.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
+/// Hosts whose `Retry-After` is remembered.
+const HOSTS_MAX: usize = 10_000;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The ids of running requests, by pool. A full pool does not affect the others.
+#[derive(Clone, Default)]
+pub(crate) struct Pools(Arc<Mutex<BTreeMap<String, BTreeSet<u64>>>>);
+
+/// A place in a pool, until it is dropped.
+pub(crate) struct Place {
+    pools: Pools,
+    pool: String,
+    id: u64,
+}
+
+impl Pools {
+    /// `None` if the request is already running, or `size` others are. Its sender will repeat it.
+    pub(crate) fn enter(&self, pool: &str, size: usize, id: u64) -> Option<Place> {
+        let mut pools = lock(&self.0);
+        let running = pools.entry(pool.to_owned()).or_default();
+        (running.len() < size && running.insert(id)).then(|| Place { pools: self.clone(), pool: pool.to_owned(), id })
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut pools = lock(&self.pools.0);
+        if pools.get_mut(&self.pool).is_some_and(|running| running.remove(&self.id) && running.is_empty()) {
+            pools.remove(&self.pool);
+        }
+    }
+}
+
+/// Until when each host wants no requests.
+#[derive(Clone, Default)]
+pub(crate) struct Waits(Arc<Mutex<BTreeMap<String, Instant>>>);
+
+impl Waits {
+    pub(crate) fn left(&self, host: &str, now: Instant) -> Option<Duration> {
+        lock(&self.0).get(host).filter(|until| **until > now).map(|until| *until - now)
+    }
+
+    pub(crate) fn extend(&self, host: &str, wait: Duration, now: Instant) {
+        let mut hosts = lock(&self.0);
+        hosts.retain(|_, until| *until > now);
+        if hosts.len() >= HOSTS_MAX {
+            hosts.pop_last();
+        }
+        let until = hosts.entry(host.to_owned()).or_insert(now);
+        *until = (*until).max(now + wait.min(WAIT_MAX));
+    }
+}
+
+/// Microseconds since 1970.
+pub(crate) fn wall() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_micros() as i64)
+}
+
+/// Reads `Retry-After`: seconds, or a date such as `Sun, 06 Nov 1994 08:49:37 GMT`.
+pub(crate) fn retry_after(header: &str, wall: i64) -> Option<Duration> {
+    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+    match header.split_whitespace().collect::<Vec<_>>()[..] {
+        [seconds] => seconds.parse().ok().map(Duration::from_secs),
+        [_, day, month, year, time, "GMT"] => {
+            let month = MONTHS.iter().position(|name| *name == month)? + 1;
+            let date = Datetime::parse(&format!("{year}-{month:02}-{day}T{time}Z")).ok()?;
+            u64::try_from(date.microseconds() - wall).ok().map(Duration::from_micros)
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pool_refuses_duplicates_and_fills_alone() {
+        let pools = Pools::default();
+        let first = pools.enter("a", 2, 1).unwrap();
+        assert!(pools.enter("a", 2, 1).is_none());
+        let _second = pools.enter("a", 2, 2).unwrap();
+        assert!(pools.enter("a", 2, 3).is_none() && pools.enter("b", 2, 3).is_some());
+        drop(first);
+        assert!(pools.enter("a", 2, 1).is_some());
+    }
+
+    #[test]
+    fn a_host_is_left_alone_for_as_long_as_it_says() {
+        let eight = Some(Duration::from_secs(8));
+        let headers = ["8", "Thu, 01 Jan 1970 00:00:09 GMT", "Thu, 01 Jan 1970 00:00:00 GMT", "-1", ""];
+        assert_eq!(headers.map(|header| retry_after(header, 1_000_000)), [eight, eight, None, None, None]);
+        let (waits, now) = (Waits::default(), Instant::now());
+        waits.extend("a", Duration::MAX, now);
+        waits.extend("a", Duration::ZERO, now);
+        assert_eq!([waits.left("a", now), waits.left("b", now)], [Some(WAIT_MAX), None]);
+        assert_eq!(waits.left("a", now + WAIT_MAX), None);
+    }
+}

@@ -1,0 +1,77 @@
+//! `GET` requests that honour `Retry-After`.
+
+use crate::admission::{Waits, retry_after, wall};
+use crate::dial::Dialer;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::body::Bytes;
+use hyper::header::RETRY_AFTER;
+use hyper::{StatusCode, Uri};
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use std::time::{Duration, Instant};
+use tokio::time::{sleep, timeout};
+
+/// How long a reply may take, and how long a request waits for the end of a `Retry-After`.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The wait after a 429 that names none.
+const DEFAULT_WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub(crate) struct Http {
+    client: Client<Dialer, Empty<Bytes>>,
+    waits: Waits,
+}
+
+/// Whether an error of [`Http::get`] stands for this status.
+pub(crate) fn is_status(error: &str, status: StatusCode) -> bool {
+    error.ends_with(&format!(": {status}"))
+}
+
+impl Http {
+    pub(crate) fn new(dialer: Dialer) -> Http {
+        let client = Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(dialer);
+        Http { client, waits: Waits::default() }
+    }
+
+    /// `None` if there is nothing at `url`. A body of more than `bytes_max` is an error.
+    pub(crate) async fn get(&self, url: &str, bytes_max: usize) -> Result<Option<Bytes>, String> {
+        let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
+        let uri: Uri = url.parse().map_err(|error| failed(&error))?;
+        // The crawler finds the export's limit by exceeding it, which must not stop lookups.
+        let is_export = uri.path() == "/export";
+        let host =
+            format!("{}{}", uri.authority().map_or("", |it| it.as_str()), if is_export { "/export" } else { "" });
+        let began = Instant::now();
+        while let Some(wait) = self.waits.left(&host, Instant::now()) {
+            if is_export || began.elapsed() + wait > PATIENCE {
+                return Err(failed(&StatusCode::TOO_MANY_REQUESTS));
+            }
+            sleep(wait).await;
+        }
+        let get = async {
+            let reply = self.client.get(uri).await.map_err(|error| failed(&cause(&error)))?;
+            let status = reply.status();
+            let named = reply.headers().get(RETRY_AFTER).and_then(|header| retry_after(header.to_str().ok()?, wall()));
+            let wait = match status {
+                StatusCode::TOO_MANY_REQUESTS if !is_export => named.or(Some(DEFAULT_WAIT)),
+                StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => named,
+                _ => None,
+            };
+            wait.into_iter().for_each(|wait| self.waits.extend(&host, wait, Instant::now()));
+            let body = Limited::new(reply.into_body(), bytes_max).collect().await;
+            match status {
+                StatusCode::OK => Ok(Some(body.map_err(|error| failed(&error))?.to_bytes())),
+                // Some say that there is no such account with the first one.
+                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => Ok(None),
+                status => Err(failed(&status)),
+            }
+        };
+        timeout(PATIENCE, get).await.map_err(|_| failed(&"no answer"))?
+    }
+}
+
+/// The root cause of an error, which says more.
+fn cause(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(error.source(), |error| error.source());
+    causes.last().map_or_else(|| error.to_string(), ToString::to_string)
+}

@@ -1,0 +1,115 @@
+//! Follows `#account` and `#identity` events from their servers through a relay that bars nobody. Needs a `watcher` node.
+//!
+//! - **K3** The relay passes on none more often than it was sent, and no status from a server that never had the account.
+//! - **K4** It lists an account only under a server that has had it.
+//! - In the end, it has decided about every commit. It has also passed on every such event, unless the account has moved or
+//!   its server has gone back.
+
+use crate::wire::Frame;
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+use std::collections::{BTreeMap, BTreeSet};
+
+component::facts! {
+    pub(crate) enum Fact {
+        Home { did: String, server: String } = "directory.key",
+        /// `seq` is 0 for the reply to a request for the status.
+        Announced { server: String, seq: u64, did: String, what: String } = "server.announced",
+        WentBack { server: String } = "server.went_back",
+        Heard { seq: u64, did: String, what: String } = "watcher.heard",
+        Listed { did: String, server: String } = "watcher.listed",
+        Sent { commit: u64 } = "server.sent",
+        Relayed { commit: u64 } = "relay.sent",
+        Hidden { commit: u64 } = "relay.hidden",
+        Refused { by: String, commit: u64 } = "intake.refused",
+    }
+}
+
+/// An `#account` or `#identity` event, as facts name it.
+pub(crate) struct Notice {
+    pub(crate) seq: u64,
+    pub(crate) did: String,
+    pub(crate) what: String,
+}
+
+impl Notice {
+    pub(crate) fn of(frame: &Frame<'_>) -> Option<Notice> {
+        let (seq, did, what, time) = match frame {
+            Frame::Identity(event) => (event.seq, event.did, "identity", event.time),
+            Frame::Account(event) => (event.seq, event.did, event.status.unwrap_or("active"), event.time),
+            _ => return None,
+        };
+        Some(Notice { seq, did: did.to_owned(), what: format!("{what}@{time}") })
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Accounts {
+    /// The servers that each account has had.
+    homes: BTreeMap<String, BTreeSet<String>>,
+    /// By account and content.
+    events: BTreeMap<(String, String), Copies>,
+    went_back: BTreeSet<String>,
+    sent: BTreeSet<u64>,
+    decided: BTreeSet<u64>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Copies {
+    /// Servers and their numbers.
+    sent: BTreeSet<(String, u64)>,
+    /// The relay's numbers.
+    heard: BTreeSet<u64>,
+}
+
+impl Judge for Accounts {
+    type Fact = Fact;
+    const NAME: &'static str = "accounts";
+    const ABOUT: &'static str = "a relay passes on each change of an account once, and believes only its own server";
+    const INVARIANTS: &'static [&'static str] = &["K3", "K4", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        let was_home = |did: &str, server: &str| self.homes.get(did).is_some_and(|homes| homes.contains(server));
+        match fact {
+            Fact::Home { did, server } => _ = self.homes.entry(did).or_default().insert(server),
+            Fact::Announced { server, seq, did, what } => {
+                _ = self.events.entry((did, what)).or_default().sent.insert((server, seq));
+            }
+            Fact::WentBack { server } => _ = self.went_back.insert(server),
+            Fact::Heard { seq, did, what } => {
+                let Copies { sent, heard } = self.events.entry((did.clone(), what.clone())).or_default();
+                heard.insert(seq);
+                let allowed = sent.iter().filter(|(server, _)| what.starts_with("identity") || was_home(&did, server));
+                if heard.len() > allowed.count() {
+                    let facts = format!("{what} of {did} was sent as {sent:?}, and passed on as {heard:?}");
+                    return Err(Self::broken("K3", "a change of an account is repeated or made up", facts));
+                }
+            }
+            Fact::Listed { did, server } if !was_home(&did, &server) => {
+                let facts = format!("{did} was never on {server:?}");
+                return Err(Self::broken("K4", "an account is listed under a foreign server", facts));
+            }
+            Fact::Sent { commit } => _ = self.sent.insert(commit),
+            Fact::Relayed { commit } | Fact::Hidden { commit } => _ = self.decided.insert(commit),
+            Fact::Refused { by, commit } if by == "relay" => _ = self.decided.insert(commit),
+            Fact::Refused { .. } | Fact::Listed { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        matches!(fact, Fact::Heard { .. })
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        if let Some(commit) = self.sent.difference(&self.decided).next() {
+            return Some(format!("the relay has not decided about commit {commit}"));
+        }
+        self.events.iter().find_map(|((did, what), Copies { sent, heard })| {
+            let home = self.homes.get(did).filter(|homes| homes.len() == 1 && homes.is_disjoint(&self.went_back))?;
+            let due = sent.iter().filter(|(server, seq)| *seq > 0 && home.contains(server)).count();
+            (heard.len() < due).then(|| format!("the relay has not passed on {what} of {did}"))
+        })
+    }
+}

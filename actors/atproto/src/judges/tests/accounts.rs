@@ -1,0 +1,33 @@
+//! Histories of changes of accounts.
+
+use crate::judges::accounts::Accounts;
+use component::judge;
+use component::trial::check;
+
+fn after_a_deletion(story: &str) {
+    let start = "
+        directory directory.key did=anna server=home
+        pds server.announced server=home seq=1 did=anna what=deleted@1
+        watcher watcher.heard seq=7 did=anna what=deleted@1
+    ";
+    check(judge::<Accounts>(), &format!("{start}{story}"));
+}
+
+#[test]
+fn a_change_is_passed_on_once() {
+    after_a_deletion("watcher watcher.heard seq=7 did=anna what=deleted@1");
+    after_a_deletion("watcher watcher.heard seq=8 did=anna what=deleted@1      <- K3");
+}
+
+#[test]
+fn another_server_may_only_hint_at_a_new_identity() {
+    after_a_deletion(
+        "
+        pds server.announced server=other seq=1 did=anna what=identity@2
+        pds server.announced server=other seq=2 did=anna what=active@2
+        watcher watcher.heard seq=8 did=anna what=identity@2
+        watcher watcher.listed did=anna server=home
+        watcher watcher.heard seq=9 did=anna what=active@2      <- K3",
+    );
+    after_a_deletion("watcher watcher.listed did=anna server=other      <- K4");
+}

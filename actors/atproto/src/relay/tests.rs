@@ -1,0 +1,172 @@
+//! The window on a test disk.
+
+use super::entry::Event;
+use super::window::Window;
+use crate::identity::syntax::Tid;
+use crate::message::Subscribe;
+use crate::server::account::Account;
+use crate::server::repository::Envelope;
+use crate::stream::intake::{Progress, What};
+use crate::stream::outlet::{self, FEED, REPLAY};
+use crate::stream::parts::Joiner;
+use crate::wire::Frame;
+use crate::wire::frame::AccountEvent;
+use component::{Answered, Ask, Asked, Ctx, Question, Service, Serving};
+use contract::cell::{Cell, blueprint};
+use contract::plan::Directory;
+use contract::{Blob, Duration, Halt, ProcessId};
+use kit::FakeHost;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Adds an event, if there is one, and tidies up.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Add(Option<Blob>);
+component::question!(Add => () = "test.add/1");
+
+component::hears! {
+    /// From the test.
+    pub enum Heard { Add(Ask<Add>), Subscribe(Ask<Subscribe>) }
+}
+
+#[derive(Clone, Debug)]
+struct Owner(Window);
+
+impl Service for Owner {
+    type Config = outlet::Config;
+    type Heard = Heard;
+    type Timer = ();
+
+    fn boot(config: &Arc<outlet::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Window::open(config, ctx, drop).map(Owner)
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Subscribe(ask) => self.0.serve(&ask, ctx),
+            Heard::Add(Ask { question: Add(None), .. }) => self.0.erase(ctx)?,
+            Heard::Add(Ask { question: Add(Some(message)), .. }) => {
+                let (server, did) = Default::default();
+                let event = Event { seq: self.0.next(), server, did, what: What::Identity, message };
+                self.0.append(&[(event, Progress::default())], ctx)?;
+            }
+        }
+        self.0.tell(ctx);
+        self.0.shorten(ctx, |_| Ok(()))
+    }
+}
+
+struct Rig {
+    host: FakeHost,
+    cell: Box<dyn Cell>,
+    account: Account,
+    events: Vec<Blob>,
+}
+
+fn boot(host: &mut FakeHost) -> Box<dyn Cell> {
+    let config = outlet::Config { keep_alive: Duration::ZERO, window: 5, buffer: 1 };
+    blueprint::<Serving<Owner>>(Arc::new(config)).boot(host).unwrap()
+}
+
+impl Rig {
+    fn new() -> Rig {
+        let mut host = FakeHost::default();
+        let account = Account::new([[1; 32], [2; 32]], "anna.test".to_owned(), 0, Tid::new(0, 0).unwrap());
+        Rig { cell: boot(&mut host), host, account, events: Vec::new() }
+    }
+
+    fn ask<Q: Question>(&mut self, question: Q) -> Option<Q::Answer> {
+        let asked = Asked { id: 1, reply_to: Directory::known(ProcessId(1)), question };
+        self.cell.deliver(ProcessId(1), Box::new(asked), &mut self.host).unwrap();
+        self.host.take::<Answered<Q>>().pop().map(|(_, reply)| reply.answer)
+    }
+
+    fn add(&mut self, event: Vec<u8>) {
+        self.events.push(event.into());
+        self.ask(Add(self.events.last().cloned()));
+    }
+
+    fn write(&mut self, key: &str, text: Option<&str>) {
+        let (seq, (signer, _)) = (self.events.len() as u64 + 1, self.account.signer());
+        let writes = [(format!("app.bsky.feed.post/{key}"), text.map(Vec::from))].into();
+        let envelope = Envelope { seq, did: &self.account.did, time: "" };
+        let (event, _) =
+            self.account.repository.prepare(&writes, Tid::new(seq, 0).unwrap(), &signer, envelope).unwrap();
+        let Ok(Frame::Commit(commit)) = Frame::decode(&event) else { panic!("it is a commit") };
+        self.account.repository.take(&commit);
+        self.add(event);
+    }
+
+    fn set_status(&mut self, status: Option<&str>) {
+        let (seq, did) = (self.events.len() as u64 + 1, &self.account.did);
+        self.add(Frame::Account(AccountEvent { seq, did, time: "", active: status.is_none(), status }).encode());
+    }
+
+    /// Lets enough time pass for erasing, and loses power.
+    fn erase_and_restart(&mut self) {
+        self.ask(Add(None));
+        self.host.now = self.host.now + Duration::from_secs(300);
+        self.ask(Add(None));
+        self.host.disk.power_loss();
+        self.cell = boot(&mut self.host);
+    }
+
+    fn read(&mut self, view: &str) -> Vec<Blob> {
+        let (mut joiner, mut cursor, mut events) = (Joiner::default(), 0, Vec::new());
+        while cursor < self.events.len() as u64 {
+            let reply =
+                self.ask(Subscribe { server: view.to_owned(), connection: 1, cursor: Some(joiner.cursor(cursor)) });
+            let batch = joiner.join(reply.unwrap());
+            cursor = batch.cursor;
+            events.extend(batch.messages);
+        }
+        events
+    }
+
+    fn replays(&mut self, text: &str) -> bool {
+        self.read(REPLAY).iter().any(|event| String::from_utf8_lossy(event).contains(text))
+    }
+
+    fn stores(&self, text: &str) -> bool {
+        self.host.disk.paths().iter().any(|path| String::from_utf8_lossy(self.host.disk.bytes(path)).contains(text))
+    }
+}
+
+#[test]
+fn a_deleted_record_leaves_replays_at_once_and_then_the_disk() {
+    let mut rig = Rig::new();
+    for text in [Some("secret one"), Some("secret two"), None, Some("written again")] {
+        rig.write("a", text);
+    }
+    rig.write("b", Some(&"large".repeat(390_000)));
+    assert!(!rig.replays("secret") && rig.stores("secret"));
+    assert_eq!(rig.read(FEED), rig.events, "live consumers get events as they came");
+    rig.erase_and_restart();
+    assert!(!rig.stores("secret"));
+    assert_eq!(rig.read(REPLAY)[2..], rig.events[2..]);
+}
+
+#[test]
+fn a_takedown_hides_records_and_an_account_deletion_erases_them() {
+    let mut rig = Rig::new();
+    rig.write("a", Some("secret"));
+    let statuses = [Some("takendown"), None, Some("deleted"), None].map(|status| {
+        rig.set_status(status);
+        rig.erase_and_restart();
+        (rig.replays("secret"), rig.stores("secret"))
+    });
+    assert_eq!(statuses, [(false, true), (true, true), (false, false), (false, false)]);
+}
+
+#[test]
+fn a_burst_waits_for_a_reader_and_then_leaves_the_log() {
+    let mut rig = Rig::new();
+    rig.write("a", Some("oldest"));
+    rig.read(FEED);
+    (0..20).for_each(|_| rig.set_status(None));
+    assert_eq!(rig.read(FEED), rig.events);
+    rig.erase_and_restart();
+    (0..6).for_each(|_| rig.set_status(None));
+    assert!(!rig.stores("oldest"));
+    assert_eq!(rig.read(FEED), rig.events[22..]);
+}

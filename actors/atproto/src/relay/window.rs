@@ -1,0 +1,219 @@
+//! The relay's latest events, in memory and in its log.
+//!
+//! The log is cut only where a file starts, so that nothing before the cut stays on the disk. Usually the relay waits until
+//! the events before that place have left the window. After a deletion it copies them forward, without the deleted records.
+
+use super::deletions::Deletions;
+use super::entry::{self, Base, Entry, Event, Parts};
+use crate::message::Subscribe;
+use crate::stream::intake::{Progress, Recalled};
+use crate::stream::outlet::{self, Outlet};
+use component::operator::restored_at;
+use component::{Ask, Ctx, Service};
+use contract::{Duration, Halt, Time, mark};
+use journal::Log;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Deletions are collected for so long. Meanwhile the archive and the fronts read the events as they came.
+const ERASE_AFTER: Duration = Duration::from_secs(300);
+/// A part, and a server's progress, fit into one entry.
+const PARTS_PER_MESSAGE: usize = 4;
+/// One step of erasing copies so many times the largest message.
+const COPY_MESSAGES: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(super) struct Window {
+    config: Arc<outlet::Config>,
+    log: Log<Entry>,
+    base: Base,
+    outlet: Outlet,
+    deletions: Deletions,
+    cut: Option<Cut>,
+    planned: Option<Erasure>,
+}
+
+/// The next cut of the log.
+#[derive(Clone, Copy, Debug)]
+struct Cut {
+    /// The first entry of a file.
+    entry: u64,
+    /// The last event before it.
+    seq: u64,
+    /// Events up to this one are copied.
+    copied: u64,
+    /// The last deletion that the cut erases.
+    erases: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Erasure {
+    at: Time,
+    last_deletion: u64,
+}
+
+/// What the log tells the intake.
+pub(super) enum Recovered {
+    Event(Box<Event>, Option<Progress>),
+    Recalled(Recalled),
+}
+
+impl Window {
+    pub(super) fn open<S: Service>(
+        config: &Arc<outlet::Config>,
+        ctx: &mut Ctx<'_, S>,
+        mut each: impl FnMut(Recovered),
+    ) -> Result<Window, Halt> {
+        let (mut messages, mut parts, mut base) = (BTreeMap::new(), Parts::default(), None);
+        let log = Log::open("relay.log", ctx, |entry| match entry {
+            Entry::OldEvent(event) => {
+                messages.insert(event.seq, event.message.clone());
+                each(Recovered::Event(Box::new(event), None));
+            }
+            Entry::Recalled(recalled) => each(Recovered::Recalled(recalled)),
+            Entry::Part { offset, bytes } => parts.add(offset, &bytes),
+            Entry::Event { event, offset, progress } => {
+                messages.insert(event.seq, parts.finish(offset, event.message.clone()));
+                each(Recovered::Event(Box::new(event), Some(progress)));
+            }
+            Entry::Copy { seq, offset, bytes } => _ = messages.insert(seq, parts.finish(offset, bytes)),
+            Entry::Base(latest) => base = Some(latest),
+        })?;
+        // In 0.1.0, events had the numbers of their entries.
+        let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });
+        let (mut outlet, mut deletions) = (Outlet::default(), Deletions::default());
+        outlet.forget(base.gone);
+        messages.values().for_each(|message| deletions.note(message));
+        for (seq, message) in messages.split_off(&(base.gone + 1)) {
+            outlet.add(seq, message, config);
+        }
+        base.undone.iter().for_each(|seqs| outlet.skip(seqs.clone()));
+        let mut window = Window { config: Arc::clone(config), log, base, outlet, deletions, cut: None, planned: None };
+        window.skip_undone(ctx)?;
+        Ok(window)
+    }
+
+    /// After a restore, numbers continue from its time in microseconds: no relay passes on a million events a second.
+    fn skip_undone<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        let restored = restored_at(&mut ctx.disk())?.filter(|at| Some(at.0) != self.base.restored);
+        let Some(at) = restored else { return Ok(()) };
+        let undone = self.next()..self.next().max(u64::try_from(at.0 / 1_000).unwrap_or(0));
+        self.base.restored = Some(at.0);
+        self.base.undone.push(undone.clone());
+        self.write_base(ctx)?;
+        self.outlet.skip(undone);
+        ctx.mark(mark!("relay.restored", next = self.next()));
+        Ok(())
+    }
+
+    fn write_base<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        self.base.gone = self.outlet.gone();
+        self.log.append(&Entry::Base(self.base.clone()), ctx)?;
+        Ok(())
+    }
+
+    /// The number of the last event.
+    pub(super) fn seq(&self) -> u64 {
+        self.outlet.seq()
+    }
+
+    /// The number of the next event.
+    pub(super) fn next(&self) -> u64 {
+        self.outlet.head() + 1
+    }
+
+    /// Makes events durable, and adds them.
+    pub(super) fn append<S: Service>(
+        &mut self,
+        events: &[(Event, Progress)],
+        ctx: &mut Ctx<'_, S>,
+    ) -> Result<(), Halt> {
+        let mut entries = Vec::new();
+        for (event, progress) in events.iter().cloned() {
+            entry::split(event.message.clone(), part_bytes(ctx), &mut entries, |offset, message| Entry::Event {
+                event: Event { message, ..event },
+                offset,
+                progress,
+            });
+        }
+        entry::append(&mut self.log, &entries, &mut ctx.disk())?;
+        for (event, _) in events {
+            self.deletions.note(&event.message);
+            self.outlet.add(event.seq, event.message.clone(), &self.config);
+        }
+        Ok(())
+    }
+
+    pub(super) fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, S>) {
+        if ask.question.server == outlet::REPLAY {
+            let visible = |message: &_| self.deletions.visible(message);
+            ask.call.answer(self.outlet.replay(ask.question.cursor, ctx.message_bytes_max(), visible), ctx);
+        } else {
+            self.outlet.retain_for(&ask.question, &self.config, ctx.now());
+            self.outlet.serve(ask, &self.config, ctx);
+        }
+    }
+
+    /// Replies to the consumers that wait.
+    pub(super) fn tell<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
+        self.outlet.keep_alive(ctx);
+    }
+
+    /// Takes the next step towards removing deleted records from memory and disk.
+    pub(super) fn erase<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        if self.planned.is_none() && self.deletions.last > self.base.erased {
+            let wait = if ctx.choose("relay.erase_soon") { Duration::ZERO } else { ERASE_AFTER };
+            self.planned = Some(Erasure { at: ctx.now() + wait, last_deletion: self.deletions.last });
+        }
+        let Some(Erasure { last_deletion, .. }) = self.planned.filter(|it| it.at <= ctx.now()) else { return Ok(()) };
+        let mut cut = match self.cut {
+            Some(cut) if cut.erases.is_some() => cut,
+            _ => Cut { erases: Some(last_deletion), ..self.start_file(ctx)? },
+        };
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        while bytes < COPY_MESSAGES * ctx.message_bytes_max() && cut.copied.max(self.outlet.gone()) < cut.seq {
+            let erased = |message: &_| self.deletions.erased(message, last_deletion);
+            let Some((seq, message)) = self.outlet.rewrite_next(cut.copied, erased) else { break };
+            (cut.copied, bytes) = (seq, bytes + message.len());
+            entry::split(message, part_bytes(ctx), &mut entries, |offset, bytes| Entry::Copy { seq, offset, bytes });
+        }
+        self.cut = Some(cut);
+        Ok(entry::append(&mut self.log, &entries, &mut ctx.disk())?)
+    }
+
+    fn start_file<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<Cut, Halt> {
+        let entry = self.log.next();
+        self.log.replace_from(entry, &[], &mut ctx.disk())?;
+        Ok(Cut { entry, seq: self.seq(), copied: 0, erases: None })
+    }
+
+    /// Removes the files that the window no longer needs. `checkpoint` first saves what else follows from them.
+    pub(super) fn shorten<S: Service>(
+        &mut self,
+        ctx: &mut Ctx<'_, S>,
+        checkpoint: impl FnOnce(&mut Ctx<'_, S>) -> Result<(), Halt>,
+    ) -> Result<(), Halt> {
+        let gone = self.outlet.gone();
+        if self.cut.is_none() && gone > self.base.gone {
+            self.cut = Some(self.start_file(ctx)?);
+        }
+        let Some(cut) = self.cut.take_if(|cut| cut.copied.max(gone) >= cut.seq) else { return Ok(()) };
+        checkpoint(ctx)?;
+        self.write_base(ctx)?;
+        self.log.cut_before(cut.entry, &mut ctx.disk())?;
+        ctx.mark(mark!("relay.log_cut", start = cut.entry));
+        self.deletions.forget(gone);
+        // A busy relay needs no copies: its deletions leave the log in time.
+        self.base.erased = self.base.erased.max(cut.erases.unwrap_or(cut.seq));
+        self.planned.take_if(|planned| planned.last_deletion <= self.base.erased);
+        if cut.erases.is_some() {
+            self.write_base(ctx)?;
+            ctx.mark(mark!("relay.erased"));
+        }
+        Ok(())
+    }
+}
+
+fn part_bytes<S: Service>(ctx: &Ctx<'_, S>) -> usize {
+    ctx.message_bytes_max().div_ceil(PARTS_PER_MESSAGE)
+}

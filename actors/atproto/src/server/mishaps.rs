@@ -1,0 +1,88 @@
+//! What the workload `mishaps` does to a server, and what consumers need to recover from it.
+
+use super::account::Status;
+use super::{Entry, Server, address, date};
+use crate::judges::accounts::{Fact, Notice};
+use crate::message::{Batch, Change, Write};
+use crate::stream::status::StatusRequest;
+use crate::wire::Frame;
+use crate::wire::frame::{AccountEvent, IdentityEvent};
+use crate::workload::mishaps::{Mishap, UNRESOLVABLE};
+use component::Ctx;
+use contract::Halt;
+
+/// An event that will be lost is numbered downwards from here. No later one catches up with it, so a consumer that has seen it
+/// always gets `FutureCursor`.
+const LOST_SEQ: u64 = 1 << 40;
+
+impl Server {
+    /// Returns the account that it has chosen.
+    pub(super) fn suffer(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
+        let account = ctx.random_below(self.accounts.len() as u64) as u32;
+        let is_usable = |it: &&super::Account| it.status == Status::Active && it.plan.is_none();
+        let Some(own) = self.accounts.values().nth(account as usize).filter(is_usable).map(|it| it.did.clone()) else {
+            return Ok(None);
+        };
+        let (seq, time) = (self.outlet.seq() + 1, &*date(ctx));
+        let off = |did: &str, status| {
+            Frame::Account(AccountEvent { seq, did, time, active: false, status: Some(status) }).encode().into()
+        };
+        match mishap {
+            // A record has at most 1 MB.
+            Mishap::Large { bytes } => self.post(account, &[bytes / 2; 2], ctx)?,
+            Mishap::Burst { commits } => (0..commits as u32).try_for_each(|n| self.post(account + n, &[0], ctx))?,
+            Mishap::Unresolvable => {
+                self.write(vec![Entry::Noise(off(&format!("did:web:a{account}{UNRESOLVABLE}"), "deactivated"))], ctx)?;
+            }
+            Mishap::Foreign { did: Some(did) } if !self.accounts.contains_key(&did) => {
+                let hint = Frame::Identity(IdentityEvent { seq: seq + 1, did: &did, time, handle: Some("mine.test") });
+                self.write(vec![Entry::Noise(off(&did, "suspended")), Entry::Noise(hint.encode().into())], ctx)?;
+            }
+            Mishap::Reactivation if self.config.forged == 0 => {
+                self.write(vec![Entry::Sent(off(&own, "deactivated")), Entry::Activated(own.clone())], ctx)?;
+                self.post(account, &[0], ctx)?;
+            }
+            Mishap::Restore => {
+                ctx.state(Fact::WentBack { server: address(self.config.index) });
+                self.backup = Some(self.outlet.clone());
+                let lost = Frame::Identity(IdentityEvent { seq: LOST_SEQ - seq, did: &own, time, handle: None });
+                self.sent(lost.encode().into(), false, ctx);
+                self.outlet.tell(seq - 1, ctx);
+            }
+            _ => {}
+        }
+        Ok(Some(own))
+    }
+
+    /// Commits a record of about each size.
+    fn post(&mut self, account: u32, sizes: &[u64], ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let record = |size: &u64| {
+            let text = format!("{:016x}", ctx.random()).repeat(1 + *size as usize / 16);
+            (format!("app.bsky.feed.post/{}", ctx.random_below(20)), Some(text))
+        };
+        let change = Change::Records(sizes.iter().map(record).collect());
+        self.change(Write { account, change }, ctx).map(drop)
+    }
+
+    /// Loses what was sent since the backup, if there is one.
+    pub(super) fn go_back(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if let Some(backup) = self.backup.take() {
+            std::mem::replace(&mut self.outlet, backup).keep_alive(ctx);
+        }
+    }
+
+    /// A server that sends commits of inactive accounts does not say: after a reactivation, it would vouch for them.
+    pub(super) fn status(&self, request: StatusRequest<'_>, ctx: &mut Ctx<'_, Self>) -> Batch {
+        let is_active = self.accounts.get(request.did).is_some_and(|account| account.status == Status::Active);
+        let reply = request.reply(is_active && self.config.forged == 0, &date(ctx));
+        let events = reply.messages.iter().filter_map(|message| Frame::decode(message).ok());
+        events.for_each(|event| self.report(&event, 0, ctx));
+        reply
+    }
+
+    pub(super) fn report(&self, event: &Frame<'_>, seq: u64, ctx: &mut Ctx<'_, Self>) {
+        if let Some(Notice { did, what, .. }) = Notice::of(event) {
+            ctx.state(Fact::Announced { server: address(self.config.index), seq, did, what });
+        }
+    }
+}

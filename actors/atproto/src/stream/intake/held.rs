@@ -1,0 +1,215 @@
+//! The accounts of a server that wait for a lookup while the others overtake them.
+//!
+//! Their events stay in memory up to a budget. The rest, and all of them after a restart, are read from the server again once
+//! the lookup succeeds. So only the number of each account's first waiting event must be durable.
+
+use super::event::Event;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// Bytes of the names of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
+const NAMES_BYTES: usize = 64 * 1024;
+/// With more changes than this, all held accounts are written.
+const CHANGES: usize = 32;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Held {
+    lanes: BTreeMap<String, Lane>,
+    names_bytes: usize,
+    /// The memory that the events take.
+    pub(super) bytes: usize,
+    /// Accounts whose first event may be decidable.
+    ready: BTreeSet<String>,
+    /// Accounts whose events are to be read again.
+    wanted: BTreeSet<String>,
+    /// Accounts whose events are being read again.
+    filling: BTreeSet<String>,
+    /// Accounts that have changed since the last [`Self::changes`]; `None` stands for all.
+    changed: Option<BTreeSet<String>>,
+}
+
+/// The waiting events of an account, in order.
+#[derive(Clone, Debug, Default)]
+struct Lane {
+    events: VecDeque<Event>,
+    /// From this number on, they are only on the server.
+    missing: Option<u64>,
+}
+
+impl Lane {
+    fn first(&self) -> Option<u64> {
+        self.events.front().map(|event| event.position).or(self.missing)
+    }
+}
+
+/// The durable form of held accounts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Stored {
+    /// Whether accounts that are not listed stay as they are.
+    is_partial: bool,
+    /// The first waiting event of each account; `None` if it is no longer held.
+    firsts: BTreeMap<String, Option<u64>>,
+}
+
+impl Held {
+    pub(super) fn is_empty(&self) -> bool {
+        self.lanes.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.names_bytes >= NAMES_BYTES
+    }
+
+    pub(super) fn has(&self, did: &str) -> bool {
+        self.lanes.contains_key(did)
+    }
+
+    /// The first event that waits.
+    pub(super) fn first(&self) -> Option<u64> {
+        self.lanes.values().filter_map(Lane::first).min()
+    }
+
+    pub(super) fn events(&mut self, did: &str) -> impl Iterator<Item = &mut Event> + use<'_> {
+        self.lanes.get_mut(did).into_iter().flat_map(|lane| &mut lane.events)
+    }
+
+    fn lane(&mut self, did: &str) -> &mut Lane {
+        if !self.has(did) {
+            self.names_bytes += did.len();
+            self.touch(did);
+        }
+        self.lanes.entry(did.to_owned()).or_default()
+    }
+
+    fn touch(&mut self, did: &str) {
+        self.changed.take_if(|changed| changed.insert(did.to_owned()) && changed.len() > CHANGES);
+    }
+
+    /// Puts an event behind the others of its account.
+    pub(super) fn push(&mut self, event: Event, budget: usize) {
+        let (has_room, bytes) = (self.bytes < budget, event.bytes());
+        let lane = self.lane(&event.did);
+        if has_room && lane.missing.is_none() {
+            lane.events.push_back(event);
+            self.bytes += bytes;
+        } else {
+            lane.missing.get_or_insert(event.position);
+        }
+    }
+
+    /// Something that an account waited for has arrived.
+    pub(super) fn wake(&mut self, did: &str) {
+        if self.has(did) {
+            self.ready.insert(did.to_owned());
+        }
+    }
+
+    pub(super) fn next_ready(&mut self) -> Option<String> {
+        self.ready.pop_first()
+    }
+
+    /// Takes out an account's first event. [`Self::put_back`] or [`Self::moved_on`] must follow.
+    pub(super) fn take(&mut self, did: &str) -> Option<Event> {
+        self.lanes.get_mut(did)?.events.pop_front().inspect(|event| self.bytes -= event.bytes())
+    }
+
+    pub(super) fn put_back(&mut self, event: Event) {
+        self.bytes += event.bytes();
+        self.lane(&event.did).events.push_front(event);
+    }
+
+    /// Notes that an account's first waiting event has changed, and releases the account if there is none.
+    pub(super) fn moved_on(&mut self, did: &str) {
+        self.touch(did);
+        if self.lanes.get(did).is_some_and(|lane| lane.first().is_none()) {
+            self.lanes.remove(did);
+            self.names_bytes -= did.len();
+            self.ready.remove(did);
+        }
+        self.wake(did);
+    }
+
+    /// Whether an account's missing events are about to be read again.
+    pub(super) fn is_wanted(&self, did: &str) -> bool {
+        self.wanted.contains(did) || self.filling.contains(did)
+    }
+
+    /// An account was resolved. If it has no events in memory, it is time to read them again.
+    pub(super) fn want(&mut self, did: &str) {
+        if !self.is_wanted(did) && self.lanes.get(did).is_some_and(|lane| lane.events.is_empty()) {
+            self.wanted.insert(did.to_owned());
+        }
+    }
+
+    /// No more events of this account will be read again.
+    pub(super) fn close(&mut self, did: &str) {
+        let Some(lane) = self.lanes.get_mut(did) else { return };
+        lane.missing = None;
+        self.wanted.remove(did);
+        self.filling.remove(did);
+        self.moved_on(did);
+    }
+
+    /// The cursor from which to read again, if that is due. Makes room at the expense of accounts that are stuck.
+    pub(super) fn begin_filling(&mut self, budget: usize, is_stuck: impl Fn(&str) -> bool) -> Option<u64> {
+        let first = self.wanted.iter().filter_map(|did| self.lanes.get(did)?.missing).min()?;
+        if self.bytes > budget / 2 {
+            for (_, lane) in self.lanes.iter_mut().filter(|(did, _)| is_stuck(did)) {
+                lane.missing = lane.first();
+                self.bytes -= std::mem::take(&mut lane.events).iter().map(Event::bytes).sum::<usize>();
+            }
+        }
+        (self.bytes <= budget / 2).then(|| {
+            self.filling = std::mem::take(&mut self.wanted);
+            first.saturating_sub(1)
+        })
+    }
+
+    /// Keeps an event that was read again, if its account misses it.
+    pub(super) fn fill(&mut self, event: Event) {
+        let lane = self.lanes.get_mut(&event.did).filter(|_| self.filling.contains(&event.did));
+        let Some(lane) = lane.filter(|lane| lane.missing.is_some_and(|missing| missing <= event.seq)) else { return };
+        lane.missing = Some(event.seq + 1);
+        self.bytes += event.bytes();
+        self.ready.insert(event.did.clone());
+        lane.events.push_back(event);
+    }
+
+    /// The stream was read again up to `cursor`. Events after `last` have not been taken from the server's queue.
+    pub(super) fn end_filling(&mut self, cursor: u64, last: u64) {
+        for did in std::mem::take(&mut self.filling) {
+            let lane = self.lane(&did);
+            lane.missing = lane.missing.max(Some(cursor.saturating_add(1))).filter(|_| cursor < last);
+            self.moved_on(&did);
+        }
+    }
+
+    /// The server has gone back, and its whole stream will be read again.
+    pub(super) fn rewind(&mut self) {
+        for did in self.lanes.keys().cloned().collect::<Vec<_>>() {
+            self.events(&did).for_each(|event| event.position = 1);
+            self.close(&did);
+        }
+    }
+
+    pub(super) fn all(&self) -> Stored {
+        Stored { is_partial: false, firsts: self.lanes.iter().map(|(did, lane)| (did.clone(), lane.first())).collect() }
+    }
+
+    /// What has changed since the last call.
+    pub(super) fn changes(&mut self) -> Stored {
+        let Some(changed) = self.changed.replace(BTreeSet::new()) else { return self.all() };
+        let first = |did: &String| (did.clone(), self.lanes.get(did).and_then(Lane::first));
+        Stored { is_partial: true, firsts: changed.iter().map(first).collect() }
+    }
+
+    pub(super) fn restore(&mut self, Stored { is_partial, firsts }: Stored) {
+        if !is_partial {
+            *self = Held::default();
+        }
+        for (did, first) in firsts {
+            self.lane(&did).missing = first;
+            self.moved_on(&did);
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Requests about accounts: to the directory for key and server, and to a server for the status.
+//!
+//! Each account has one lookup at a time, so a late reply never replaces a newer one. It keeps its id when it is repeated, so a
+//! reply counts however long it takes.
+
+use super::event::{Resolved, Status};
+use super::{ADDRESS_BYTES_MAX, Intake, Owner};
+use crate::message::{Batch, Resolve};
+use crate::planted::Defect;
+use crate::stream::status::StatusRequest;
+use component::{Answer, Ctx, once};
+use contract::calls::Retry;
+use contract::{Duration, Time};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How long a lookup may delay the other accounts of its server.
+const HOLD_AFTER: Duration = Duration::from_millis(500);
+/// The longest wait between two attempts.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+/// After this time, the events that wait for a lookup are refused.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
+/// But only if so many attempts failed while other lookups succeeded: an outage of the directory loses nothing.
+const LONE_FAILURES: u32 = 10;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lookups {
+    identities: BTreeMap<String, Lookup>,
+    /// By server and account.
+    statuses: BTreeMap<(usize, String), Lookup>,
+    /// How many have begun.
+    pub(super) begun: u64,
+    /// When the directory last replied.
+    replied: Time,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Lookup {
+    /// How many began before it.
+    number: u64,
+    began: Time,
+    /// The last timeout.
+    failed: Option<Time>,
+    lone_failures: u32,
+    /// The servers whose events wait for it.
+    servers: BTreeSet<usize>,
+}
+
+impl Lookup {
+    /// Notes a timeout, and returns how to try again. `replied` is when another lookup last succeeded.
+    fn retry(&mut self, shortest: Duration, replied: Time, now: Time) -> Option<Retry> {
+        self.lone_failures += u32::from(self.failed.replace(now).is_some_and(|failed| failed < replied));
+        let age = now.since(self.began);
+        (age < GIVE_UP_AFTER || self.lone_failures < LONE_FAILURES).then(|| once((age / 4).min(WAIT_MAX).max(shortest)))
+    }
+}
+
+impl Lookups {
+    fn begin(&mut self, server: usize, now: Time) -> Lookup {
+        self.begun += 1;
+        Lookup { number: self.begun - 1, began: now, servers: [server].into(), ..Lookup::default() }
+    }
+
+    fn of(&self, server: usize, did: &str) -> impl Iterator<Item = &Lookup> {
+        let identity = self.identities.get(did).filter(|lookup| lookup.servers.contains(&server));
+        identity.into_iter().chain(self.statuses.get(&(server, did.to_owned())))
+    }
+
+    pub(super) fn is_open(&self, server: usize, did: &str) -> bool {
+        self.of(server, did).next().is_some()
+    }
+
+    pub(super) fn is_slow(&self, server: usize, did: &str) -> bool {
+        self.of(server, did).any(|lookup| lookup.failed.is_some())
+    }
+}
+
+impl Intake {
+    pub(super) fn resolve<S: Owner>(&mut self, server: usize, did: &str, ctx: &mut Ctx<'_, S>) {
+        if let Some(lookup) = self.lookups.identities.get_mut(did) {
+            lookup.servers.insert(server);
+            return;
+        }
+        let lookup = self.lookups.begin(server, ctx.now());
+        self.lookups.identities.insert(did.to_owned(), lookup);
+        ctx.ask(self.config.directory, Resolve { did: did.to_owned() }, once(HOLD_AFTER));
+    }
+
+    pub(super) fn take_identity<S: Owner>(&mut self, answer: Answer<Resolve>, ctx: &mut Ctx<'_, S>) {
+        let Answer { id, to, question, answer, .. } = answer;
+        let did = &*question.did;
+        let Some(mut lookup) = self.lookups.identities.remove(did) else { return };
+        self.due.extend(&lookup.servers);
+        if !self.load(did, ctx) {
+            return;
+        }
+        let resolved = if let Some(document) = answer {
+            self.lookups.replied = ctx.now();
+            let home = document.and_then(|document| question.home(&document));
+            let (key, server) = home.filter(|(_, server)| server.len() <= ADDRESS_BYTES_MAX).unwrap_or_default();
+            if !self.config.planted.has(Defect::P60) || self.identity(did).is_none() {
+                self.set_identity(did, (key.clone(), server.clone()));
+            }
+            Resolved::Home { key, server }
+        } else if let Some(retry) = lookup.retry(self.config.again.longest, self.lookups.replied, ctx.now()) {
+            self.lookups.identities.insert(did.to_owned(), lookup);
+            return ctx.ask_as(id, to, question, retry);
+        } else {
+            self.forget_identity(did);
+            lookup.number = u64::MAX;
+            Resolved::GivenUp
+        };
+        for server in lookup.servers {
+            let source = &mut self.sources[server];
+            let earlier = source.events(did).filter(|event| event.lookups <= lookup.number);
+            earlier.for_each(|event| event.resolved = Some(resolved.clone()));
+            let first = source.queue.iter().position(|event| event.did == did);
+            source.prepared = source.prepared.min(first.unwrap_or(usize::MAX));
+            if matches!(resolved, Resolved::GivenUp) {
+                source.lose(&format!("{did} cannot be resolved"), ctx);
+                source.held.close(did);
+            }
+            source.held.want(did);
+            source.held.wake(did);
+        }
+    }
+
+    pub(super) fn ask_status<S: Owner>(&mut self, server: usize, did: &str, ctx: &mut Ctx<'_, S>) {
+        let key = (server, did.to_owned());
+        if !self.lookups.statuses.contains_key(&key) {
+            let lookup = self.lookups.begin(server, ctx.now());
+            self.lookups.statuses.insert(key, lookup);
+            let request = StatusRequest { server: &self.sources[server].address, did }.request();
+            ctx.ask(self.gateway(server), request, once(HOLD_AFTER));
+        }
+    }
+
+    pub(super) fn take_status<S: Owner>(
+        &mut self,
+        id: u64,
+        request: StatusRequest<'_>,
+        reply: Option<Batch>,
+        ctx: &mut Ctx<'_, S>,
+    ) {
+        let Some(server) = self.find(request.server).map(|server| server as usize) else { return };
+        let Some((key, mut lookup)) = self.lookups.statuses.remove_entry(&(server, request.did.to_owned())) else {
+            return;
+        };
+        self.due.insert(server);
+        if reply.is_none() {
+            if let Some(retry) = lookup.retry(self.config.again.longest, ctx.now(), ctx.now()) {
+                self.lookups.statuses.insert(key, lookup);
+                return ctx.ask_as(id, self.gateway(server), request.request(), retry);
+            }
+            lookup.number = u64::MAX;
+        }
+        let event = reply.filter(|reply| request.is_active(reply)).and_then(|mut reply| reply.messages.pop());
+        let status = event.map_or(Status::Inactive, Status::Active);
+        let source = &mut self.sources[server];
+        let earlier = source.events(request.did).filter(|event| event.lookups <= lookup.number);
+        earlier.for_each(|event| event.status = Some(status.clone()));
+        source.held.wake(request.did);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// When a lookup that always times out is given up, within a day.
+    fn given_up(others_succeed: bool) -> Option<Duration> {
+        let (mut lookup, mut now) = (Lookup::default(), Time::ZERO);
+        while now.since(Time::ZERO) < 24 * GIVE_UP_AFTER {
+            match lookup.retry(HOLD_AFTER, if others_succeed { now } else { Time::ZERO }, now) {
+                Some(retry) => now = now + retry.deadline.unwrap(),
+                None => return Some(now.since(Time::ZERO)),
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn a_lookup_is_given_up_only_while_the_directory_works() {
+        assert!((GIVE_UP_AFTER..=GIVE_UP_AFTER + WAIT_MAX).contains(&given_up(true).unwrap()));
+        assert_eq!(given_up(false), None);
+    }
+}

@@ -1,0 +1,65 @@
+//! Where the intake resumes a server's stream after a restart.
+
+use super::Intake;
+use super::held::Stored;
+use serde::{Deserialize, Serialize};
+
+/// How far a server's stream is processed. It has a few bytes, and at most 200 KiB while accounts are held.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    seq: u64,
+    latest: i64,
+    rewound: Rewound,
+    held: Stored,
+}
+
+/// How far a server had got before it went back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Rewound {
+    pub(super) seq: u64,
+    pub(super) time: i64,
+}
+
+impl Intake {
+    /// How far a server is processed. Store it only when all arrivals are durable.
+    pub fn progress(&self, server: u32) -> Progress {
+        self.progress_with(server, self.sources[server as usize].held.all())
+    }
+
+    /// The progress since the last call. Store it atomically with the last arrival.
+    pub fn advance(&mut self, server: u32) -> Progress {
+        let held = self.sources[server as usize].held.changes();
+        self.progress_with(server, held)
+    }
+
+    fn progress_with(&self, server: u32, held: Stored) -> Progress {
+        let source = &self.sources[server as usize];
+        Progress { seq: source.seq, latest: source.latest, rewound: source.rewound, held }
+    }
+
+    /// Applies what was stored, in the same order, before the server is opened.
+    pub fn resume(&mut self, address: &str, Progress { seq, latest, rewound, held }: Progress) {
+        let server = self.number(address) as usize;
+        let source = &mut self.sources[server];
+        (source.seq, source.cursor, source.latest, source.rewound) = (seq, seq, latest, rewound);
+        source.held.restore(held);
+    }
+
+    /// The event of a server up to which all are processed.
+    pub fn seq(&self, server: u32) -> u64 {
+        let source = &self.sources[server as usize];
+        source.held.first().map_or(source.seq, |first| first.saturating_sub(1).min(source.seq))
+    }
+
+    /// The same for one account. It is 0 while the account is held, or the server is silent and so may have gone back.
+    pub fn dealt(&self, server: u32, did: &str) -> u64 {
+        let source = &self.sources[server as usize];
+        if source.has_replied && !source.held.has(did) { source.seq } else { 0 }
+    }
+
+    /// Lets accounts overtake one whose lookup is slow. The owner must then store [`Self::advance`] with each arrival.
+    #[must_use]
+    pub fn overtaking(self) -> Intake {
+        Intake { tracks_progress: true, ..self }
+    }
+}

@@ -1,0 +1,253 @@
+//! Decides about an event once all earlier ones of its account are decided.
+
+use super::event::{Check, Event, Kind, Resolved, Status};
+use super::signed::Signed;
+use super::{Arrival, Checking, FUTURE_MICROSECONDS, Head, Intake, New, Owner, What};
+use crate::fact::{Fact, id};
+use crate::message::{Verified, Verify};
+use crate::planted::Defect;
+use crate::wire::Frame;
+use crate::wire::frame::IdentityEvent;
+use component::Ctx;
+use contract::mark;
+
+pub(super) enum Next {
+    Pass(What),
+    Drop,
+    /// This is passed on first, and the event is examined again.
+    Insert(Box<Arrival>),
+    /// It waits for the directory or for its server.
+    Lookup,
+    /// It waits for a worker.
+    Check,
+}
+
+/// What the directory says about the account of an event.
+enum Home {
+    /// It is on this server, and signs with this key.
+    Here(String),
+    Elsewhere,
+    /// It does not exist, or the lookup was given up.
+    Nowhere,
+    Asked,
+}
+
+impl Intake {
+    pub(super) fn decide<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Next {
+        match event.kind.clone() {
+            Kind::Other => Next::Drop,
+            _ if !self.load(&event.did, ctx) => Next::Check,
+            Kind::Signed(signed) => self.examine(server, event, &signed, ctx),
+            Kind::Identity if event.is_replayed => {
+                // The server's clock may be wrong, and the event new.
+                self.forget_identity(&event.did);
+                Next::Drop
+            }
+            Kind::Identity if event.resolved.is_none() => {
+                self.resolve(server, &event.did, ctx);
+                Next::Lookup
+            }
+            Kind::Identity => {
+                // Any server may hint at a change, but only the account's own may name the handle.
+                if !matches!(self.home(server, event, ctx), Home::Here(_))
+                    && let Ok(Frame::Identity(hint)) = Frame::decode(&event.message)
+                {
+                    event.message = Frame::Identity(IdentityEvent { handle: None, ..hint }).encode().into();
+                }
+                Next::Pass(What::Identity)
+            }
+            Kind::Account(_) if event.is_replayed => Next::Drop,
+            Kind::Account(off) => match self.home(server, event, ctx) {
+                Home::Asked => Next::Lookup,
+                Home::Nowhere if off.is_none() || !self.has_account(server as u32, &event.did) => Next::Drop,
+                // An account may be removed from the directory before its last server announces the deletion.
+                Home::Here(_) | Home::Nowhere => {
+                    self.switch(server as u32, &event.did, off.as_deref());
+                    Next::Pass(What::Account(off))
+                }
+                Home::Elsewhere => {
+                    self.switch(server as u32, &event.did, off.as_deref());
+                    Next::Drop
+                }
+            },
+        }
+    }
+
+    fn examine<S: Owner>(&mut self, server: usize, event: &mut Event, signed: &Signed, ctx: &mut Ctx<'_, S>) -> Next {
+        let (last, is_off) = (self.head(&event.did), self.is_off(server as u32, &event.did));
+        if signed.is_sync && last.is_some_and(|last| (signed.commit, signed.rev) == (last.commit, last.rev)) {
+            if event.is_replayed || is_off {
+                return Next::Drop;
+            }
+            // It was verified when it was passed on.
+            return match self.home(server, event, ctx) {
+                Home::Here(_) => Next::Pass(What::Restated),
+                Home::Asked => Next::Lookup,
+                Home::Elsewhere | Home::Nowhere => Next::Drop,
+            };
+        }
+        // The filter only saves checks. The exact comparison is repeated after one.
+        let may_be_known = self.guard.as_ref().is_none_or(|guard| guard.may_know(&event.did, signed.rev));
+        let is_known = last.is_some_and(|last| signed.rev <= last.rev);
+        if may_be_known && (is_known || self.config.planted.has(Defect::P52)) {
+            return self.refuse(server, event, signed, "known", ctx);
+        }
+        if signed.rev.microseconds() > u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS {
+            return self.refuse(server, event, signed, "future", ctx);
+        }
+        let key = match self.home(server, event, ctx) {
+            Home::Here(key) => key,
+            Home::Asked => return Next::Lookup,
+            Home::Elsewhere | Home::Nowhere => return self.refuse(server, event, signed, "server", ctx),
+        };
+        match self.check(server, event, &key, ctx) {
+            None => Next::Check,
+            Some(Verified::Valid(_)) if is_known => self.refuse(server, event, signed, "known", ctx),
+            Some(Verified::Valid(_)) if is_off => self.reactivate(server, event, signed, ctx),
+            Some(Verified::Valid(_)) if self.config.planted.has(Defect::P53) && self.knows_records(event) => {
+                self.refuse(server, event, signed, "known", ctx)
+            }
+            Some(Verified::Valid(data)) => {
+                if signed.has_since && signed.prev != last.map(|head| head.data) {
+                    // Something was refused or never came. The stream goes on from here.
+                    ctx.mark(mark!("intake.gap"));
+                }
+                Next::Pass(What::Commit(New { head: Head { rev: signed.rev, commit: signed.commit, data }, key }))
+            }
+            Some(Verified::OtherKey) if event.resolved.is_none() => {
+                self.resolve(server, &event.did, ctx);
+                Next::Lookup
+            }
+            Some(Verified::OtherKey) => self.refuse(server, event, signed, "signature", ctx),
+            Some(Verified::Invalid(why)) => self.refuse(server, event, signed, &why, ctx),
+        }
+    }
+
+    /// An inactive account has written. The event that reactivated it may have been lost, so its server is asked.
+    fn reactivate<S: Owner>(
+        &mut self,
+        server: usize,
+        event: &mut Event,
+        signed: &Signed,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Next {
+        match event.status.take() {
+            _ if event.is_replayed => Next::Drop,
+            None => {
+                self.ask_status(server, &event.did, ctx);
+                Next::Lookup
+            }
+            Some(Status::Inactive) => self.refuse(server, event, signed, "inactive", ctx),
+            Some(Status::Active(message)) => {
+                ctx.mark(mark!("intake.reactivated", did = event.did.clone()));
+                self.switch(server as u32, &event.did, None);
+                let (server, did) = ((server as u32, event.seq - 1), event.did.clone());
+                Next::Insert(Box::new(Arrival { server, did, what: What::Account(None), message }))
+            }
+        }
+    }
+
+    /// Starts the lookup or the check that a queued event will need.
+    pub(super) fn prepare<S: Owner>(&mut self, server: usize, index: usize, ctx: &mut Ctx<'_, S>) {
+        let source = &self.sources[server];
+        let event = &source.queue[index];
+        let is_needless = event.check.is_some() || event.is_replayed || matches!(event.kind, Kind::Other);
+        if is_needless || source.held.has(&event.did) || self.lookups.is_open(server, &event.did) {
+            return;
+        }
+        let mut event = event.clone();
+        if !self.load(&event.did, ctx) {
+            return;
+        }
+        match &event.kind {
+            Kind::Signed(signed) if self.head(&event.did).is_some_and(|last| signed.rev <= last.rev) => {}
+            Kind::Signed(_) => {
+                if let Home::Here(key) = self.home(server, &event, ctx) {
+                    self.check(server, &mut event, &key, ctx);
+                    self.sources[server].queue[index] = event;
+                }
+            }
+            Kind::Identity => {
+                // Earlier commits may still need the old key.
+                let is_first = self.sources[server].queue.range(..index).all(|earlier| earlier.did != event.did);
+                if is_first && event.resolved.is_none() {
+                    self.resolve(server, &event.did, ctx);
+                }
+            }
+            Kind::Account(_) | Kind::Other => _ = self.home(server, &event, ctx),
+        }
+    }
+
+    /// Whether an account is on the server that speaks for it. What is known may be out of date, so the directory is asked
+    /// again before the answer is no.
+    fn home<S: Owner>(&mut self, server: usize, event: &Event, ctx: &mut Ctx<'_, S>) -> Home {
+        let (key, home) = match (self.identity(&event.did), &event.resolved) {
+            (Some((key, server)), _) | (None, Some(Resolved::Home { key, server })) => (&**key, &**server),
+            _ => ("", ""),
+        };
+        if !key.is_empty() && home == self.sources[server].address {
+            Home::Here(key.to_owned())
+        } else if event.resolved.is_none() {
+            self.resolve(server, &event.did, ctx);
+            Home::Asked
+        } else if home.is_empty() {
+            Home::Nowhere
+        } else {
+            Home::Elsewhere
+        }
+    }
+
+    /// A worker's verdict under this key. Requests it if necessary.
+    fn check<S: Owner>(
+        &mut self,
+        server: usize,
+        event: &mut Event,
+        key: &str,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Option<Verified> {
+        let earlier = event.check.as_ref().filter(|check| check.key == key);
+        let may_be_miss = |check: &&Check| check.is_cached && check.verdict == Some(Verified::OtherKey);
+        if let Some(check) = earlier.filter(|check| !may_be_miss(check)) {
+            return check.verdict.clone();
+        }
+        let is_direct = earlier.is_some() || event.resolved.is_some();
+        let sent = if is_direct { key.to_owned() } else { self.worker_key(&event.did, key) };
+        let is_cached = sent != key;
+        let worker = self.config.workers[self.turn % self.config.workers.len()];
+        self.turn += 1;
+        let retry = self.backoff.retry(self.config.again, ctx.now());
+        let id = ctx.ask(worker, Verify { key: sent, message: event.message.clone() }, retry);
+        self.checking.insert(id, Checking { server, did: event.did.clone() });
+        event.check = Some(Check { id, key: key.to_owned(), is_cached, verdict: None });
+        None
+    }
+
+    /// States that an event is refused: at once, unless the reason may be an event that is not yet durable.
+    fn refuse<S: Owner>(
+        &mut self,
+        server: usize,
+        event: &Event,
+        signed: &Signed,
+        why: &str,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Next {
+        let source = &mut self.sources[server];
+        let (by, server, did) = (self.owner.to_owned(), source.address.clone(), event.did.clone());
+        let (rev, commit) = (signed.rev.to_string(), id(&signed.commit));
+        let fact = Fact::Refused { by, server, did, rev, commit, why: why.to_owned() };
+        if why == "known" {
+            self.refused.push(fact);
+        } else {
+            source.refused += 1;
+            ctx.state(fact);
+        }
+        Next::Drop
+    }
+
+    /// Whether the records of a commit came before, in any account. Notes them.
+    fn knows_records(&mut self, event: &Event) -> bool {
+        let Ok(Frame::Commit(event)) = Frame::decode(&event.message) else { return false };
+        let mut records = event.ops.iter().filter_map(|op| op.cid).peekable();
+        records.peek().is_some() && records.all(|record| !self.records.insert(record))
+    }
+}

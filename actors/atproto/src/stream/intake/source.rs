@@ -1,0 +1,219 @@
+//! Reads a server's stream into a bounded queue.
+
+use super::event::{Event, Kind};
+use super::held::Held;
+use super::progress::Rewound;
+use super::{FUTURE_MICROSECONDS, Intake, Owner};
+use crate::message::{Batch, Subscribe};
+use crate::server::process;
+use crate::stream::limits::Limits;
+use crate::stream::parts::{Joiner, SKIPPED};
+use crate::wire::Frame;
+use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
+use component::{Answer, Ctx, Service, To, once};
+use contract::{Blob, Time, mark};
+use std::collections::VecDeque;
+
+/// An event must still be a valid frame with the relay's number, and with the fields that its server has left out.
+const MESSAGE_BYTES: usize = FRAME_BYTES_MAX - 64;
+/// Queued events of a server at which no more are requested.
+const QUEUE: usize = 256;
+/// The size of a server's queue, and of its held events, in messages of the largest size.
+const SERVER_MESSAGES: usize = 4;
+/// The same for all servers together. Beyond it, each has only one batch.
+const ALL_MESSAGES: usize = 64;
+
+/// A server that is followed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Source {
+    pub(super) address: String,
+    pub(super) connection: Option<u64>,
+    /// Events that were invalid.
+    pub(super) refused: u64,
+    /// Whether the last request timed out.
+    pub(super) is_silent: bool,
+    /// Whether the last request got a reply.
+    pub(super) has_replied: bool,
+    pub(super) is_asking: bool,
+    /// The last event that was processed or is held.
+    pub(super) seq: u64,
+    /// The latest date up to there.
+    pub(super) latest: i64,
+    /// The last event that was queued.
+    pub(super) queued: u64,
+    /// Where the next request begins.
+    pub(super) cursor: u64,
+    /// Replaces `cursor` while events of held accounts are read again.
+    pub(super) reread: Option<u64>,
+    pub(super) rewound: Rewound,
+    pub(super) joiner: Joiner,
+    pub(super) queue: VecDeque<Event>,
+    pub(super) queue_bytes: usize,
+    /// For so many queued events, lookups and checks were started.
+    pub(super) prepared: usize,
+    pub(super) held: Held,
+    /// Its share of the intake's `bytes`.
+    pub(super) counted: usize,
+    pub(super) limits: Limits,
+    pub(super) paused_until: Time,
+}
+
+impl Intake {
+    pub(super) fn gateway(&self, server: usize) -> To<Subscribe> {
+        self.config.servers[process(&self.sources[server].address, self.config.servers.len())]
+    }
+
+    /// Bytes that a server may queue, and also hold.
+    pub(super) fn budget(&self, message_bytes: usize) -> usize {
+        if self.bytes < ALL_MESSAGES * message_bytes { SERVER_MESSAGES * message_bytes } else { 0 }
+    }
+
+    pub(super) fn ask<S: Service>(&mut self, server: usize, ctx: &mut Ctx<'_, S>)
+    where
+        S::Heard: From<Answer<Subscribe>>,
+    {
+        let source = &mut self.sources[server];
+        let Some(connection) = source.connection else { return };
+        source.is_asking = true;
+        let cursor = Some(source.joiner.cursor(source.reread.unwrap_or(source.cursor)));
+        let question = Subscribe { server: source.address.clone(), connection, cursor };
+        ctx.ask(self.gateway(server), question, once(self.config.patience));
+    }
+
+    /// Requests more events if there is room for them.
+    pub(super) fn read_on<S: Owner>(&mut self, server: usize, ctx: &mut Ctx<'_, S>) {
+        let budget = self.budget(ctx.message_bytes_max());
+        let source = &mut self.sources[server];
+        let bytes = source.queue_bytes + source.held.bytes;
+        self.bytes = self.bytes + bytes - std::mem::replace(&mut source.counted, bytes);
+        if source.queue.is_empty() {
+            // Most servers are idle most of the time.
+            source.queue = VecDeque::new();
+        }
+        if source.is_asking || source.connection.is_none() {
+            return;
+        }
+        let has_room = source.queue.is_empty() || source.queue.len() < QUEUE && source.queue_bytes < budget;
+        // Only a request at the end of the stream reveals that the server has gone back, so one comes first.
+        if source.reread.is_none() && (source.has_replied && !source.joiner.is_joining() || !has_room) {
+            let is_stuck = |did: &str| self.lookups.is_open(server, did);
+            source.reread = source.held.begin_filling(SERVER_MESSAGES * ctx.message_bytes_max(), is_stuck);
+            if let Some(cursor) = source.reread {
+                ctx.mark(mark!("intake.reread", server = server as u64, cursor = cursor));
+                source.connection = Some(ctx.random());
+            }
+        }
+        if has_room || source.reread.is_some() {
+            self.ask(server, ctx);
+        }
+    }
+
+    /// Takes in a server's reply; `None` is a timeout.
+    pub(super) fn receive<S: Owner>(&mut self, server: usize, reply: Option<Batch>, ctx: &mut Ctx<'_, S>) {
+        let source = &mut self.sources[server];
+        (source.is_asking, source.is_silent, source.has_replied) = (false, reply.is_none(), reply.is_some());
+        let Some(batch) = reply else {
+            ctx.mark(mark!("intake.silent", server = server as u64));
+            source.connection = Some(ctx.random());
+            return source.end_reread();
+        };
+        let Batch { messages, cursor } = source.joiner.join(batch);
+        *source.reread.as_mut().unwrap_or(&mut source.cursor) = cursor;
+        for message in &messages {
+            match if message.len() > MESSAGE_BYTES { Err(FrameError::Length) } else { Frame::decode(message) } {
+                Ok(Frame::Error(error)) => return source.fail(error.error, ctx),
+                Ok(frame) => source.admit(&frame, message, self.lookups.begun, ctx),
+                // The batch says where the stream goes on, so one broken message does not end it.
+                Err(error) => {
+                    source.skip(&error.to_string(), ctx);
+                    source.admit(&Frame::Unknown(&[]), message, 0, ctx);
+                }
+            }
+        }
+        let is_idle = messages.is_empty() && !source.joiner.is_joining();
+        if cursor >= source.seq || is_idle || source.held.bytes >= SERVER_MESSAGES * ctx.message_bytes_max() {
+            source.end_reread();
+        }
+    }
+}
+
+impl Source {
+    fn admit<S: Service>(&mut self, frame: &Frame<'_>, message: &Blob, lookups: u64, ctx: &mut Ctx<'_, S>) {
+        if let Frame::Info(notice) = frame {
+            ctx.mark(mark!("intake.notice", name = notice.name.to_owned()));
+            if notice.name == "OutdatedCursor" {
+                self.lose(notice.name, ctx);
+            } else if notice.name == SKIPPED {
+                self.skip(notice.message.unwrap_or_default(), ctx);
+            }
+        }
+        let mut event = Event::new(frame, message, lookups);
+        // A server that went back uses numbers again, so the number alone does not identify an event.
+        event.is_replayed = event.seq <= self.rewound.seq && event.time <= self.rewound.time;
+        if self.reread.is_some() {
+            if event.seq <= self.seq {
+                self.held.fill(event);
+            }
+        } else if event.seq > 0 && event.seq <= self.queued.max(self.seq) {
+            ctx.mark(mark!("intake.repeated"));
+        } else {
+            if event.seq > 0 && matches!(event.kind, Kind::Other) {
+                self.skip("a name or a revision is invalid", ctx);
+            }
+            self.queued = self.queued.max(event.seq);
+            self.queue_bytes += event.bytes();
+            self.queue.push_back(event);
+        }
+    }
+
+    fn skip<S: Service>(&mut self, why: &str, ctx: &mut Ctx<'_, S>) {
+        self.refused += 1;
+        ctx.mark(mark!("intake.broken", why = why.to_owned()));
+        // Operators see this one, so a flood of invalid events must not repeat it.
+        if self.refused.is_power_of_two() {
+            ctx.mark(mark!("intake.decoding_failed", server = self.address.clone(), why = why.to_owned()));
+        }
+    }
+
+    pub(super) fn lose<S: Service>(&self, why: &str, ctx: &mut Ctx<'_, S>) {
+        ctx.mark(mark!("intake.events_lost", server = self.address.clone(), why = why.to_owned()));
+    }
+
+    fn end_reread(&mut self) {
+        if let Some(cursor) = self.reread.take() {
+            self.held.end_filling(cursor, self.seq);
+            self.has_replied &= cursor >= self.seq;
+        }
+    }
+
+    /// After an error, a new connection resumes at the same cursor. A server that has lost its numbers is read from its
+    /// beginning; if it refuses that too, it is left alone until somebody names it again.
+    fn fail<S: Service>(&mut self, error: &str, ctx: &mut Ctx<'_, S>) {
+        ctx.mark(mark!("intake.error", error = error.to_owned()));
+        self.end_reread();
+        let has_gone_back = error == "FutureCursor";
+        self.connection = (!has_gone_back || self.cursor > 0).then(|| ctx.random());
+        if has_gone_back && self.cursor > 0 {
+            self.lose(error, ctx);
+            // Logs of 0.1.0 have no dates.
+            let time = if self.latest > 0 { self.latest } else { ctx.wall().0 / 1_000 };
+            self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), time };
+            (self.seq, self.queued, self.cursor, self.queue_bytes, self.prepared) = (0, 0, 0, 0, 0);
+            self.queue.clear();
+            self.held.rewind();
+        }
+    }
+
+    /// The first event of the queue is processed or held.
+    pub(super) fn pass_over(&mut self, event: &Event, wall_microseconds: i64) {
+        self.queue_bytes -= event.bytes();
+        self.prepared = self.prepared.saturating_sub(1);
+        self.seq = self.seq.max(event.seq);
+        self.latest = self.latest.max(event.time.min(wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS)));
+    }
+
+    /// The waiting events of an account.
+    pub(super) fn events<'a>(&'a mut self, did: &'a str) -> impl Iterator<Item = &'a mut Event> {
+        self.held.events(did).chain(self.queue.iter_mut().filter(move |event| event.did == did))
+    }
+}

@@ -1,0 +1,137 @@
+//! The rows of the store. A key is a tag, followed by a DID or a server's address.
+
+use super::{Row, Store, keys};
+use crate::message::Repo;
+use crate::stream::intake::{ADDRESS_BYTES_MAX, Head, Progress};
+use contract::{Disk, Halt, Wall, codec};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// A key is trusted for one to two of these, in case its `#identity` event never arrives.
+pub const DAY_NANOS: i64 = 86_400_000_000_000;
+/// Servers whose status is kept for one account.
+const INACTIVE_MAX: usize = 16;
+/// Characters of a status that are kept.
+const STATUS_MAX: usize = 64;
+
+pub trait Record: Serialize + DeserializeOwned {
+    const TAG: u8;
+
+    fn key(name: &str) -> Vec<u8> {
+        [&[Self::TAG], name.as_bytes()].concat()
+    }
+
+    fn row(&self, name: &str) -> Row {
+        let value = codec::encode(self).unwrap_or_else(|error| unreachable!("records are bounded: {error}"));
+        Row { key: Self::key(name), value }
+    }
+
+    fn decode(value: &[u8]) -> Result<Self, Halt> {
+        codec::decode(value).map_err(|error| Halt::new(format!("another version wrote accounts.run-*: {error}")))
+    }
+
+    fn get(name: &str, store: &Store, disk: &mut Disk<'_>) -> Result<Option<Self>, Halt> {
+        store.get(&Self::key(name), disk)?.map(|value| Self::decode(&value)).transpose()
+    }
+
+    /// Visits the last checkpoint's records from a name on, while `each` returns true.
+    fn scan(
+        from: &str,
+        store: &Store,
+        disk: &mut Disk<'_>,
+        mut each: impl FnMut(String, Self) -> bool,
+    ) -> Result<(), Halt> {
+        store.scan(&Self::key(from), disk, |row| match row.key.strip_prefix(&[Self::TAG]) {
+            Some(name) => Ok(each(String::from_utf8_lossy(name).into_owned(), Self::decode(&row.value)?)),
+            None => Ok(false),
+        })
+    }
+}
+
+/// What follows from an account's events.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Account {
+    pub head: Option<Head>,
+    /// The server from which its last event was passed on.
+    pub server: Option<String>,
+    /// Whether it counts towards that server's accounts.
+    pub is_counted: bool,
+    pub inactive: Vec<Inactive>,
+}
+
+/// A server says that the account is inactive there.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Inactive {
+    pub server: String,
+    pub status: String,
+}
+
+impl Account {
+    /// Why it is inactive on a server.
+    pub fn status(&self, server: &str) -> Option<&str> {
+        self.inactive.iter().find(|it| it.server == server).map(|it| &*it.status)
+    }
+
+    pub fn set_status(&mut self, server: &str, status: Option<&str>) {
+        self.inactive.retain(|it| it.server != server);
+        let Some(status) = status else { return };
+        if self.inactive.len() >= INACTIVE_MAX {
+            // Other servers must not displace what its own has said.
+            self.inactive.remove(usize::from(self.server.as_ref() == Some(&self.inactive[0].server)));
+        }
+        self.inactive.push(Inactive { server: server.to_owned(), status: status.chars().take(STATUS_MAX).collect() });
+    }
+
+    /// `None` if none of its events was passed on.
+    pub fn repo(&self, did: &str) -> Option<Repo> {
+        let server = self.server.clone()?;
+        let (head, status) = (self.head.map(|head| (head.rev, head.commit)), self.status(&server).map(str::to_owned));
+        Some(Repo { did: did.to_owned(), server, head, status })
+    }
+}
+
+impl Record for Account {
+    const TAG: u8 = b'a';
+}
+
+/// Which key the cache may supply for an account.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Trust {
+    /// `None` revokes whatever the cache holds.
+    pub home: Option<Home>,
+    pub expires: i64,
+    /// Whether it came from an export, which may be older than what the node has seen.
+    pub is_imported: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Home {
+    pub fingerprint: u64,
+    pub server: String,
+}
+
+impl Trust {
+    /// Trusts a key and a server, or nothing.
+    pub fn new(identity: Option<&(String, String)>, now: Wall) -> Trust {
+        let identity = identity.filter(|(key, server)| !key.is_empty() && server.len() <= ADDRESS_BYTES_MAX);
+        let home = identity.map(|(key, server)| Home { fingerprint: keys::fingerprint(key), server: server.clone() });
+        // Keys that were learned together must not expire together.
+        let spread = home.as_ref().map_or(0, |home| (home.fingerprint % DAY_NANOS as u64) as i64);
+        Trust { home, expires: now.0.saturating_add(DAY_NANOS + spread), is_imported: false }
+    }
+}
+
+impl Record for Trust {
+    const TAG: u8 = b'k';
+}
+
+/// How far a server has been read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Server {
+    pub progress: Progress,
+    pub accounts: u64,
+}
+
+impl Record for Server {
+    const TAG: u8 = b's';
+}

@@ -1,0 +1,70 @@
+//! Reports what a relay says about accounts, for the oracle `accounts`.
+
+use crate::judges::accounts::{Fact, Notice};
+use crate::message::{Repos, Subscribe};
+use crate::stream::parts::Joiner;
+use crate::wire::Frame;
+use component::{Answer, Ctx, Service, To, once};
+use contract::{Duration, Halt};
+use std::sync::Arc;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+component::config! {
+    pub(crate) struct Config {
+        stream: To<Subscribe> = at("relay", "relay"),
+        repos: To<Repos> = at("relay", "relay"),
+    }
+}
+
+component::hears! {
+    pub(crate) enum Heard { Batch(Answer<Subscribe>), Repos(Answer<Repos>) }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Watcher {
+    config: Arc<Config>,
+    cursor: u64,
+    joiner: Joiner,
+}
+
+impl Service for Watcher {
+    type Config = Config;
+    type Heard = Heard;
+    type Timer = ();
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let watcher = Watcher { config: Arc::clone(config), cursor: 0, joiner: Joiner::default() };
+        watcher.subscribe(ctx);
+        Ok(watcher)
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Batch(Answer { answer, .. }) => {
+                if let Some(batch) = answer.map(|batch| self.joiner.join(batch)) {
+                    self.cursor = batch.cursor;
+                    let frames = batch.messages.iter().filter_map(|message| Frame::decode(message).ok());
+                    for Notice { seq, did, what } in frames.filter_map(|frame| Notice::of(&frame)) {
+                        ctx.ask(self.config.repos, Repos { from: did.clone(), count: 1 }, once(TIMEOUT));
+                        ctx.state(Fact::Heard { seq, did, what });
+                    }
+                }
+                self.subscribe(ctx);
+            }
+            Heard::Repos(Answer { answer, .. }) => {
+                for repo in answer.into_iter().flatten() {
+                    ctx.state(Fact::Listed { did: repo.did, server: repo.server });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Watcher {
+    fn subscribe(&self, ctx: &mut Ctx<'_, Self>) {
+        let (connection, cursor) = (ctx.random(), Some(self.joiner.cursor(self.cursor)));
+        ctx.ask(self.config.stream, Subscribe { server: String::new(), connection, cursor }, once(TIMEOUT));
+    }
+}
