@@ -40,9 +40,13 @@ credentials tools.container.network_policy.domain_secrets {"value":"$"}
 credentials mcp_servers {"authorization_token":"$"}"#;
 
 fn under(rules: &str, payload: impl AsRef<[u8]>) -> Examined {
+    named(Naming::unkeyed(None), rules, payload)
+}
+
+fn named(naming: Naming, rules: &str, payload: impl AsRef<[u8]>) -> Examined {
     let policy = Policy::read(&format!("version = 1\n[destinations.up]\nurl = 'http://up.test'\n{rules}")).unwrap();
     let request = Request { destination: "up", payload: payload.as_ref(), ..Request::default() };
-    examine(&policy, &request, Naming::unkeyed(None), Default::default())
+    examine(&policy, &request, naming, Default::default())
 }
 
 fn left(payload: &str) -> String {
@@ -176,7 +180,7 @@ proptest! {
         let binary = [&[0], &noise[..]].concat();
         for payload in [json.as_bytes(), &form(&json, json.as_bytes()), &form(&json, &binary), &binary] {
             for payload in [payload, &payload[..cut.index(payload.len())]] {
-                assert_eq!(under(CONTRACTED, payload).prepared.payload, payload);
+                assert_eq!(named(Naming::new(&[7; 32], None, "up", "ci"), CONTRACTED, payload).prepared.payload, payload);
             }
         }
     }
