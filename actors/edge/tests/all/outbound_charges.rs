@@ -157,6 +157,12 @@ fn usage_is_found_at_the_end_of_a_reply_that_is_too_long_to_keep() {
 }
 
 #[test]
+fn odd_fields_do_not_hide_the_usage() {
+    let body = r#"{"message":"ok","result":[{}],"choices":3,"usage":{"input_tokens":7}}"#;
+    assert_eq!(receipt("other", PLAIN, body).cost.unwrap().tokens, 7);
+}
+
+#[test]
 fn a_stream_that_ends_in_an_error_keeps_its_reservation() {
     let start = json!({ "type": "message_start", "message": { "usage": { "input_tokens": 9, "output_tokens": 1 } } });
     assert_eq!(receipt("messages", PLAIN, &stream(&[start, json!({ "type": "error" })])).cost, None);

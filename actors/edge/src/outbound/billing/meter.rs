@@ -8,6 +8,7 @@ use crate::outbound::evidence::{Details, Job};
 use crate::outbound::message::{Outcome, Receipt};
 use crate::outbound::short;
 use memchr::{memchr, memmem};
+use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::mem::take;
 
@@ -124,11 +125,10 @@ impl Meter {
         // Clients hang up at the last event, before the end of the stream reaches us.
         self.is_complete |= json == b"[DONE]";
         let needs_id = self.quote.starts_job && self.started.is_none();
-        let is_relevant =
-            !self.has_lines || needs_id || contains(json, "\"usage\"") || contains(json, "\"message_stop\"");
+        let is_relevant = !self.has_lines || needs_id || has_usage(json) || contains(json, "\"message_stop\"");
         let reported = match take(&mut self.is_truncated) {
             true => last_usage(json),
-            false => is_relevant.then(|| serde_json::from_slice(json).ok()).flatten(),
+            false => is_relevant.then(|| Reported::read(json)).flatten(),
         };
         let is_only_usage =
             reported.as_ref().is_some_and(|it| it.usage.is_object() && it.choices.as_ref().is_none_or(Vec::is_empty));
@@ -145,9 +145,8 @@ impl Meter {
         }
     }
 
-    fn note(&mut self, mut event: Reported) {
-        let (kind, Quote { endpoint, tariff, model, .. }) = (event.r#type.take(), &self.quote);
-        let mut reported = event.innermost();
+    fn note(&mut self, mut reported: Reported) {
+        let (kind, Quote { endpoint, tariff, model, .. }) = (reported.r#type.take(), &self.quote);
         if matches!(endpoint, Endpoint::BatchResults(_)) {
             self.charge = self.charge.map(|sum| sum.plus(reported.charge(tariff, None, true).unwrap_or_default()));
             return;
@@ -174,10 +173,16 @@ impl Meter {
     }
 }
 
+/// Every event of a chat stream has this field, but only the last one needs parsing.
+fn has_usage(json: &[u8]) -> bool {
+    memmem::find_iter(json, b"\"usage\"").any(|at| !json[at..].starts_with(b"\"usage\":null"))
+}
+
 /// The usage at the end of a JSON text whose beginning is lost.
 fn last_usage(tail: &[u8]) -> Option<Reported> {
     let fields = [b"{", &tail[memmem::rfind(tail, b"\"usage\"")?..]].concat();
-    serde_json::Deserializer::from_slice(&fields).into_iter().next()?.ok()
+    let object: &RawValue = serde_json::Deserializer::from_slice(&fields).into_iter().next()?.ok()?;
+    Reported::read(object.get().as_bytes())
 }
 
 /// Points the addresses in a batch's status at the gateway.

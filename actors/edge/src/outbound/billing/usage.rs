@@ -1,19 +1,23 @@
 //! The vendors' usage fields.
 
+use super::fields::Lazy;
 use super::tariff::{Charge, Counts, Tariff};
-use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// The statuses of a job whose usage is not final.
 const PENDING: &str = "queued pending validating validating_files in_progress running rescheduling paused \
     requires_action finalizing cancelling";
+/// Longer fields are ignored, because a parsed value takes many times its length in memory.
+const FIELD_BYTES: usize = 1 << 20;
+/// A line of batch results wraps a result, which wraps a message.
+const WRAPPERS: usize = 2;
 /// The entry of `prices` for the image tool of the Responses API, whose usage names no model.
 const IMAGE_TOOL: &str = "gpt-image";
 
 /// What a reply or an event says about its cost. The types are loose, so that one odd field hides no other.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Default)]
 pub(super) struct Reported {
     pub id: Value,
     pub r#type: Value,
@@ -30,8 +34,6 @@ pub(super) struct Reported {
     per_model_usage: Value,
     trained_tokens: Value,
     pub duration: Value,
-    #[serde(alias = "response", alias = "result")]
-    message: Option<Box<Reported>>,
 }
 
 pub(super) fn text(value: &Value) -> &str {
@@ -39,12 +41,40 @@ pub(super) fn text(value: &Value) -> &str {
 }
 
 impl Reported {
-    /// The object that an event or a line of batch results wraps.
-    pub fn innermost(mut self) -> Reported {
-        match self.message.take() {
-            Some(inner) if self.usage.is_null() => inner.innermost(),
-            _ => self,
+    /// Reads an object. Of an event that wraps one, only the type is kept.
+    pub fn read(json: &[u8]) -> Option<Reported> {
+        let parse =
+            |field: Option<&Lazy<'_>>| field.filter(|it| it.0.len() <= FIELD_BYTES).map_or(Value::Null, |it| it.get());
+        let mut fields: BTreeMap<String, Lazy<'_>> = serde_json::from_slice(json).ok()?;
+        let r#type = parse(fields.get("type"));
+        for _ in 0..WRAPPERS {
+            let inner = ["message", "response", "result"]
+                .iter()
+                .find_map(|name| fields.get(*name).filter(|it| it.0.starts_with('{')));
+            if let Some(inner) = inner
+                && !fields.get("usage").is_some_and(|usage| usage.is_set())
+            {
+                fields = inner.get();
+            }
         }
+        let value = |name: &str| parse(fields.get(name));
+        Some(Reported {
+            r#type,
+            choices: fields.get("choices").and_then(|it| it.get()),
+            id: value("id"),
+            object: value("object"),
+            background: value("background"),
+            usage: value("usage"),
+            status: value("status"),
+            model: value("model"),
+            agent: value("agent"),
+            service_tier: value("service_tier"),
+            tool_usage: value("tool_usage"),
+            svg_usage: value("svg_usage"),
+            per_model_usage: value("per_model_usage"),
+            trained_tokens: value("trained_tokens"),
+            duration: value("duration"),
+        })
     }
 
     /// Counts are cumulative, and an event may have only some of them.
