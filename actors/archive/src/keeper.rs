@@ -11,6 +11,7 @@ use crate::rules;
 use crate::segment::Subject;
 use crate::store::{self, News, Store, StoreError};
 use atproto::message::{Batch, Subscribe};
+use atproto::stream::outlet::ARCHIVE;
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
 use component::{Answer, Ask, Ctx, Service, To, once};
@@ -120,7 +121,7 @@ impl Keeper {
     }
 
     fn subscribe(&self, ctx: &mut Ctx<'_, impl Keeping>) {
-        let (server, connection) = (String::new(), self.connection);
+        let (server, connection) = (ARCHIVE.to_owned(), self.connection);
         let question = Subscribe { server, connection, cursor: Some(self.joiner.cursor(self.store.cursor())) };
         ctx.ask(self.config.relay, question, once(self.config.patience));
     }
@@ -148,6 +149,12 @@ impl Keeper {
             match Frame::decode(message) {
                 Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor" => {
                     missed("the relay no longer has them: raise its `window`", ctx);
+                }
+                // Waiting would only let it fall further behind.
+                Ok(Frame::Error(error)) if error.error == "ConsumerTooSlow" => {
+                    ctx.mark(mark!("archive.refused", error = error.error.to_owned()));
+                    self.reconnect(ctx);
+                    return Ok(());
                 }
                 Ok(Frame::Error(error)) => {
                     ctx.mark(mark!("archive.refused", error = error.error.to_owned()));

@@ -109,8 +109,7 @@ impl Node {
         if as_of > std::mem::replace(&mut self.reported, as_of) {
             ctx.mark(mark!("archive.erased", as_of = as_of));
             if self.config.inspect_files {
-                let facts = inspect::files(as_of, &mut ctx.disk()).map_err(|error| Halt::new(error.to_string()))?;
-                facts.into_iter().for_each(|fact| ctx.state(fact));
+                inspect::files(as_of, &mut ctx.disk()).into_iter().for_each(|fact| ctx.state(fact));
             }
         }
         Ok(())

@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 41] = [
+const NAMES: [&str; 42] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -29,6 +29,7 @@ const NAMES: [&str; 41] = [
     "ledger",
     "snapshots",
     "archives",
+    "erasure",
     "streams",
     "audits",
     "names",

@@ -4,7 +4,7 @@
 
 use archives::folder::Folder;
 use atproto::wire::Frame;
-use atproto::wire::frame::IdentityEvent;
+use atproto::wire::frame::{AccountEvent, FRAME_BYTES_MAX, IdentityEvent};
 use std::cell::Cell;
 use std::io::{self, Read};
 
@@ -43,5 +43,26 @@ fn messages_are_archived_before_the_relay_sends_more() {
     folder.ingest("a relay", &mut relay, &mut |added| archived.set(archived.get() + added)).unwrap();
     let stats = folder.stats().unwrap();
     assert_eq!((stats.waiting, stats.cursor), (2, 9));
+    std::fs::remove_dir_all(&dir).unwrap();
+}
+
+#[test]
+fn readers_work_beside_the_writer_and_follow_its_compactions() {
+    let (did, time, handle) = ("did:web:example.com", "2026-01-01T00:00:00Z", "a".repeat(FRAME_BYTES_MAX));
+    let identity = |seq, handle| Frame::Identity(IdentityEvent { seq, did, time, handle }).encode();
+    let deletion = Frame::Account(AccountEvent { seq: 3, did, time, active: false, status: Some("deleted") }).encode();
+    let dir = std::env::temp_dir().join(format!("stormproof-readers-{}", std::process::id()));
+    let mut writer = Folder::create(&dir).unwrap();
+    writer.ingest("a file", &mut &[identity(1, Some(&handle)), identity(2, None)].concat()[..], &mut drop).unwrap();
+    assert_eq!((writer.skipped(), Folder::read_only(&dir).unwrap().stats().unwrap().waiting), (1, 1));
+    writer.seal().unwrap();
+
+    let mut reader = Folder::read_only(&dir).unwrap();
+    assert!(reader.compact(0).is_err());
+    writer.ingest("a file", &mut &deletion[..], &mut drop).unwrap();
+    assert_ne!(writer.segments(), reader.segments());
+    reader.verify(0).unwrap();
+    assert_eq!(reader.prove(1).unwrap(), None);
+    reader.verify_deletions().unwrap();
     std::fs::remove_dir_all(&dir).unwrap();
 }

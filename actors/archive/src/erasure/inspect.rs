@@ -6,26 +6,26 @@ use crate::fact::id;
 use crate::message::What;
 use crate::segment::{Dictionary, Unpacker};
 use atproto::wire::Cid;
-use contract::{Disk, DiskError, Open};
+use contract::{Disk, Open};
 
 const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 
-/// Reports the records in each file of the directory.
-pub(crate) fn files(as_of: u64, disk: &mut Disk<'_>) -> Result<Vec<Fact>, DiskError> {
+/// Reports the records in each readable file of the directory.
+pub(crate) fn files(as_of: u64, disk: &mut Disk<'_>) -> Vec<Fact> {
     let (mut files, mut unpackers) = (Vec::new(), vec![Unpacker::new(None)]);
-    for name in disk.list(".")? {
-        let file = disk.open(&name, Open::Read)?;
-        let bytes = disk.read_all(file);
+    for name in disk.list(".").unwrap_or_default() {
+        let Ok(file) = disk.open(&name, Open::Read) else { continue };
+        let bytes = disk.read_all(file).unwrap_or_default();
         disk.close(file);
         if name.contains("dictionary") {
-            unpackers.push(Unpacker::new(Dictionary::new(bytes.clone()?).as_ref()));
+            unpackers.push(Unpacker::new(Dictionary::new(bytes.clone()).as_ref()));
         }
-        files.push((name, bytes?));
+        files.push((name, bytes));
     }
     let found = files.into_iter().map(|(file, bytes)| (file, records(&bytes, &unpackers)));
     let facts =
         found.filter(|(_, records)| !records.is_empty()).map(|(file, records)| Fact::Stored { as_of, file, records });
-    Ok(facts.chain([Fact::Inspected { as_of }]).collect())
+    facts.chain([Fact::Inspected { as_of }]).collect()
 }
 
 /// The records anywhere in a reply.

@@ -316,7 +316,7 @@ impl Store {
                 // A stream that resumes at a known event has skipped nothing.
                 Some(_) => _ = new.pop_if(|last| matches!(last, Entry::Gap)),
                 None if matches!(Frame::decode(&bytes), Ok(Frame::Info(it)) if it.name == "OutdatedCursor") => {
-                    new.push(Entry::Gap)
+                    new.push(Entry::Gap);
                 }
                 None => {}
             }

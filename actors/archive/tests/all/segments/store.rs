@@ -1,12 +1,17 @@
 //! Nothing is lost in a crash. What a disk has destroyed is missing from the answers, and nothing else is. Once it is
 //! restored, it is as if nothing had happened.
 
+mod bounds;
+mod erasure;
+
 use crate::segments::stream::{DIDS, Stream};
 use archive::keeper::{self, Keeper};
 use archive::message::{Read, Shown, What};
 use archive::planted::Planted;
 use archive::segment::{self, Message, SegmentError};
 use archive::store::{Config, News, Store, StoreError};
+use atproto::wire::Frame;
+use atproto::wire::frame::Notice;
 use component::alone::Alone;
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, ProcessId};
@@ -27,6 +32,15 @@ impl Archive {
         let config = component::config::defaults::<Config>().unwrap();
         let segments = segment::Config { segment_shards: 2, ..segment::Config::default() };
         Arc::new(Config { segments: Arc::new(segments), window_messages: 4, compact_share: 100, ..config })
+    }
+
+    fn keeper() -> keeper::Config {
+        keeper::Config {
+            relay: Directory::known(ProcessId(1)),
+            patience: Duration::from_secs(5),
+            store: Archive::config(),
+            planted: Planted::default(),
+        }
     }
 
     fn open(mut disk: FakeDisk) -> Archive {
@@ -188,12 +202,7 @@ fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
     archive.take(&stream()[..messages]);
     let disk = &mut Disk::new(&mut archive.disk);
     disk.list(".").unwrap().iter().filter(|file| file.starts_with(log)).for_each(|file| disk.unlink(file).unwrap());
-    let config = keeper::Config {
-        relay: Directory::known(ProcessId(1)),
-        patience: Duration::from_secs(5),
-        store: Archive::config(),
-        planted: Planted::default(),
-    };
+    let config = Archive::keeper();
     [config.clone(), config].map(|config| Alone::<Keeper>::boot(config, disk).map(drop))
 }
 
@@ -205,4 +214,50 @@ fn a_node_does_not_start_without_a_log_that_it_needs() {
         }
     }
     assert_eq!(start_without("tombstones.log", 4), [Ok(()), Ok(())], "nothing was deleted");
+}
+
+#[test]
+fn a_damaged_file_hides_only_its_shard() {
+    for part in ["00.data", "01.index"] {
+        let mut stream = Stream::new();
+        DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, Some("first"))]));
+        let mut archive = Archive::open(FakeDisk::default());
+        archive.take(&stream.messages);
+        let file = format!("archive-segment-0000000000000001.1.{part}");
+        let flip = |bytes: &mut Vec<u8>| bytes.iter_mut().for_each(|byte| *byte ^= 1);
+        archive.disk.change(&file, flip);
+        let mut archive = archive.restarted();
+        let (intact, lost): (Vec<u64>, Vec<u64>) =
+            (1..=4).partition(|seq| archive.has(DIDS[*seq as usize - 1]).is_some());
+        let (seen, missing) = archive.stream();
+        assert_eq!(seen, intact);
+        assert_eq!(missing.into_iter().flat_map(|(first, last)| first..=last).collect::<Vec<_>>(), lost);
+        assert!(matches!(archive.ask(&Read::Proof { seq: intact[0] }).what, What::Proof(Some(_))));
+        assert_eq!(archive.ask(&Read::Proof { seq: lost[0] }).missing, [(lost[0], lost[0])]);
+
+        // Both shards honour deletions, also after the log has dropped them.
+        [intact[0], lost[0]].iter().for_each(|seq| stream.commit(DIDS[*seq as usize - 1], &[(PATH, None)]));
+        (0..2).for_each(|_| stream.identity(DIDS[4]));
+        archive.take(&stream.messages[4..]);
+        let mut archive = archive.restarted();
+        assert_eq!(archive.stream().0, [&intact[1..], &[5, 6, 7, 8]].concat());
+        archive.disk.change(&file, flip);
+        let left = (1..=8).filter(|seq| ![intact[0], lost[0]].contains(seq)).collect();
+        assert_eq!(archive.restarted().stream(), (left, vec![]));
+    }
+}
+
+#[test]
+fn a_gap_is_remembered_unless_the_stream_resumes_at_a_known_event() {
+    let (messages, mut archive) = (stream(), Archive::open(FakeDisk::default()));
+    let notice = Frame::Info(Notice { name: "OutdatedCursor", message: None }).encode();
+    archive.take(&messages[..2]);
+    for (next, gap) in [(1, 0), (5, 2)] {
+        let batch = vec![notice.clone().into(), messages[next].bytes.clone().into()];
+        archive.store.add(0, batch, &mut Disk::new(&mut archive.disk)).unwrap();
+        archive = archive.restarted();
+        assert_eq!(archive.store.last_gap(), gap);
+    }
+    archive.take(&messages[6..]);
+    assert_eq!(archive.restarted().store.last_gap(), 2);
 }

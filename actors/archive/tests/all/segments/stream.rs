@@ -59,7 +59,7 @@ impl Stream {
     }
 
     /// Messages arrive three at a time, and the clock sometimes steps back.
-    fn push(&mut self, bytes: Vec<u8>) {
+    pub fn push(&mut self, bytes: Vec<u8>) {
         let nth = self.messages.len() as u64;
         let time_us = START + nth / 3 * 1_000_000 - nth % 5 * 300_000;
         self.messages.push(Message { seq: FIRST + nth, time_us, bytes });
@@ -68,8 +68,9 @@ impl Stream {
 
 /// The block of a record with that text: `{"text": …}`.
 pub fn record(text: &str) -> Vec<u8> {
-    let len = u8::try_from(text.len()).unwrap();
-    [b"\xa1\x64text\x78", &[len][..], text.as_bytes()].concat()
+    let long = |_| [&[0x7a][..], &(text.len() as u32).to_be_bytes()].concat();
+    let head = u8::try_from(text.len()).map_or_else(long, |len| vec![0x78, len]);
+    [b"\xa1\x64text", &head[..], text.as_bytes()].concat()
 }
 
 /// A stream in which the accounts take turns.

@@ -1,0 +1,126 @@
+//! Deleted records leave all files.
+
+use super::{Archive, DIDS, PATH, Stream};
+use archive::message::{Read, What};
+use archive::planted::Planted;
+use archive::segment::{Builder, Dictionary, Folder, Message};
+use archive::store::News;
+use atproto::wire::car::write_car;
+use atproto::wire::frame::SyncEvent;
+use atproto::wire::{Blocks, Frame};
+use contract::{Disk, DiskError, Duration};
+use kit::FakeDisk;
+
+const SECRET: &str = "please forget this";
+
+impl Archive {
+    fn compact(&mut self) -> bool {
+        self.store.compact_all(0, &mut Disk::new(&mut self.disk)).is_ok()
+    }
+
+    fn files_with_secret(&self) -> Vec<&str> {
+        let has_it = |path: &&str| String::from_utf8_lossy(self.disk.bytes(path)).contains(SECRET);
+        self.disk.paths().into_iter().filter(has_it).collect()
+    }
+}
+
+fn deleted() -> (Stream, Archive) {
+    let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
+    stream.commit(DIDS[0], &[(PATH, Some(SECRET)), ("a.b.c/2", Some("stays"))]);
+    stream.commit(DIDS[0], &[(PATH, None)]);
+    archive.take(&stream.messages);
+    (stream, archive)
+}
+
+#[test]
+fn compaction_clears_the_log_after_any_crash() {
+    let disk = deleted().1.disk;
+    for calls in 0.. {
+        let mut archive = Archive::open(disk.clone());
+        archive.disk.fuel = Some(calls);
+        let is_done = archive.compact();
+        archive.disk.fuel = None;
+        if !is_done {
+            archive = archive.restarted();
+            assert!(archive.compact());
+        }
+        archive.disk.power_loss();
+        assert_eq!(archive.files_with_secret(), [""; 0], "after {calls} calls");
+        assert_eq!(archive.restarted().stream(), (vec![1, 2], vec![]));
+        if is_done {
+            break;
+        }
+    }
+}
+
+#[test]
+fn compaction_fails_until_it_can_remove_the_old_files() {
+    for file in ["archive.log", "archive-segment-0000000000000001.1."] {
+        let (_, mut archive) = deleted();
+        if file != "archive.log" {
+            archive.store.seal(&mut Disk::new(&mut archive.disk)).unwrap();
+        }
+        archive.disk.fail("unlink", file, u32::MAX, DiskError::Io);
+        assert!(!archive.compact(), "{file}");
+        archive.disk.relieve();
+        assert!(archive.compact() && archive.files_with_secret().is_empty(), "{file}");
+    }
+}
+
+#[test]
+fn a_trained_dictionary_is_never_served_and_compaction_removes_it() {
+    let (stream, mut archive) = deleted();
+    let mut builder = Builder::new((*Archive::config().segments).clone(), 1, 0);
+    (1..).zip(stream.messages).for_each(|(seq, message)| builder.add(Message { seq, ..message }).unwrap());
+    let disk = &mut Disk::new(&mut archive.disk);
+    let (folder, _) = Folder::open("archive", Planted::default(), disk).unwrap();
+    folder.write(&builder.seal(Dictionary::new(SECRET.into()).as_ref()).unwrap(), disk).unwrap();
+    let mut archive = archive.restarted();
+    let shown = archive.ask(&Read::Account { did: DIDS[0].to_owned() });
+    assert!(matches!(shown.what, What::Packed(packed, _) if packed[0].dictionary.is_none()));
+    assert!(archive.compact());
+    assert_eq!(archive.files_with_secret(), [""; 0]);
+    assert_eq!(archive.restarted().stream(), (vec![1, 2], vec![]));
+}
+
+#[test]
+fn tending_compacts_old_segments() {
+    let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
+    DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, Some(SECRET))]));
+    (0..8).for_each(|_| stream.identity(DIDS[4]));
+    DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, None)]));
+    archive.take(&stream.messages);
+    assert!(archive.news.iter().any(|news| matches!(news, News::Compacted(id) if id.first_seq == 1)));
+}
+
+#[test]
+fn restarts_neither_hasten_nor_delay_an_erasure() {
+    let (mut stream, mut archive) = deleted();
+    for (time_us, erased) in [(100, 2), (109, 2), (110, 4)] {
+        for _ in 0..3 {
+            archive.store.erase(time_us, Duration::from_micros(10), &mut Disk::new(&mut archive.disk)).unwrap();
+        }
+        archive = archive.restarted();
+        assert_eq!(archive.store.erased(), erased);
+        stream.identity(DIDS[0]);
+        archive.take(&stream.messages);
+    }
+}
+
+#[test]
+fn a_sync_stays_harmless_when_compaction_removes_the_commit_before_it() {
+    let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
+    for path in [PATH, "a.b.c/2", "a.b.c/3", "a.b.c/4"] {
+        stream.commit(DIDS[0], &[(path, Some(path))]);
+    }
+    let Ok(Frame::Commit(last)) = Frame::decode(&stream.messages[3].bytes) else { panic!("not a commit") };
+    let blocks =
+        write_car(&last.commit, [(&last.commit, Blocks::read(last.blocks).unwrap().get(&last.commit).unwrap())]);
+    stream.push(
+        Frame::Sync(SyncEvent { seq: 5, did: DIDS[0], blocks: &blocks, rev: last.rev, time: last.time }).encode(),
+    );
+    stream.commit(DIDS[0], &[("a.b.c/4", None)]);
+    archive.take(&stream.messages);
+    assert!(archive.compact());
+    assert_eq!(archive.restarted().has(DIDS[0]), Some(true));
+}
