@@ -83,6 +83,7 @@ const BANS: [Ban; 7] = [
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
             ("actors/edge/src/outbound/patterns/mod.rs", "makes its patterns once, for good"),
+            ("actors/edge/src/outbound/placeholder.rs", "builds two constant searchers once"),
         ],
     },
 ];
