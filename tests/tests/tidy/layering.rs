@@ -27,6 +27,7 @@ const EVERYONE: &[&str] = &[
     "conformance",
     "contract",
     "guest",
+    "input",
     "journal",
     "kernel",
     "oracles",
@@ -63,12 +64,12 @@ const EVERYONE: &[&str] = &[
 /// protocol. It may also depend on its own component.
 const REAL_SIDE: Layer = Layer {
     folder: "actors/*/real",
-    may_know: &["client", "component", "contract", "host", "output", "shared"],
+    may_know: &["client", "component", "contract", "host", "input", "output", "shared"],
     tests_may_know: &[],
     real: true,
 };
 
-const LAYERS: [Layer; 23] = [
+const LAYERS: [Layer; 24] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -83,26 +84,27 @@ const LAYERS: [Layer; 23] = [
         tests_may_know: &[],
         real: false,
     },
+    Layer { folder: "sim/input", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/output", may_know: &[], tests_may_know: &[], real: true },
-    Layer { folder: "sim/triage", may_know: &["output"], tests_may_know: &[], real: true },
+    Layer { folder: "sim/triage", may_know: &["input", "output"], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/runner",
-        may_know: &["contract", "kernel", "oracles", "output", "trail"],
+        may_know: &["contract", "input", "kernel", "oracles", "output", "trail"],
         tests_may_know: &["triage"],
         real: false,
     },
-    Layer { folder: "sim/net", may_know: &["contract"], tests_may_know: &[], real: true },
+    Layer { folder: "sim/net", may_know: &["contract", "input"], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/client",
-        may_know: &["component", "contract", "net", "output"],
+        may_know: &["component", "contract", "input", "net", "output"],
         tests_may_know: &[],
         real: true,
     },
     Layer { folder: "sim/host", may_know: &["contract", "net"], tests_may_know: &["conformance"], real: true },
     Layer {
         folder: "sim/service",
-        may_know: &["component", "contract", "host", "output"],
+        may_know: &["component", "contract", "host", "input", "output"],
         tests_may_know: &[],
         real: true,
     },

@@ -27,6 +27,7 @@ const DETECTION: (&str, &str) = ("actors/edge/benches/", "scans source files, an
 const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from outside");
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
+const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of commands");
 const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
@@ -53,7 +54,7 @@ const BANS: [Ban; 7] = [
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
         instead: "Context::send, Context::disk, and the configuration that boot is given",
         allowed: &[
-            OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS,
+            INPUT, OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS,
             DETECTION,
         ],
     },
