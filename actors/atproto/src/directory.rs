@@ -74,7 +74,7 @@ struct Accepted {
 
 /// A directory.
 #[derive(Clone, Debug)]
-pub struct Directory {
+pub struct DirectoryV2 {
     config: Arc<Config>,
     log: Log<Accepted>,
     accounts: BTreeMap<Did, Account>,
@@ -134,7 +134,11 @@ impl Account {
     }
 }
 
-impl Service for Directory {
+component::forward! {
+    Directory => DirectoryV2, Heard => Input { Submit, Resolve, Operations, Export }
+}
+
+impl Service for DirectoryV2 {
     type Config = Config;
     type Heard = Input;
     /// Time for the late replies.
@@ -144,7 +148,7 @@ impl Service for Directory {
         let mut entries = Vec::new();
         let log = Log::open("directory.log", ctx, |entry| entries.push(entry))?;
         let (accounts, lines, readers) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
-        let mut directory = Directory {
+        let mut directory = DirectoryV2 {
             config: Arc::clone(config),
             log,
             accounts,
@@ -211,7 +215,7 @@ impl Service for Directory {
     }
 }
 
-impl Directory {
+impl DirectoryV2 {
     fn resolve(&mut self, call: Call<Resolve>, did: &str, ctx: &mut Ctx<'_, Self>) {
         let is_refused = ctx.now() < self.trouble.refusing_until && did.bytes().last().is_some_and(|it| it % 2 == 0);
         let operation = self.accounts.get(did).map(|account| account.last().clone());

@@ -2,11 +2,11 @@
 
 use crate::audit::Audit;
 use crate::crawler::Crawler;
-use crate::directory::Directory;
+use crate::directory::DirectoryV2;
 use crate::mesh::Mesh;
 use crate::metrics::METRICS;
 use crate::relay::Relay;
-use crate::server::Server;
+use crate::server::ServerV2;
 use crate::stream::worker::Worker;
 use crate::workload::Author;
 use crate::workload::consumer::Consumer;
@@ -15,9 +15,9 @@ use crate::workload::watcher::Watcher;
 use component::client::Driver;
 
 component::roles! {
-    system "directory": "a directory of accounts, as plc.directory" only 1 node, { "directory" => Directory }
+    system "directory": "a directory of accounts, as plc.directory" only 1 node, { "directory" => DirectoryV2 }
     system "pds": "a personal data server: accounts with repositories, and a stream of what happens to them" {
-        "server" => Server,
+        "server" => ServerV2,
     }
     system "relay": "passes on the events of all servers, except those that it bars or hides" only 1 node, ready METRICS, {
         "relay" => Relay,
@@ -31,6 +31,6 @@ component::roles! {
     system "audit": "finds out what the relay hides" only 1 node, { "audit" => Audit }
     client "author": "people who write, change their accounts, and move" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
-    client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Driver<Mishaps> }
+    client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Mishaps }
     system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

@@ -3,7 +3,7 @@
 use crate::buffer::Buffer;
 use crate::commands::{Empty, Put};
 use crate::ledger::Ledger;
-use crate::outbound::{boundary::Boundary, purse::Purse, workload::Sender, world::World};
+use crate::outbound::{boundary::BoundaryV2, purse::PurseV2, workload::SenderV2, world::WorldV2};
 use crate::uplink::Uplink;
 use crate::worker::Worker;
 use crate::workload::Client;
@@ -18,10 +18,10 @@ component::roles! {
     system "primary": "the primary: an append-only ledger that keeps each record once" only 1 node, {
         "ledger" => Ledger,
     }
-    system "boundary": "the only way out: releases a payload once its cost is reserved and its evidence is durable" { "boundary" => Boundary }
-    system "purse": "the budget of all boundaries" only 1 node, { "purse" => Purse }
-    system "world": "the services outside" only 1 node, { "service" => World }
-    client "sender": "programs that send things out" { "sender" => Driver<Sender> }
+    system "boundary": "the only way out: releases a payload once its cost is reserved and its evidence is durable" { "boundary" => BoundaryV2 }
+    system "purse": "the budget of all boundaries" only 1 node, { "purse" => PurseV2 }
+    system "world": "the services outside" only 1 node, { "service" => WorldV2 }
+    client "sender": "programs that send things out" { "sender" => Driver<SenderV2> }
     client "ingest": "clients that hand records in at the edges and read the primary's ledger in the end" {
         "client" => Client,
     }

@@ -30,6 +30,7 @@ pub mod defects;
 pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;
+mod forward;
 pub mod history;
 pub mod judge;
 pub mod metrics;

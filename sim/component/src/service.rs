@@ -92,6 +92,13 @@ impl<S: Service> Ctx<'_, S> {
         self.asking.begin(id, to, question, once(patience), &mut self.context);
     }
 
+    /// The context for a service that runs inside this one. Replies reach it only if this one can receive them.
+    #[doc(hidden)]
+    pub fn lend<T: Service<Timer = S::Timer>>(&mut self) -> Ctx<'_, T> {
+        let (host, timers) = self.context.parts();
+        Ctx { context: Context::new(host, timers), asking: self.asking }
+    }
+
     /// Stops asking; returns whether the question was open.
     pub fn forget<Q: Question>(&mut self, id: u64) -> bool {
         self.asking.forget::<Q>(id)

@@ -1,5 +1,5 @@
 //! Finds two kinds of breaking change that cargo-semver-checks misses: a changed type of a parameter, result, field,
-//! constant or alias, and a removed re-export of another crate's item.
+//! constant, alias or associated type, and a removed re-export of another crate's item.
 //!
 //! Types are compared by name, so they may move between modules. Lifetimes and `where` bounds are not compared.
 
@@ -76,6 +76,12 @@ impl<'a> Api<'a> {
         } else if let Some(block) = member["inner"].get("impl") {
             if block["trait"].is_null() {
                 self.visit(member, parent);
+            } else if block["blanket_impl"].is_null() {
+                let items = list(&block["items"]).iter().map(|id| self.item(id));
+                for item in items.filter(|item| item["inner"].get("assoc_type").is_some()).collect::<Vec<_>>() {
+                    let (ty, of) = (self.render(&block["for"]), self.render(&block["trait"]));
+                    self.visit(item, &format!("{parent}: <{ty} as {of}>::{}", text(&item["name"])));
+                }
             }
         } else {
             self.visit(member, &format!("{parent}::{}", text(&member["name"])));
@@ -146,6 +152,7 @@ mod tests {
         mod inner {
             pub struct Log { pub len: u32, private: i8 }
             impl Log { pub fn open(name: &str) -> Option<Self> { None } fn helper(_: i8) {} }
+            impl std::ops::Neg for Log { type Output = u16; fn neg(self) -> u16 { 0 } }
             pub enum Error { Full(u16) }
             pub trait Store { fn put(&self, bytes: &[u8]); }
         }";
@@ -167,6 +174,7 @@ mod tests {
         let expected = [
             "a::Arc was removed",
             "a::Error::Full::0 changed from `u16` to `u64`",
+            "a::Log: <Log as Neg>::Output changed from `u16` to `u64`",
             "a::Log::len changed from `u32` to `u64`",
             "a::Log::open() changed from `fn(&str) -> Option<Log>` to `fn(String) -> Option<Log>`",
             "a::Store::put() changed from `fn(&Store, &[u8]) -> ()` to `fn(&Store, &mut [u8]) -> ()`",

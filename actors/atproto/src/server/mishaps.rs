@@ -1,7 +1,7 @@
 //! What the workload `mishaps` does to a server, and what consumers need to recover from it.
 
 use super::account::Status;
-use super::{Entry, Server, address, date};
+use super::{Entry, ServerV2, address, date};
 use crate::judges::accounts::{Fact, Notice};
 use crate::message::{Batch, Change, Write};
 use crate::stream::status::StatusRequest;
@@ -15,7 +15,7 @@ use contract::Halt;
 /// always gets `FutureCursor`.
 const LOST_SEQ: u64 = 1 << 40;
 
-impl Server {
+impl ServerV2 {
     /// Returns the account that it has chosen.
     pub(super) fn suffer(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
         let account = ctx.random_below(self.accounts.len() as u64) as u32;

@@ -123,7 +123,7 @@ enum Entry {
 
 /// A server.
 #[derive(Clone, Debug)]
-pub struct Server {
+pub struct ServerV2 {
     config: Arc<Config>,
     log: Log<Entry>,
     accounts: BTreeMap<String, Account>,
@@ -136,7 +136,11 @@ pub struct Server {
     revived: BTreeSet<String>,
 }
 
-impl Service for Server {
+component::forward! {
+    Server => ServerV2, Heard => Input { Subscribe, Write, Submitted, Adopt, Adopted, Activate, Activated, Noted }
+}
+
+impl Service for ServerV2 {
     type Config = Config;
     type Heard = Input;
     /// Time to give consumers a sign of life.
@@ -147,7 +151,7 @@ impl Service for Server {
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
         let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
         let (backoff, parts, revived) = (Backoff::default(), Vec::new(), BTreeSet::new());
-        let mut server = Server { config, log, accounts, outlet, backoff, parts, backup: None, revived };
+        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -236,7 +240,7 @@ impl Input {
     }
 }
 
-impl Server {
+impl ServerV2 {
     fn retry(&self, ctx: &Ctx<'_, Self>) -> Retry {
         self.backoff.retry(self.config.again, ctx.now())
     }
@@ -337,7 +341,7 @@ impl Server {
 }
 
 /// Changes that authors want.
-impl Server {
+impl ServerV2 {
     fn change(&mut self, Write { account, change }: Write, ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         let count = self.accounts.len();
         let Some(account) = self.accounts.values().nth(account as usize % count) else { return Ok(false) };
@@ -445,7 +449,7 @@ impl Server {
 }
 
 /// Changes that the directory has to accept.
-impl Server {
+impl ServerV2 {
     /// Goes on with an account's plan, if it has one.
     fn carry_out(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(account) = self.accounts.get(did) else { return };
@@ -547,7 +551,7 @@ fn split(entry: Entry) -> Vec<Entry> {
     }
 }
 
-fn secret(ctx: &mut Ctx<'_, Server>) -> Secret {
+fn secret(ctx: &mut Ctx<'_, ServerV2>) -> Secret {
     let mut secret = [0; 32];
     secret.chunks_mut(8).for_each(|chunk| chunk.copy_from_slice(&ctx.random().to_le_bytes()));
     // Below the order of the curve, and not zero.
@@ -555,7 +559,7 @@ fn secret(ctx: &mut Ctx<'_, Server>) -> Secret {
     secret
 }
 
-fn date(ctx: &Ctx<'_, Server>) -> String {
+fn date(ctx: &Ctx<'_, ServerV2>) -> String {
     Datetime::new(ctx.wall().0 / 1_000).map_or_else(|| "1970-01-01T00:00:00Z".to_owned(), |date| date.to_string())
 }
 

@@ -125,7 +125,7 @@ struct Open {
 
 /// A boundary.
 #[derive(Clone, Debug)]
-pub struct Boundary {
+pub struct BoundaryV2 {
     config: Arc<Config>,
     log: Log<Piece>,
     /// Names this incarnation at the purse.
@@ -144,7 +144,11 @@ pub struct Boundary {
     left: Amount,
 }
 
-impl Service for Boundary {
+component::forward! {
+    Boundary => BoundaryV2, Heard => Input { Release, Backlog, Reserved, Settled, Cancelled, Returned, Kept }
+}
+
+impl Service for BoundaryV2 {
     type Config = Config;
     type Heard = Input;
     /// Time to write.
@@ -152,7 +156,7 @@ impl Service for Boundary {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let mut boundary = Boundary {
+        let mut boundary = BoundaryV2 {
             config: Arc::clone(config),
             log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
             holder: ctx.random(),
@@ -239,7 +243,7 @@ impl Service for Boundary {
     }
 }
 
-impl Boundary {
+impl BoundaryV2 {
     fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
         let (transmission, Release { declaration, accounts, payload, via }) = (call.transmission(), release);
         if let Some(outcome) = self.ended.0.get(&transmission) {
@@ -411,7 +415,7 @@ impl Boundary {
     }
 }
 
-fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, Boundary>) {
+fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, BoundaryV2>) {
     ctx.state(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
     match call {
         Caller::Release(call) => call.answer(outcome, ctx),

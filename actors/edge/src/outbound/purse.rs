@@ -97,7 +97,7 @@ enum Held {
 
 /// A purse.
 #[derive(Clone, Debug)]
-pub struct Purse {
+pub struct PurseV2 {
     config: Arc<Config>,
     log: Log<Entry>,
     states: BTreeMap<u64, State>,
@@ -113,7 +113,11 @@ pub struct Purse {
     held: Vec<Held>,
 }
 
-impl Service for Purse {
+component::forward! {
+    Purse => PurseV2, Heard => Input { Reserve, Settle, Cancel, Balances }
+}
+
+impl Service for PurseV2 {
     type Config = Config;
     type Heard = Input;
     /// Time to write.
@@ -123,7 +127,7 @@ impl Service for Purse {
         let mut entries = Vec::new();
         let log = Log::open("purse.log", ctx, |entry| entries.push(entry))?;
         let (states, ended, forgotten, balances, jobs, job_order, unwritten, held) = Default::default();
-        let mut purse = Purse {
+        let mut purse = PurseV2 {
             config: Arc::clone(config),
             log,
             states,
@@ -184,7 +188,7 @@ impl Service for Purse {
     }
 }
 
-impl Purse {
+impl PurseV2 {
     fn state(&self, transmission: u64) -> Option<&State> {
         let is_forgotten = self.forgotten.get(&(transmission >> 32)).is_some_and(|last| transmission <= *last);
         self.states.get(&transmission).or(is_forgotten.then_some(&State::Spent))

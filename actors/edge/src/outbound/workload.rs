@@ -33,7 +33,7 @@ pub struct Sender {
 
 impl Client for Sender {
     type Config = Config;
-    type Question = Declare;
+    type Question = Release;
 
     fn new(config: &Config) -> Self {
         let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
@@ -50,7 +50,32 @@ impl Client for Sender {
         Sender { config: config.clone(), policy: Arc::new(policy) }
     }
 
+    fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Release>, Release) {
+        let (to, declare) = self.draw(ctx);
+        (to, declare.release)
+    }
+}
+
+/// A sender that declares its requests as the gateway does.
+#[derive(Clone, Debug)]
+pub(crate) struct SenderV2(Sender);
+
+impl Client for SenderV2 {
+    type Config = Config;
+    type Question = Declare;
+
+    fn new(config: &Config) -> Self {
+        SenderV2(Sender::new(config))
+    }
+
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Declare>, Declare) {
+        let (to, declare) = self.0.draw(ctx);
+        (readdress(to), declare)
+    }
+}
+
+impl Sender {
+    fn draw<C: Client>(&self, ctx: &mut Ctx<'_, Driver<C>>) -> (To<Release>, Declare) {
         let Config { budget_bytes: bytes, budget_tokens: tokens, budget_money, .. } = self.config;
         ctx.state(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
         let boundary = ctx.random_below(self.config.boundaries.len() as u64) as usize;
@@ -64,7 +89,7 @@ impl Client for Sender {
         let request = Request { destination: "model", purpose, payload: payload.as_bytes(), ..Request::default() };
         let naming = Naming::new(&[0; 32], None, request.destination, request.sender);
         (
-            readdress(self.config.boundaries[boundary]),
+            self.config.boundaries[boundary],
             examine(&self.policy, &request, naming, self.config.planted).declare(self.config.world),
         )
     }

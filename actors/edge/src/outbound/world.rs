@@ -31,7 +31,7 @@ component::hears! {
 
 /// The world.
 #[derive(Clone, Debug)]
-pub struct World {
+pub struct WorldV2 {
     config: Arc<Config>,
     /// Messages that have arrived. Connections deliver each once, whatever the network does.
     arrived: BTreeSet<u64>,
@@ -39,13 +39,17 @@ pub struct World {
     report: Option<Job>,
 }
 
-impl Service for World {
+component::forward! {
+    World => WorldV2, Ask<Transmit>, Input::Transmit
+}
+
+impl Service for WorldV2 {
     type Config = Config;
     type Heard = Input;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(World { config: Arc::clone(config), arrived: BTreeSet::new(), report: None })
+        Ok(WorldV2 { config: Arc::clone(config), arrived: BTreeSet::new(), report: None })
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -65,7 +69,7 @@ impl Service for World {
     }
 }
 
-impl World {
+impl WorldV2 {
     fn serve(
         &mut self,
         id: u64,

@@ -6,7 +6,7 @@ use edge::outbound::evidence::{EVIDENCE, Evidence, Job, Piece};
 use edge::outbound::message::{Balances, Grant, Outcome, Receipt, Reserve, SettleJobs, Settlement};
 use edge::outbound::placeholder::Naming;
 use edge::outbound::policy::Policy;
-use edge::outbound::purse::Purse;
+use edge::outbound::purse::PurseV2;
 use edge::outbound::reply::Reply;
 use edge::outbound::request::{Examined, Request, examine};
 use proptest::prelude::{any, proptest};
@@ -220,7 +220,7 @@ fn the_purse_charges_a_job_once_in_any_order_and_admits_free_calls_when_overdraw
         let mut disk = kit::FakeDisk::default();
         let disk = &mut contract::Disk::new(&mut disk);
         for transmission in 0..4 {
-            let mut purse = Alone::<Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
+            let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
             let (cost, job) = match transmission == start {
                 true => (tokens(100), Job::Started { key: 1 }),
                 false => (tokens(0), Job::Reported { key: 1, cost: tokens(used), is_rough: false }),
