@@ -1,9 +1,9 @@
 //! Makes simulated servers and the directory behave as real ones do at their worst.
 
-use component::client::Driver;
-use component::{Client, Ctx, To};
-use contract::Duration;
+use component::{Answer, Ctx, Service, To, once};
+use contract::{Duration, Halt, mark};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The directory never replies about accounts whose names end like this.
 pub(crate) const UNRESOLVABLE: &str = ".invalid";
@@ -14,6 +14,8 @@ component::config! {
     pub struct Config {
         servers: Vec<To<Mishap>> = at("pds", "server"),
         directory: To<Mishap> = at("directory", "directory"),
+        requests: u32 = share(),
+        rate: Duration = rate(10, 1..=100_000, "mishaps a second"),
         large: u64 = count(0, 0..=100, "weight of large commits"),
         large_bytes: u64 = bytes(1_980_000, 2..=1_980_000, "most bytes of records in a large commit"),
         burst: u64 = count(0, 0..=100, "weight of bursts of commits"),
@@ -48,20 +50,44 @@ component::question!(Mishap => Option<String> = "atproto.mishap/1");
 /// The workload.
 #[derive(Clone, Debug)]
 pub struct Mishaps {
-    config: Config,
+    config: Arc<Config>,
+    left: u32,
     /// The last account that a server has named.
     did: Option<String>,
 }
 
-impl Client for Mishaps {
+impl Service for Mishaps {
     type Config = Config;
-    type Question = Mishap;
+    type Heard = Answer<Mishap>;
+    /// Time for the next mishap.
+    type Timer = ();
 
-    fn new(config: &Config) -> Self {
-        Mishaps { config: config.clone(), did: None }
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.set_timer_about((), config.rate);
+        Ok(Mishaps { config: Arc::clone(config), left: config.requests, did: None })
     }
 
-    fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Mishap>, Mishap) {
+    fn hear(&mut self, answer: Answer<Mishap>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.did = answer.answer.flatten().or(self.did.take());
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if self.left > 0 {
+            self.left -= 1;
+            let (to, mishap) = self.draw(ctx);
+            ctx.ask(to, mishap, once(Duration::from_secs(1)));
+        } else if ctx.open::<Mishap>() == 0 {
+            ctx.mark(mark!("workload.done"));
+            return Ok(());
+        }
+        ctx.set_timer_about((), self.config.rate);
+        Ok(())
+    }
+}
+
+impl Mishaps {
+    fn draw(&self, ctx: &mut Ctx<'_, Self>) -> (To<Mishap>, Mishap) {
         let config = &self.config;
         let lasts = ctx.random_between(config.lasts / 8, config.lasts);
         let all = [
@@ -81,9 +107,5 @@ impl Client for Mishaps {
             mishap @ (Mishap::Slow(_) | Mishap::Refusing(_)) => (config.directory, mishap),
             mishap => (config.servers[ctx.random_below(config.servers.len() as u64) as usize], mishap),
         }
-    }
-
-    fn answered(&mut self, _: u64, _: Mishap, did: Option<String>, _: &mut Ctx<'_, Driver<Self>>) {
-        self.did = did.or(self.did.take());
     }
 }

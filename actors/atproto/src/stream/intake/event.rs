@@ -5,6 +5,7 @@ use crate::identity::syntax::{Datetime, Did};
 use crate::message::Verified;
 use crate::wire::Frame;
 use contract::Blob;
+use serde::{Deserialize, Serialize};
 
 /// Longer reasons are cut, because they are stored with the account. The protocol's have at most 14 characters.
 const STATUS_CHARS: usize = 64;
@@ -29,6 +30,13 @@ pub(super) struct Event {
     pub(super) resolved: Option<Resolved>,
     pub(super) status: Option<Status>,
     pub(super) check: Option<Check>,
+}
+
+/// Orders a server's events even if it has used numbers twice.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Stamp {
+    pub(super) time: i64,
+    pub(super) seq: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -100,6 +108,10 @@ impl Event {
             status: None,
             check: None,
         }
+    }
+
+    pub(super) fn stamp(&self) -> Stamp {
+        Stamp { time: self.time, seq: self.seq }
     }
 
     /// The memory that it takes.

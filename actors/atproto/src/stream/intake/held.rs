@@ -3,19 +3,21 @@
 //! Their events stay in memory up to a budget. The rest, and all of them after a restart, are read from the server again once
 //! the lookup succeeds. So only the number of each account's first waiting event must be durable.
 
-use super::event::Event;
+use super::event::{Event, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Bytes of the names of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
-const NAMES_BYTES: usize = 64 * 1024;
+/// Bytes of the durable form of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
+const STORED_BYTES: usize = 128 * 1024;
+/// What each takes besides its name.
+const LANE_BYTES: usize = 32;
 /// With more changes than this, all held accounts are written.
 const CHANGES: usize = 32;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Held {
     lanes: BTreeMap<String, Lane>,
-    names_bytes: usize,
+    stored_bytes: usize,
     /// The memory that the events take.
     pub(super) bytes: usize,
     /// Accounts whose first event may be decidable.
@@ -34,9 +36,23 @@ struct Lane {
     events: VecDeque<Event>,
     /// From this number on, they are only on the server.
     missing: Option<u64>,
+    /// The account has had all events up to this one.
+    done: Stamp,
+}
+
+/// The durable form of a lane.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Start {
+    /// `None` if the account is no longer held.
+    first: Option<u64>,
+    done: Stamp,
 }
 
 impl Lane {
+    fn start(&self) -> Start {
+        Start { first: self.first(), done: self.done }
+    }
+
     fn first(&self) -> Option<u64> {
         self.events.front().map(|event| event.position).or(self.missing)
     }
@@ -47,8 +63,7 @@ impl Lane {
 pub(super) struct Stored {
     /// Whether accounts that are not listed stay as they are.
     is_partial: bool,
-    /// The first waiting event of each account; `None` if it is no longer held.
-    firsts: BTreeMap<String, Option<u64>>,
+    starts: BTreeMap<String, Start>,
 }
 
 impl Held {
@@ -57,7 +72,7 @@ impl Held {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.names_bytes >= NAMES_BYTES
+        self.stored_bytes >= STORED_BYTES
     }
 
     pub(super) fn has(&self, did: &str) -> bool {
@@ -75,7 +90,7 @@ impl Held {
 
     fn lane(&mut self, did: &str) -> &mut Lane {
         if !self.has(did) {
-            self.names_bytes += did.len();
+            self.stored_bytes += did.len() + LANE_BYTES;
             self.touch(did);
         }
         self.lanes.entry(did.to_owned()).or_default()
@@ -85,10 +100,13 @@ impl Held {
         self.changed.take_if(|changed| changed.insert(did.to_owned()) && changed.len() > CHANGES);
     }
 
-    /// Puts an event behind the others of its account.
-    pub(super) fn push(&mut self, event: Event, budget: usize) {
+    /// Puts an event behind the others of its account. `before` is the latest event before it.
+    pub(super) fn push(&mut self, event: Event, before: Stamp, budget: usize) {
         let (has_room, bytes) = (self.bytes < budget, event.bytes());
         let lane = self.lane(&event.did);
+        if lane.first().is_none() {
+            lane.done = before;
+        }
         if has_room && lane.missing.is_none() {
             lane.events.push_back(event);
             self.bytes += bytes;
@@ -108,7 +126,7 @@ impl Held {
         self.ready.pop_first()
     }
 
-    /// Takes out an account's first event. [`Self::put_back`] or [`Self::moved_on`] must follow.
+    /// Takes out an account's first event. [`Self::put_back`] or [`Self::finish`] must follow.
     pub(super) fn take(&mut self, did: &str) -> Option<Event> {
         self.lanes.get_mut(did)?.events.pop_front().inspect(|event| self.bytes -= event.bytes())
     }
@@ -118,12 +136,18 @@ impl Held {
         self.lane(&event.did).events.push_front(event);
     }
 
+    pub(super) fn finish(&mut self, event: &Event) {
+        let lane = self.lane(&event.did);
+        lane.done = lane.done.max(event.stamp());
+        self.moved_on(&event.did);
+    }
+
     /// Notes that an account's first waiting event has changed, and releases the account if there is none.
-    pub(super) fn moved_on(&mut self, did: &str) {
+    fn moved_on(&mut self, did: &str) {
         self.touch(did);
         if self.lanes.get(did).is_some_and(|lane| lane.first().is_none()) {
             self.lanes.remove(did);
-            self.names_bytes -= did.len();
+            self.stored_bytes -= did.len() + LANE_BYTES;
             self.ready.remove(did);
         }
         self.wake(did);
@@ -166,10 +190,11 @@ impl Held {
     }
 
     /// Keeps an event that was read again, if its account misses it.
-    pub(super) fn fill(&mut self, event: Event) {
+    pub(super) fn fill(&mut self, mut event: Event) {
         let lane = self.lanes.get_mut(&event.did).filter(|_| self.filling.contains(&event.did));
         let Some(lane) = lane.filter(|lane| lane.missing.is_some_and(|missing| missing <= event.seq)) else { return };
         lane.missing = Some(event.seq + 1);
+        event.is_replayed &= event.stamp() <= lane.done;
         self.bytes += event.bytes();
         self.ready.insert(event.did.clone());
         lane.events.push_back(event);
@@ -188,27 +213,28 @@ impl Held {
     pub(super) fn rewind(&mut self) {
         for did in self.lanes.keys().cloned().collect::<Vec<_>>() {
             self.events(&did).for_each(|event| event.position = 1);
-            self.close(&did);
+            self.lane(&did).missing = Some(1);
+            self.moved_on(&did);
         }
     }
 
     pub(super) fn all(&self) -> Stored {
-        Stored { is_partial: false, firsts: self.lanes.iter().map(|(did, lane)| (did.clone(), lane.first())).collect() }
+        Stored { is_partial: false, starts: self.lanes.iter().map(|(did, lane)| (did.clone(), lane.start())).collect() }
     }
 
     /// What has changed since the last call.
     pub(super) fn changes(&mut self) -> Stored {
         let Some(changed) = self.changed.replace(BTreeSet::new()) else { return self.all() };
-        let first = |did: &String| (did.clone(), self.lanes.get(did).and_then(Lane::first));
-        Stored { is_partial: true, firsts: changed.iter().map(first).collect() }
+        let start = |did: &String| (did.clone(), self.lanes.get(did).map(Lane::start).unwrap_or_default());
+        Stored { is_partial: true, starts: changed.iter().map(start).collect() }
     }
 
-    pub(super) fn restore(&mut self, Stored { is_partial, firsts }: Stored) {
+    pub(super) fn restore(&mut self, Stored { is_partial, starts }: Stored) {
         if !is_partial {
             *self = Held::default();
         }
-        for (did, first) in firsts {
-            self.lane(&did).missing = first;
+        for (did, Start { first, done }) in starts {
+            *self.lane(&did) = Lane { events: VecDeque::new(), missing: first, done };
             self.moved_on(&did);
         }
     }

@@ -1,6 +1,7 @@
 //! Where the intake resumes a server's stream after a restart.
 
 use super::Intake;
+use super::event::Stamp;
 use super::held::Stored;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     seq: u64,
-    latest: i64,
+    latest: Stamp,
     rewound: Rewound,
     held: Stored,
 }
@@ -17,7 +18,7 @@ pub struct Progress {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Rewound {
     pub(super) seq: u64,
-    pub(super) time: i64,
+    pub(super) latest: Stamp,
 }
 
 impl Intake {
@@ -42,6 +43,7 @@ impl Intake {
         let server = self.number(address) as usize;
         let source = &mut self.sources[server];
         (source.seq, source.cursor, source.latest, source.rewound) = (seq, seq, latest, rewound);
+        source.is_replaying = rewound.seq > 0;
         source.held.restore(held);
     }
 

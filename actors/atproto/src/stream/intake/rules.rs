@@ -139,6 +139,8 @@ impl Intake {
             }
             Some(Status::Inactive) => self.refuse(server, event, signed, "inactive", ctx),
             Some(Status::Active(message)) => {
+                // If the account is deactivated again, the server is asked again.
+                self.sources[server].events(&event.did).for_each(|later| later.status = None);
                 ctx.mark(mark!("intake.reactivated", did = event.did.clone()));
                 self.switch(server as u32, &event.did, None);
                 let (server, did) = ((server as u32, event.seq - 1), event.did.clone());

@@ -1,6 +1,6 @@
 //! Reads a server's stream into a bounded queue.
 
-use super::event::{Event, Kind};
+use super::event::{Event, Kind, Stamp};
 use super::held::Held;
 use super::progress::Rewound;
 use super::{FUTURE_MICROSECONDS, Intake, Owner};
@@ -37,15 +37,19 @@ pub(super) struct Source {
     pub(super) is_asking: bool,
     /// The last event that was processed or is held.
     pub(super) seq: u64,
-    /// The latest date up to there.
-    pub(super) latest: i64,
+    /// The latest event up to there.
+    pub(super) latest: Stamp,
     /// The last event that was queued.
     pub(super) queued: u64,
     /// Where the next request begins.
     pub(super) cursor: u64,
     /// Replaces `cursor` while events of held accounts are read again.
     pub(super) reread: Option<u64>,
+    /// Whether reading again was interrupted to see if the server has gone back.
+    pub(super) was_doubted: bool,
     pub(super) rewound: Rewound,
+    /// Whether more events from before `rewound` may come. Held accounts have not had them all, and stay held until then.
+    pub(super) is_replaying: bool,
     pub(super) joiner: Joiner,
     pub(super) queue: VecDeque<Event>,
     pub(super) queue_bytes: usize,
@@ -95,7 +99,8 @@ impl Intake {
         }
         let has_room = source.queue.is_empty() || source.queue.len() < QUEUE && source.queue_bytes < budget;
         // Only a request at the end of the stream reveals that the server has gone back, so one comes first.
-        if source.reread.is_none() && (source.has_replied && !source.joiner.is_joining() || !has_room) {
+        let is_checked = source.has_replied && !source.joiner.is_joining() && !source.is_replaying;
+        if source.reread.is_none() && (is_checked || source.held.is_full() && !has_room) {
             let is_stuck = |did: &str| self.lookups.is_open(server, did);
             source.reread = source.held.begin_filling(SERVER_MESSAGES * ctx.message_bytes_max(), is_stuck);
             if let Some(cursor) = source.reread {
@@ -122,6 +127,7 @@ impl Intake {
         for message in &messages {
             match if message.len() > MESSAGE_BYTES { Err(FrameError::Length) } else { Frame::decode(message) } {
                 Ok(Frame::Error(error)) => return source.fail(error.error, ctx),
+                Ok(frame) if source.doubts(&frame, message) => return source.end_reread(),
                 Ok(frame) => source.admit(&frame, message, self.lookups.begun, ctx),
                 // The batch says where the stream goes on, so one broken message does not end it.
                 Err(error) => {
@@ -131,13 +137,26 @@ impl Intake {
             }
         }
         let is_idle = messages.is_empty() && !source.joiner.is_joining();
+        source.is_replaying &= !(is_idle && source.queue.is_empty());
         if cursor >= source.seq || is_idle || source.held.bytes >= SERVER_MESSAGES * ctx.message_bytes_max() {
+            source.was_doubted &= source.reread.is_none();
             source.end_reread();
         }
     }
 }
 
 impl Source {
+    /// Whether to stop reading again before this event, because it has an old number and a new date. If the server has not gone
+    /// back, its dates are wrong, and the next attempt ignores them.
+    fn doubts(&mut self, frame: &Frame<'_>, message: &Blob) -> bool {
+        let Some(seq) = frame.seq().filter(|seq| self.reread.is_some() && *seq <= self.seq) else { return false };
+        let doubts = !self.was_doubted && Event::new(frame, message, 0).stamp() > self.latest;
+        if doubts {
+            (self.reread, self.was_doubted) = (Some(seq - 1), true);
+        }
+        doubts
+    }
+
     fn admit<S: Service>(&mut self, frame: &Frame<'_>, message: &Blob, lookups: u64, ctx: &mut Ctx<'_, S>) {
         if let Frame::Info(notice) = frame {
             ctx.mark(mark!("intake.notice", name = notice.name.to_owned()));
@@ -149,7 +168,7 @@ impl Source {
         }
         let mut event = Event::new(frame, message, lookups);
         // A server that went back uses numbers again, so the number alone does not identify an event.
-        event.is_replayed = event.seq <= self.rewound.seq && event.time <= self.rewound.time;
+        event.is_replayed = event.seq <= self.rewound.seq && event.stamp() <= self.rewound.latest;
         if self.reread.is_some() {
             if event.seq <= self.seq {
                 self.held.fill(event);
@@ -196,8 +215,9 @@ impl Source {
         if has_gone_back && self.cursor > 0 {
             self.lose(error, ctx);
             // Logs of 0.1.0 have no dates.
-            let time = if self.latest > 0 { self.latest } else { ctx.wall().0 / 1_000 };
-            self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), time };
+            let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
+            self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };
+            (self.is_replaying, self.was_doubted) = (true, false);
             (self.seq, self.queued, self.cursor, self.queue_bytes, self.prepared) = (0, 0, 0, 0, 0);
             self.queue.clear();
             self.held.rewind();
@@ -209,7 +229,9 @@ impl Source {
         self.queue_bytes -= event.bytes();
         self.prepared = self.prepared.saturating_sub(1);
         self.seq = self.seq.max(event.seq);
-        self.latest = self.latest.max(event.time.min(wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS)));
+        self.is_replaying &= event.is_replayed;
+        let time = event.time.min(wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS));
+        self.latest = self.latest.max(Stamp { time, seq: event.seq });
     }
 
     /// The waiting events of an account.
