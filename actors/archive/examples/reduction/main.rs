@@ -80,12 +80,13 @@ fn compare(messages: &[Message], level: i32) -> io::Result<()> {
     };
     println!("| stored | smaller by | bytes a message |\n|---|---|---|");
     row("each message alone", blocks(messages, 1, plain()?)?);
-    row("each message alone, with a dictionary", blocks(messages, 1, trained?)?);
+    row("each message alone, with a trained dictionary", blocks(messages, 1, trained?)?);
     row("order of arrival, blocks of 128 KiB", blocks(messages, 128 << 10, plain()?)?);
     row("order of arrival, blocks of 1 MiB", blocks(messages, 1 << 20, plain()?)?);
     row("order of arrival, one block", blocks(messages, usize::MAX, plain()?)?);
     row("order of arrival, one block, window of 128 MiB", blocks(messages, usize::MAX, long)?);
-    for (name, dictionary) in [("", None), (", with a dictionary", dictionary.as_ref())] {
+    let standard = Dictionary::standard(DICTIONARY_BYTES);
+    for (name, dictionary) in [("", None), (", with a dictionary", standard.as_ref())] {
         let sealed = builder.seal(dictionary).ok_or(io::ErrorKind::InvalidInput)?;
         let data = sealed.shards.iter().map(|[data, _]| data.len()).sum();
         row(&format!("**clusters by account{name}**"), data);

@@ -6,9 +6,12 @@
 //!
 //! The numbers are LEB128. `seq` and time are the differences from the message before; a clock can step back, so a time's
 //! lowest bit is its sign. All of that is one zstd frame. Whoever receives a cluster needs only the dictionary.
+//!
+//! That is version 1, to which indexes refer. Version 2 (`links.rs`) leaves out hashes before compression.
 
 use super::bytes::{Reader, put_varint};
 use super::dictionary::Dictionary;
+use super::links;
 use super::message::Message;
 use std::fmt;
 use std::sync::Arc;
@@ -118,7 +121,7 @@ impl Unpacker {
         loop {
             let mut plain = Vec::with_capacity(capacity);
             match unpacker.decompress_to_buffer(cluster, &mut plain) {
-                Ok(_) => return Ok(plain),
+                Ok(_) => return links::expand(plain).ok_or(ClusterError::Contents),
                 Err(_) if capacity < claimed => capacity = capacity.saturating_mul(GROWTH).min(claimed),
                 Err(_) => return Err(ClusterError::Compression),
             }

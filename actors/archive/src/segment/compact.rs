@@ -4,6 +4,7 @@ use super::builder::Sealed;
 use super::cluster::{Preset, join};
 use super::folder::Part;
 use super::index::{Cluster, Index};
+use super::links::shrink;
 use super::mask::mask;
 use super::read::{Kept, Place, Segment};
 use super::shard::{Entry, Shard};
@@ -41,9 +42,9 @@ impl Segment {
         if visible.is_empty() {
             return Ok(None);
         }
-        let (plain, _) = join(visible.iter().map(|(seq, time_us, bytes)| (*seq, *time_us, &bytes[..])));
+        let (plain, offsets) = join(visible.iter().map(|(seq, time_us, bytes)| (*seq, *time_us, &bytes[..])));
         let preset = self.preset.get_or_insert_with(|| Preset::new(SERVING_LEVEL, self.dictionary.as_deref()));
-        Ok(Some(preset.packer().pack(&plain)))
+        Ok(Some(preset.packer().pack(&shrink(plain, &offsets))))
     }
 
     /// The same segment without what is hidden. All records keep their numbers, and the hashes of removed messages stay, so
@@ -95,7 +96,7 @@ impl Segment {
         self.dictionary.as_ref().is_some_and(|dictionary| !dictionary.is_standard())
     }
 
-    /// A served cluster's messages after that one, as a cluster that needs no dictionary.
+    /// A served cluster's messages after that one, as a cluster of version 1 that needs no dictionary.
     pub(crate) fn standalone(&self, place: Place, cluster: &[u8], after: u64) -> Result<Vec<u8>, SegmentError> {
         let messages = self.unpacker.unpack(cluster).map_err(|_| self.damaged(Part::Data(place.shard)))?;
         let (plain, _) =

@@ -12,7 +12,7 @@ use fastbloom::BloomFilter;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// What a manifest starts with. The digits are the version of all formats of a segment.
+/// What a manifest starts with. The digits are the version of all formats of a segment but clusters, which have their own.
 const MAGIC: &[u8; 8] = b"SPSEGM01";
 /// The most shards of a segment.
 pub const SHARDS_MAX: usize = 256;

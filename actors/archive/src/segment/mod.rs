@@ -48,6 +48,7 @@ pub mod dictionary;
 pub mod files;
 pub mod folder;
 pub mod index;
+mod links;
 mod lookup;
 pub mod manifest;
 pub mod mask;

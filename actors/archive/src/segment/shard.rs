@@ -3,6 +3,7 @@
 use super::bytes::short_hash;
 use super::cluster::{Packer, join};
 use super::index::{Cluster, Index, Record};
+use super::links::shrink;
 
 /// A message on its way into a cluster.
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl Shard {
     pub fn push(&mut self, cluster: Cluster, entries: &[Entry]) {
         let kept = entries.iter().filter(|entry| !entry.bytes.is_empty());
         let (plain, offsets) = join(kept.map(|entry| (entry.seq, entry.time_us, &entry.bytes[..])));
-        let packed = if offsets.is_empty() { Vec::new() } else { self.packer.pack(&plain) };
+        let packed = if offsets.is_empty() { Vec::new() } else { self.packer.pack(&shrink(plain, &offsets)) };
         let mut offsets = offsets.into_iter();
         let mut records = Vec::new();
         for Entry { bytes, paths, .. } in entries {

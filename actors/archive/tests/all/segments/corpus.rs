@@ -2,10 +2,10 @@
 
 #![expect(clippy::disallowed_methods, reason = "the test data is on the machine's disk")]
 
-use crate::segments::stream::{Archive, FIRST, START};
+use crate::segments::stream::{Archive, FIRST, START, builder};
 use archive::planted::Planted;
 use archive::segment::mask::mask;
-use archive::segment::{Config, Message, Subject};
+use archive::segment::{Config, Dictionary, Message, Subject};
 use atproto::wire::{Blocks, Frame};
 use contract::Disk;
 use std::path::PathBuf;
@@ -67,4 +67,13 @@ fn any_record_can_be_cut_out_of_a_real_commit() {
         }
     }
     assert!(cuts > 0, "some of these commits create several records");
+}
+
+#[test]
+fn real_commits_shrink_by_two_fifths() {
+    let Some(messages) = messages() else { return };
+    let sealed = builder(Config::default(), &messages).seal(Dictionary::standard(usize::MAX).as_ref()).unwrap();
+    let stored: usize = sealed.shards.iter().map(|[data, _]| data.len()).sum();
+    let received: usize = messages.iter().map(|message| message.bytes.len()).sum();
+    assert!(stored * 5 < received * 3, "{stored} of {received} bytes");
 }

@@ -77,7 +77,9 @@ fn a_trained_dictionary_is_never_served_and_compaction_removes_it() {
     folder.write(&builder.seal(Dictionary::new(SECRET.into()).as_ref()).unwrap(), disk).unwrap();
     let mut archive = archive.restarted();
     let shown = archive.ask(&Read::Account { did: DIDS[0].to_owned() });
-    assert!(matches!(shown.what, What::Packed(packed, _) if packed[0].dictionary.is_none()));
+    let What::Packed(packed, _) = shown.what else { panic!("an account was asked for") };
+    assert_eq!(packed[0].dictionary, None);
+    assert_eq!(zstd::decode_all(&packed[0].cluster[..]).unwrap()[0], 2, "two messages, in version 1");
     assert!(archive.compact());
     assert_eq!(archive.files_with_secret(), [""; 0]);
     assert_eq!(archive.restarted().stream(), (vec![1, 2], vec![]));
