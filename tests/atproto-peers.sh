@@ -4,7 +4,7 @@
 #
 #   server --> a follower that runs all the time, and one that is killed again and again
 #          \-> our relay, which is killed, too --> the protocol's client
-#                      \-> our archive --> replays, in which nothing that was deleted may come
+#                      \-> replays, in which nothing that was deleted may come
 set -eu
 command -v npm > /dev/null || { echo "npm is missing: install Node.js 20" >&2; exit 1; }
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
@@ -71,6 +71,6 @@ echo "The protocol's client behind our relay, which was killed $kills times:"
 timeout 5 node "$peers/consume.js" ws://localhost:2583 $directory > "$folder/served" 2> "$folder/consumer2" || true
 node "$peers/relayed.js" "$folder/relayed" "$folder/served" || fail "$folder/consumer"
 
-echo "Deletions, seen through our archive:"
+echo "Deletions, seen in replays:"
 node "$peers/deleted.js" $server $relay || fail "$folder/relay"
 "$stormproof" atproto audit --cluster "$cluster" --out "$folder/audit.html"

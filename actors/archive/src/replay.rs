@@ -63,3 +63,54 @@ fn search(store: &mut Store, cursor: u64, disk: &mut Disk<'_>) -> Result<u64, St
 fn relay_seq(message: &Message) -> u64 {
     Frame::decode(&message.bytes).ok().and_then(|frame| frame.seq()).unwrap_or(0)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::planted::Planted;
+    use atproto::wire::frame::{AccountEvent, IdentityEvent, Notice};
+    use contract::Blob;
+
+    /// The numbers of the replayed events, and whether a gap was reported. Most events are split.
+    fn replay(store: &mut Store, mut cursor: u64, disk: &mut Disk<'_>) -> (Vec<u64>, bool) {
+        let (mut joiner, mut hint, mut seqs, mut any_gap) = (parts::Joiner::default(), None, Vec::new(), false);
+        loop {
+            let request = Replay { cursor: joiner.cursor(cursor), position: hint, head: 0 };
+            let Replayed::Page { batch, position, has_gap } = page(store, &request, 700, disk).unwrap() else {
+                return (seqs, any_gap);
+            };
+            let batch = joiner.join(batch);
+            seqs.extend(batch.messages.iter().map(|event| Frame::decode(event).unwrap().seq().unwrap()));
+            (cursor, hint, any_gap) = (batch.cursor, Some(position), any_gap || has_gap);
+        }
+    }
+
+    /// Event 130 deletes the account of events 110 to 124.
+    fn event(seq: u64) -> Blob {
+        let (time, handle) = (&seq.to_string(), Some(&*"h".repeat(seq as usize % 4 * 100)));
+        let frame = match seq {
+            110..125 => Frame::Identity(IdentityEvent { seq, did: "did:plc:b", time, handle }),
+            130 => Frame::Account(AccountEvent { seq, did: "did:plc:b", time, active: false, status: Some("deleted") }),
+            _ => Frame::Identity(IdentityEvent { seq, did: "did:plc:a", time, handle }),
+        };
+        frame.encode().into()
+    }
+
+    #[test]
+    fn a_replay_has_all_visible_events_since_the_last_gap_and_reports_the_others() {
+        let mut fake = kit::FakeDisk::default();
+        let disk = &mut Disk::new(&mut fake);
+        let config = component::config::defaults().unwrap();
+        let (mut store, _) = Store::open(&config, [1, 2], Planted::default(), disk).unwrap();
+        store.add(0, (101..=140).map(event).collect::<Vec<_>>(), disk).unwrap();
+        for cursor in 99..=140 {
+            let visible = (101..110).chain(125..=140).filter(|seq| *seq > cursor).collect();
+            assert_eq!(replay(&mut store, cursor, disk), (visible, cursor < 124), "after {cursor}");
+        }
+        let ahead = Replay { cursor: 0, position: None, head: 141 };
+        assert_eq!(page(&mut store, &ahead, 700, disk).unwrap(), Replayed::Behind);
+        let notice = Frame::Info(Notice { name: "OutdatedCursor", message: None }).encode().into();
+        store.add(0, vec![notice, event(150)], disk).unwrap();
+        assert_eq!(replay(&mut store, 135, disk), (vec![150], true));
+    }
+}

@@ -44,8 +44,10 @@ impl Feed {
     /// Takes in the relay's reply. Sessions that wait may then have a next step.
     pub fn on_reply(&mut self, batch: Batch) {
         let Batch { messages, cursor } = self.joiner.join(batch);
-        if self.cursor.replace(cursor).is_none() {
-            self.after = cursor;
+        match self.cursor.replace(cursor) {
+            None => self.after = cursor,
+            // Numbers jump after a restore, which may have undone the cursor of a consumer that was ahead of the feed.
+            Some(before) => self.breaks += u64::from(before + messages.len() as u64 != cursor),
         }
         for message in &messages {
             let Some(seq) = Frame::decode(message).ok().and_then(|frame| frame.seq()) else {
