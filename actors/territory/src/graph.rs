@@ -94,6 +94,7 @@ pub struct Graph {
     /// Sorted edges, by the ends from which on they belong to that page. The first page begins with the least ends.
     pages: BTreeMap<(u32, u32), Arc<Vec<Edge>>>,
     digest: u64,
+    count: usize,
 }
 
 impl PartialEq for Graph {
@@ -117,7 +118,7 @@ impl Graph {
 
     /// How many edges there are.
     pub fn count(&self) -> usize {
-        self.pages.values().map(|page| page.len()).sum()
+        self.count
     }
 
     /// The weight between two vertices; 0 if there is no edge.
@@ -137,6 +138,15 @@ impl Graph {
         self.pages.values().map(|page| &page[..])
     }
 
+    /// The keys for [`Graph::page`], in order.
+    pub(crate) fn page_starts(&self) -> impl Iterator<Item = (u32, u32)> {
+        self.pages.keys().copied()
+    }
+
+    pub(crate) fn page(&self, start: (u32, u32)) -> &[Edge] {
+        &self.pages[&start]
+    }
+
     /// Changes the weight between two vertices; 0 means that there is no edge.
     pub fn change(&mut self, from: u32, to: u32, weight: impl FnOnce(u32) -> u32) {
         let ends = (from, to);
@@ -147,6 +157,7 @@ impl Graph {
         let after = Edge { from, to, weight: weight(before) };
         if let Ok(at) = found {
             self.digest = self.digest.wrapping_sub(page[at].digest());
+            self.count -= 1;
         }
         match (found, after.weight) {
             (Ok(at), 0) => _ = page.remove(at),
@@ -156,9 +167,12 @@ impl Graph {
         }
         if after.weight > 0 {
             self.digest = self.digest.wrapping_add(after.digest());
+            self.count += 1;
         }
         if page.len() > PAGE_EDGES {
             let rest = page.split_off(PAGE_EDGES / 2);
+            // Sorted input never returns to this page, which has room for four times its edges.
+            page.shrink_to_fit();
             self.pages.insert(rest[0].ends(), Arc::new(rest));
         } else if page.is_empty() {
             self.pages.remove(&start);
@@ -172,7 +186,7 @@ impl Graph {
 
     /// Like [`Graph::change_all`], for weights that depend on the whole edge.
     pub(crate) fn reweigh(&mut self, weight: impl Fn(Edge) -> u32) {
-        self.digest = 0;
+        (self.digest, self.count) = (0, 0);
         self.pages.retain(|_, page| {
             let edges = Arc::make_mut(page);
             edges.retain_mut(|edge| {
@@ -180,6 +194,7 @@ impl Graph {
                 edge.weight > 0
             });
             self.digest = edges.iter().fold(self.digest, |sum, edge| sum.wrapping_add(edge.digest()));
+            self.count += edges.len();
             !edges.is_empty()
         });
     }
@@ -228,6 +243,7 @@ mod tests {
             let mut half = Graph::default();
             again.edges().for_each(|edge| half.change(edge.from, edge.to, |_| edge.weight / 2));
             prop_assert_eq!(half.digest(), graph.digest());
+            prop_assert_eq!(graph.count(), graph.edges().count());
             if let Some((copy, edges)) = copy {
                 prop_assert_eq!(copy.edges().copied().collect::<Vec<_>>(), edges);
             }

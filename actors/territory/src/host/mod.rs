@@ -56,7 +56,7 @@ component::config! {
         grow_within: Duration =
             millis(10_000, 100..=600_000, "how long a growth waits for its other side, before it fails"),
         window: u32 = count(1_000, 4..=5_000, "changes of a subgraph by which repeated ones are recognised"),
-        snapshot_entries: u64 = count(1_000, 4..=1_000_000, "log entries between two snapshots"),
+        snapshot_entries: u64 = count(1_000, 4..=1_000_000, "log entries between two snapshots; more beyond 2 million edges"),
         part_pieces: usize = count(16, 1..=64, "pages of a graph in a part of a snapshot"),
         page_edges: usize = count(2_000, 1..=20_000, "edges in an answer to a reader"),
         published: bool = flag(false, "an egress publishes the territories, and says what it still needs of their logs"),

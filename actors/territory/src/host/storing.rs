@@ -4,7 +4,7 @@ use super::{Host, Phase, Seat};
 use crate::limits::Limits;
 use crate::loading::{Loaded, Loading};
 use crate::planted::Defect;
-use crate::state::State;
+use crate::state::{Location, State};
 use component::Ctx;
 use contract::{Halt, mark};
 use dss::access::Reply;
@@ -14,6 +14,14 @@ use rls::message::Holder;
 /// The name of a territory in the routing service and in the snapshot store.
 pub fn name(territory: u32) -> String {
     format!("territory-{territory}")
+}
+
+/// Beyond this size, a territory takes snapshots less often.
+const LARGE_EDGES: u64 = 2_000_000;
+
+/// Log entries between two snapshots. A snapshot writes every edge, so a fixed interval would make imports quadratic.
+fn snapshot_interval(entries: u64, edges: u64) -> u64 {
+    entries.saturating_mul(edges.max(LARGE_EDGES)) / LARGE_EDGES
 }
 
 /// The state of the territory that a host served last, kept until it has loaded a snapshot. A manager's restart or a short
@@ -29,6 +37,8 @@ pub(super) struct Retained {
 pub struct Capture {
     name: String,
     state: State,
+    /// Listed once, so that finding a part does not walk over all parts before it.
+    locations: Vec<Location>,
     part_pieces: usize,
 }
 
@@ -42,7 +52,7 @@ impl Source for Capture {
     }
 
     fn part(&self, number: u32) -> Option<Vec<u8>> {
-        self.state.encode(number, self.part_pieces)
+        self.state.encode_at(self.locations.chunks(self.part_pieces).nth(number as usize)?.iter().copied())
     }
 }
 
@@ -123,7 +133,9 @@ impl Seat {
         let is_recovered = self.duty.epoch == 1 || self.duty.epoch <= self.state.outage;
         let is_first = self.saved < self.began.0.max(1);
         let is_replacement = self.auditor.replace_after.is_some_and(|lost| self.state.lsn > lost);
-        let is_due = is_first || is_replacement || self.state.lsn >= self.saved + self.config.snapshot_entries;
+        let edges = self.state.subgraphs.values().map(|it| it.graph.count() as u64).sum();
+        let interval = snapshot_interval(self.config.snapshot_entries, edges);
+        let is_due = is_first || is_replacement || self.state.lsn >= self.saved + interval;
         if self.upload.is_some()
             || self.auditor.running.is_some()
             || self.auditor.is_backing_off
@@ -140,7 +152,27 @@ impl Seat {
             (state.lsn, state.outage) = self.began;
         }
         let part_pieces = self.config.part_pieces.min(state.pieces_within(Limits::of(ctx).payload_bytes()));
-        let capture = Capture { name: name(self.duty.territory), state, part_pieces };
+        let locations = state.locations().collect();
+        let capture = Capture { name: name(self.duty.territory), state, locations, part_pieces };
         self.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::snapshot_interval;
+
+    #[test]
+    fn the_snapshots_of_an_import_write_at_most_twice_its_edges() {
+        assert_eq!(snapshot_interval(4, 100_000), 4);
+        let (mut saved, mut written) = (0, 0);
+        for entry in 1..=100_000 {
+            let edges = entry * 1_000;
+            if entry >= saved + snapshot_interval(1_000, edges) {
+                (saved, written) = (entry, written + edges);
+            }
+            assert!(written <= 2 * edges);
+        }
+        assert!(saved >= 50_000, "the log is still trimmed");
     }
 }
