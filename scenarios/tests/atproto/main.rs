@@ -26,6 +26,8 @@ use tokio_websockets::{Message, ServerBuilder};
 
 /// Records that the account has written.
 const RECORDS: u64 = 30;
+/// One of them exceeds a message between nodes.
+const LARGE_BYTES: usize = 1_200_000;
 /// Its events: who it is, its first commit, its state, and the records.
 const EVENTS: usize = 4 + RECORDS as usize;
 
@@ -49,11 +51,10 @@ impl World {
         let mut account = Account::new([[1; 32], [2; 32]], "anna.test".to_owned(), 0, tid(0));
         let (did, document) = (account.did.clone(), account.document(&server).to_json());
         runtime.spawn(answer(questions, document));
-        runtime.spawn(send(
-            sockets,
-            Arc::new(events(&mut account)),
-            has_tls.then(|| TlsAcceptor::from(running::tls())),
-        ));
+        let mut events = events(&mut account);
+        // Event 5 is too long even to be read.
+        events.insert(4, vec![0; 10_000_001]);
+        runtime.spawn(send(sockets, Arc::new(events), has_tls.then(|| TlsAcceptor::from(running::tls()))));
         World { _runtime: runtime, server, directory, did }
     }
 
@@ -94,8 +95,9 @@ fn events(account: &mut Account) -> Vec<Vec<u8>> {
         account.repository.sync(envelope(4)),
     ];
     for number in 1..=RECORDS {
-        let writes = BTreeMap::from([(format!("app.bsky.feed.post/{number}"), Some(vec![0x61, b'a']))]);
-        let (event, _) = account.repository.prepare(&writes, tid(number), &key, envelope(4 + number)).unwrap();
+        let record = vec![0x61; if number == 20 { LARGE_BYTES } else { 2 }];
+        let writes = BTreeMap::from([(format!("app.bsky.feed.post/{number}"), Some(record))]);
+        let (event, _) = account.repository.prepare(&writes, tid(number), &key, envelope(5 + number)).unwrap();
         let Ok(Frame::Commit(commit)) = Frame::decode(&event) else { panic!("it is a commit") };
         account.repository.take(&commit);
         events.push(event);
@@ -166,7 +168,8 @@ fn the_world_sees_a_relay() {
     let relay = port.address().to_string();
     let mut front = running.command(&["atproto", "relay", "--listen", &relay]);
     let _front = Ended(front.stderr(Stdio::null()).spawn().unwrap());
-    running.check(&["atproto", "crawl", &world.server], 0);
+    // As `xargs` passes it from a list that Windows saved.
+    running.check(&["atproto", "crawl", &format!("\u{feff}{}\r", world.server)], 0);
 
     for _ in 0..2 {
         let events = world.follow(&format!("ws://{relay}"));
