@@ -4,6 +4,7 @@
 // The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
+mod inputs;
 mod running;
 
 use logbook::blocking::{Log, Owner};

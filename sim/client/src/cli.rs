@@ -7,10 +7,12 @@ use serde_json::{Value, json};
 use std::ffi::OsString;
 use std::future::Future;
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::sync::mpsc::Receiver;
+
+pub use crate::records::Records;
 
 /// The exit code for wrong usage, and for a cluster file that cannot be used.
 pub const USAGE: u8 = 2;
@@ -108,7 +110,7 @@ impl Common {
 
     /// A role's setting, if the cluster file gives a number for it.
     pub fn count_setting(&self, role: &str, name: &str) -> Option<u32> {
-        let file: toml::Table = std::fs::read_to_string(&self.cluster).ok()?.parse().ok()?;
+        let file: toml::Table = input::read(&self.cluster).ok()?.parse().ok()?;
         u32::try_from(file.get("settings")?.get(role)?.get(name)?.as_integer()?).ok()
     }
 
@@ -222,36 +224,13 @@ pub fn parse<C: Subcommand>(
 /// The records that a command is given: its arguments or, without any, the lines of the standard input. At most `window` of
 /// them are read ahead. An error ends them; it says which line cannot be read, or is longer than `longest` bytes.
 pub fn records(given: &[String], window: usize, longest: usize) -> Receiver<io::Result<Vec<u8>>> {
-    let (sender, records) = mpsc::channel(window);
-    let given: Vec<Vec<u8>> = given.iter().map(|record| record.clone().into_bytes()).collect();
-    // Reading may block for long, and connections must be served meanwhile.
-    std::thread::spawn(move || {
-        if given.is_empty() {
-            return read_lines(&sender, longest);
-        }
-        // The receiver is gone after a failure.
-        let _ = given.into_iter().try_for_each(|record| sender.blocking_send(Ok(record)));
-    });
-    records
+    Records::exact(given).read(window, longest, false)
 }
 
-fn read_lines(records: &Sender<io::Result<Vec<u8>>>, longest: usize) {
-    let mut input = io::stdin().lock();
-    for number in 1_u64.. {
-        let mut line = Vec::new();
-        let read = input.by_ref().take(longest as u64 + 1).read_until(b'\n', &mut line);
-        let record = match read {
-            Ok(0) => return,
-            Ok(_) if line.last() == Some(&b'\n') => Ok(line[..line.len() - 1].to_vec()),
-            Ok(_) if line.len() > longest => Err(format!("line {number} is longer than {longest} bytes")),
-            Ok(_) => Ok(line),
-            Err(error) => Err(format!("line {number} cannot be read: {error}")),
-        };
-        let ended = record.is_err();
-        if records.blocking_send(record.map_err(io::Error::other)).is_err() || ended {
-            return;
-        }
-    }
+/// Prints a warning on standard error; with `json`, as `{ "warning": "..." }`.
+pub fn warn(warning: impl std::fmt::Display, json: bool) {
+    let line = if json { json!({ "warning": warning.to_string() }).to_string() } else { format!("warning: {warning}") };
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// Bytes in JSON: `{ "name": "text" }`, or `{ "name_hex": "ff00" }` if they are not UTF-8.

@@ -72,7 +72,7 @@ impl Cluster {
     /// If it cannot be read, or lacks the name or the nodes.
     pub fn read(path: impl AsRef<Path>) -> Result<Cluster, ClusterError> {
         let path = path.as_ref();
-        let text = std::fs::read_to_string(path).map_err(|error| ClusterError(error.to_string()));
+        let text = input::read(path).map_err(|error| ClusterError(error.reason()));
         let cluster = text.and_then(|text| Cluster::parse_in(path.parent().unwrap_or(path), &text));
         cluster.map_err(|ClusterError(why)| ClusterError(format!("cluster file {}: {why}", path.display())))
     }
@@ -88,6 +88,7 @@ impl Cluster {
     fn parse_in(folder: &Path, text: &str) -> Result<Cluster, ClusterError> {
         let File { name, tls, nodes } = toml::from_str(text).map_err(|error| {
             let remedy = "a cluster file has name = \"NAME\" and, under [nodes], lines such as rcs-0 = \"IP:PORT\"";
+            let remedy = error.span().and_then(|span| input::lookalike_at(text, span.start)).unwrap_or(remedy);
             ClusterError(format!("{}\n{remedy}", error.to_string().trim_end()))
         })?;
         let credentials = tls.map(|tls| Credentials::of_program(&folder.join(tls), &name)).transpose();

@@ -38,6 +38,8 @@ pub mod error;
 pub mod job;
 mod link;
 mod open;
+#[cfg(feature = "cli")]
+mod records;
 #[cfg(feature = "rig")]
 pub mod rig;
 

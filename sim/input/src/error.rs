@@ -27,12 +27,18 @@ impl Error {
     }
 
     pub(crate) fn too_large(name: impl Display, max: u64) -> Error {
-        Error::of(name, format!("it is larger than {max} bytes; check that it is the right input, or shorten it"))
+        let problem = format!("it is larger than {max} bytes; check that it is the right input, or shorten it");
+        Error { kind: ErrorKind::FileTooLarge, ..Error::of(name, problem) }
     }
 
     /// Whether the file does not exist.
     pub fn is_missing(&self) -> bool {
         self.kind == ErrorKind::NotFound
+    }
+
+    /// Whether the input as a whole exceeds its limit.
+    pub fn is_too_large(&self) -> bool {
+        self.kind == ErrorKind::FileTooLarge
     }
 
     /// The message without the file's name.
@@ -59,4 +65,20 @@ impl From<Error> for io::Error {
     fn from(error: Error) -> io::Error {
         io::Error::new(error.kind, error)
     }
+}
+
+/// A hint for a syntax error, if its line has a character that word processors and web pages substitute for ASCII.
+pub fn lookalike(line: &str) -> Option<&'static str> {
+    line.chars().find_map(|character| match character {
+        '\u{a0}' | '\u{202f}' => Some("the line has a no-break space; replace it with a plain space"),
+        '\u{200b}' => Some("the line has a zero-width space; delete it"),
+        '“' | '”' | '„' | '‘' | '’' => Some("the line has curly quotes; replace them with straight ones"),
+        _ => None,
+    })
+}
+
+/// [`lookalike`] for the line around a byte offset.
+pub fn lookalike_at(text: &str, offset: usize) -> Option<&'static str> {
+    let start = text.get(..offset)?.rfind('\n').map_or(0, |end| end + 1);
+    lookalike(text[start..].lines().next()?)
 }

@@ -13,7 +13,7 @@ mod tests;
 mod text;
 
 pub use encoding::is_marked_text;
-pub use error::Error;
+pub use error::{Error, lookalike, lookalike_at};
 pub use lines::{Line, Lines};
 pub use text::Text;
 

@@ -33,12 +33,10 @@ impl<R: Read> Lines<R> {
             let number = self.position.line();
             let piece = self.text.fill()?;
             self.ended = piece.is_empty();
-            let length = piece.iter().take_while(|byte| !is_line_end(**byte)).count();
-            let used = length + piece[length..].iter().take_while(|byte| is_line_end(**byte)).count();
-            bytes.extend_from_slice(&piece[..length]);
-            piece[..used].iter().for_each(|byte| self.position.advance(*byte));
+            let used = take_line(piece, &mut bytes, &mut self.position);
+            let is_whole = piece[..used].last().is_some_and(|byte| is_line_end(*byte));
             self.text.consume(used);
-            if used > length || self.ended {
+            if is_whole || self.ended {
                 let line = String::from_utf8_lossy(&bytes);
                 // Concatenated files have a byte order mark where each of them began.
                 let text = line.trim_start_matches(MARK);
@@ -50,6 +48,16 @@ impl<R: Read> Lines<R> {
         }
         Ok(None)
     }
+}
+
+/// Adds the text before the next line end to `line`. Returns how much of `piece` is used, with the blank lines that follow.
+fn take_line(piece: &[u8], line: &mut Vec<u8>, position: &mut Position) -> usize {
+    let (text, rest) = piece.split_at(piece.iter().position(|byte| is_line_end(*byte)).unwrap_or(piece.len()));
+    let blank = &rest[..rest.len() - rest.trim_ascii_start().len()];
+    let used = text.len() + blank.iter().rposition(|byte| is_line_end(*byte)).map_or(0, |last| last + 1);
+    line.extend_from_slice(text);
+    piece[..used].iter().for_each(|byte| position.advance(*byte));
+    used
 }
 
 impl<R: Read> Iterator for Lines<R> {

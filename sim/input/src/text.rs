@@ -115,11 +115,7 @@ impl<R: Read> Text<R> {
             all.extend_from_slice(piece);
             self.delivered = self.decoded.len();
         }
-        for at in 0..all.len() {
-            if all[at] == b'\r' && all.get(at + 1) != Some(&b'\n') {
-                all[at] = b'\n';
-            }
-        }
+        replace_lone_crs(&mut all);
         String::from_utf8(all).map_err(|error| Error::of(&self.name, error))
     }
 
@@ -186,6 +182,14 @@ impl<R: Read> Text<R> {
 
     fn here(&self, problem: impl Display) -> Error {
         Error::at(&self.name, self.position.line(), problem)
+    }
+}
+
+fn replace_lone_crs(text: &mut [u8]) {
+    for at in 0..text.len() {
+        if text[at] == b'\r' && text.get(at + 1) != Some(&b'\n') {
+            text[at] = b'\n';
+        }
     }
 }
 

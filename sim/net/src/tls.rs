@@ -178,7 +178,10 @@ fn names(certificate: &CertificateDer<'_>, name: &str) -> bool {
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
     let remedy = "copy it here; `stormproof certs` makes certificates for development";
-    std::fs::read(path).map_err(|error| format!("cannot read {} ({error}): {remedy}", path.display()))
+    let bytes = input::bytes(path, input::FILE_BYTES_MAX)
+        .map_err(|error| format!("cannot read {} ({}): {remedy}", path.display(), error.reason()))?;
+    // The text around PEM sections may be in any encoding.
+    Ok(input::Text::new(path.display(), &bytes[..]).whole().map_or(bytes, String::into_bytes))
 }
 
 /// At least one.

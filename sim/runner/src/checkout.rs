@@ -89,7 +89,7 @@ impl Checkout {
         // Older commits understand the file best as it is written, but a `like` would lead nowhere.
         let text = match scenario.like {
             Some(_) => write(scenario, &Comments::default()),
-            None => fs::read_to_string(&scenario.path).map_err(|error| format!("{}: {error}", scenario.path))?,
+            None => input::source(&scenario.path)?,
         };
         fs::write(folder.join("scenario.toml"), text).map_err(broken)?;
         let root = folder.join("clone");

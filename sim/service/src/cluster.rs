@@ -106,10 +106,10 @@ impl Cluster {
     /// # Errors
     /// The first error in it.
     pub fn load(path: &Path, catalog: &Catalog) -> Result<Cluster, FileError> {
-        let source = std::fs::read_to_string(path).map_err(|error| FileError {
+        let source = input::read(path).map_err(|error| FileError {
             path: path.to_owned(),
             line: None,
-            message: format!("cannot read it: {error}"),
+            message: format!("cannot read it: {}", error.reason()),
             help: "name a cluster file; the book's chapter Operations has one to start from".to_owned(),
         })?;
         Cluster::parse(path, &source, catalog)
@@ -123,7 +123,9 @@ impl Cluster {
         let text = Text { path, source };
         let table = DeTable::parse(source).map_err(|error| {
             let message = error.message().lines().collect::<Vec<_>>().join(", ");
-            text.error(&error.span().unwrap_or(0..0), format!("not TOML: {message}"), "correct the syntax")
+            let span = error.span().unwrap_or(0..0);
+            let help = input::lookalike_at(source, span.start).unwrap_or("correct the syntax");
+            text.error(&span, format!("not TOML: {message}"), help)
         })?;
         let file = Section { text: &text, name: "this file", table: table.get_ref() };
         file.only(&KEYS.into_iter().chain(catalog.frontends.iter().map(|it| it.section)).collect::<Vec<_>>())?;

@@ -22,7 +22,7 @@ impl Folder {
 
     fn read(&self, number: u64) -> Result<Option<Issue>, String> {
         let path = self.0.join(format!("{number}.md"));
-        let text = fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        let text = input::read(&path).map_err(|error| format!("cannot read {error}"))?;
         let first = text.lines().next().unwrap_or_default();
         let head = STATES.iter().find_map(|(state, start)| Some((*state, first.strip_prefix(start)?)));
         let wrong = || format!("{}:1: begin the file with `# [open]`, `# [closed]` or `# [muted]`", path.display());

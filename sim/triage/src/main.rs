@@ -108,9 +108,12 @@ fn date(text: &str) -> Result<String, &'static str> {
 }
 
 fn file(args: &File) -> Result<(), String> {
-    let log = args.broken_build.as_ref().map(|path| match fs::read(path) {
-        Ok(log) => String::from_utf8_lossy(&log).into_owned(),
-        Err(error) => format!("cannot read {}: {error}", path.display()),
+    let log = args.broken_build.as_ref().map(|path| match input::bytes(path, input::FILE_BYTES_MAX) {
+        // A build log may mix encodings, and is still worth reporting.
+        Ok(log) => input::Text::new(path.display(), &log[..])
+            .whole()
+            .unwrap_or_else(|_| String::from_utf8_lossy(&log).into_owned()),
+        Err(error) => format!("cannot read {error}"),
     });
     let mut night = Night::read(&args.night, &args.results, log.as_deref());
     night.causes.values_mut().for_each(|cause| cause.link.clone_from(&args.link));

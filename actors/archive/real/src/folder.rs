@@ -159,7 +159,7 @@ impl Folder {
     /// Adds the messages of an input. `added` hears how many there were in each piece.
     pub fn ingest(&mut self, name: &str, input: &mut dyn Read, added: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let (mut buffer, mut at, mut is_over) = (Vec::new(), 0, false);
-        let mut piece = vec![0; PIECE];
+        let (mut piece, mut headerless) = (vec![0; PIECE], 0);
         while !is_over {
             // A relay sends without end, so what is there is taken at once.
             let len = match input.read(&mut piece) {
@@ -172,8 +172,9 @@ impl Folder {
             let messages: Vec<Blob> = std::iter::from_fn(|| next(&mut rest)).map(Blob::from).collect();
             let (left, used) = (rest.len(), buffer.len() - rest.len());
             at += used;
+            headerless = messages.iter().fold(headerless, |run, message| if has_header(message) { 0 } else { run + 1 });
             self.add(messages, added)?;
-            if left > MESSAGE_BYTES_MAX || is_over && left > 0 {
+            if headerless > HEADERLESS_MAX || left > MESSAGE_BYTES_MAX || is_over && left > 0 {
                 let why = format!("at byte {at}: this is no message of a stream, or only a part of one");
                 return Err(Error::Input(name.to_owned(), why));
             }
@@ -295,6 +296,14 @@ impl Folder {
     pub fn compact(&mut self, share: u64) -> Result<usize, Error> {
         Ok(self.store.compact_all(share, &mut Disk::new(self.access.writer()?.storage()))?)
     }
+}
+
+/// Text and zeros also parse as CBOR. Input with more messages than this in a row that lack a header is no stream.
+const HEADERLESS_MAX: usize = 1_000;
+
+/// Whether a message begins with a CBOR map.
+fn has_header(message: &[u8]) -> bool {
+    matches!(message, [0xa0..=0xbf, ..])
 }
 
 /// The next message: two CBOR objects, one after the other.

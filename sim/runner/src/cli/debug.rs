@@ -1,11 +1,9 @@
 //! `stormproof debug`: steps through a run, on a terminal or by a script.
 
-#![allow(clippy::disallowed_methods, reason = "scripts are files of whoever asks for them")]
-
 use super::{ChosenRun, Outcome, Session};
 use crate::debug::Debugger;
 use clap::Args;
-use std::io::BufRead;
+use input::{Line, Text};
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -31,14 +29,13 @@ pub fn debug(session: &mut Session<'_, '_>, args: &DebugArgs) -> Outcome {
     let mut debugger = debugger.map_err(|error| session.refused(error))?;
     let mut played = None;
     if let Some(path) = &args.script {
-        let text = std::fs::read_to_string(path).map_err(|error| {
-            session.refused(format!("cannot read script `{}`: {error}; name another file", path.display()))
-        })?;
-        let lines = text.lines().map(str::to_owned);
+        let text = input::read(path)
+            .map_err(|error| session.refused(format!("cannot read script `{}`: {}", path.display(), error.reason())))?;
+        let lines = Text::new(path.display(), text.as_bytes()).lines();
         played = Some(play(session, &mut debugger, &path.display().to_string(), lines, args.json)?);
     }
     if args.batch {
-        let lines = std::io::stdin().lock().lines().map_while(Result::ok);
+        let lines = Text::stdin().lines();
         played = Some(play(session, &mut debugger, "standard input", lines, args.json)?);
     }
     match played {
@@ -53,10 +50,11 @@ fn play(
     session: &mut Session<'_, '_>,
     debugger: &mut Debugger,
     name: &str,
-    lines: impl Iterator<Item = String>,
+    lines: impl Iterator<Item = Result<Line, input::Error>>,
     json: bool,
 ) -> Outcome {
-    for (line, number) in lines.zip(1..).filter(|(line, _)| !line.trim().is_empty()) {
+    for line in lines {
+        let Line { number, text: line } = line.map_err(|error| session.refused(error))?;
         if !json {
             session.console.say(format!("> {}", line.trim()));
         }

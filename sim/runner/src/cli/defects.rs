@@ -149,10 +149,10 @@ pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
 
 /// The lines in the file of `--keep`. It will be rewritten, so an unreadable file must not pass for an empty one.
 fn earlier_results(file: &Path) -> Result<String, String> {
-    match std::fs::read_to_string(file) {
+    match input::read(file) {
         Ok(text) => Ok(text.lines().map(|line| format!("{line}\n")).collect()),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
-        Err(error) => Err(format!("cannot read {}: {error}; name another file with --keep", file.display())),
+        Err(error) if error.is_missing() => Ok(String::new()),
+        Err(error) => Err(format!("cannot read {error}; name another file with --keep")),
     }
 }
 

@@ -45,7 +45,7 @@ pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: 
 fn text_of(scenario: &Scenario) -> Result<String, String> {
     let path = &scenario.path;
     let text =
-        std::fs::read_to_string(path).map_err(|error| format!("cannot read {path} for the recording: {error}"))?;
+        input::source(path).map_err(|error| format!("cannot read {path} for the recording: {}", error.reason()))?;
     if xxh3_64(text.as_bytes()) == scenario.hash {
         Ok(text)
     } else {

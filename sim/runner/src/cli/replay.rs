@@ -17,6 +17,8 @@ use serde_json::json;
 use std::io::Read;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// Room for the largest scenario and its samples.
+const RECORDING_BYTES_MAX: usize = 64 << 20;
 /// How the recording of a real node begins, in every version.
 const OF_NODE: &[u8] = b"stormproof inputs";
 
@@ -101,8 +103,14 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
 }
 
 fn is_of_node(file: &str) -> bool {
-    let mut start = [0; OF_NODE.len()];
-    std::fs::File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == OF_NODE
+    first_bytes(file).is_some_and(|start| start.starts_with(OF_NODE))
+}
+
+/// Enough of a file to tell its kind.
+fn first_bytes(file: &str) -> Option<Vec<u8>> {
+    let mut start = Vec::new();
+    std::fs::File::open(file).ok()?.take(64).read_to_end(&mut start).ok()?;
+    Some(start)
 }
 
 fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
@@ -115,8 +123,10 @@ fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
 
 /// Reads a recording; `None` if `what` is a token or a scenario file.
 fn read(session: &mut Session<'_, '_>, what: &str) -> Result<Option<Recording>, Exit> {
-    let bytes = if Token::is_one(what) { None } else { std::fs::read(what).ok() };
-    let Some(bytes) = bytes.filter(|bytes| Recording::is_one(what, bytes)) else { return Ok(None) };
+    if Token::is_one(what) || !first_bytes(what).is_some_and(|start| Recording::is_one(what, &start)) {
+        return Ok(None);
+    }
+    let bytes = input::bytes(what, RECORDING_BYTES_MAX).map_err(|error| session.refused(error))?;
     let refused = |why| session.refused(format!("{what} is no recording that can be replayed: {why}"));
     Recording::decode(&bytes).map(Some).map_err(refused)
 }
@@ -125,7 +135,7 @@ fn read(session: &mut Session<'_, '_>, what: &str) -> Result<Option<Recording>, 
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<(Scenario, u64, Earlier), Exit> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
     let scenario = Scenario::parse(path, text, session.registry).map_err(|errors| session.wrong(&errors))?;
-    if std::fs::read(path).map(|text| xxh3_64(&text)).ok() != Some(scenario.hash) {
+    if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
         session.console.note(format!("{path} is not what was recorded; the recorded text is run"));
     }
     let signature = signature.as_deref().map(Token::digest);

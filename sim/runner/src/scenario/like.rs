@@ -65,11 +65,15 @@ fn read_sound(path: &str, top: &Section<'_>) -> Result<Option<Scenario>, FileErr
         top.push(message, place.clone(), label, Some(help));
         Ok(None)
     };
-    let source = match std::fs::read_to_string(&file) {
+    let source = match input::source(&file) {
         Ok(source) => source,
         Err(error) => {
+            let message = format!("cannot read scenario `{file}`: {}", error.reason());
+            if !error.is_missing() {
+                return refuse(message, "unreadable", "correct that file, or name another".to_owned());
+            }
             let help = "write its path from this file's folder, as in like = \"../fast/edge_custody.toml\"";
-            return refuse(format!("cannot read scenario `{file}`: {error}"), "not there", help.to_owned());
+            return refuse(message, "not there", help.to_owned());
         }
     };
     // Chains are refused because they could lead back to this file.

@@ -223,14 +223,14 @@ pub enum LoadError {
 impl Scenario {
     /// Reads and checks a file, including whether its plan can be built.
     pub fn load(path: &str, registry: &Registry) -> Result<Scenario, LoadError> {
-        match std::fs::read_to_string(path) {
+        match input::source(path) {
             Ok(source) => Scenario::parse(path, &source, registry).map_err(|errors| LoadError::Wrong(Box::new(errors))),
             Err(error) => {
                 let place =
                     std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));
                 let is_known = registry.defects.iter().any(|defect| defect.scenario == path);
                 let remedy = if is_known { "; run this in the project's top folder" } else { "" };
-                Err(LoadError::Unreadable(format!("cannot read scenario `{path}`{place}: {error}{remedy}")))
+                Err(LoadError::Unreadable(format!("cannot read scenario `{path}`{place}: {}{remedy}", error.reason())))
             }
         }
     }

@@ -19,7 +19,9 @@ pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario,
     let wrong = |errors| FileErrors { path: path.to_owned(), source: source.to_owned(), errors };
     let (table, syntax) = DeTable::parse_recoverable(source);
     if !syntax.is_empty() {
-        syntax.iter().for_each(|error| sink.push(syntax_error(error)));
+        let mut errors: Vec<_> = syntax.iter().map(syntax_error).collect();
+        errors[0].help = input::lookalike_at(source, errors[0].span.start).map(str::to_owned);
+        errors.into_iter().for_each(|error| sink.push(error));
         return Err(wrong(sink.into_sorted()));
     }
     if like::is_one(table.get_ref()) {

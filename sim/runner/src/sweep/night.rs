@@ -7,12 +7,12 @@ use super::tally::Tally;
 use crate::explain::page::tables;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::Path;
 
 const PAGE: &str = include_str!("night.js");
 pub(crate) const NIGHTS: &str = "nights.jsonl";
 const NIGHTS_MAX: usize = 365;
+const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the three files. `summary` is the sweep as `--json` prints it.
 pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[Finding<'_>]) -> Result<(), String> {
@@ -34,15 +34,15 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
 
 /// The earlier nights.
 pub(crate) fn read(file: &Path) -> Result<Vec<Value>, String> {
-    let text = match std::fs::read_to_string(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
-        text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+    let text = match input::Text::open(file).and_then(|text| text.bytes_max(HISTORY_BYTES_MAX).whole()) {
+        Err(error) if error.is_missing() => String::new(),
+        text => text.map_err(|error| format!("cannot read {error}"))?,
     };
     let night = |(line, number)| {
         let night = serde_json::from_str::<Value>(line).ok().filter(|night| night["failures"].is_object());
         night.ok_or_else(|| format!("{}:{number}: this is no night; delete the line", file.display()))
     };
-    text.lines().zip(1..).map(night).collect()
+    text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()).map(night).collect()
 }
 
 /// Adds a night to the history, and returns all of it. A resumed sweep replaces its own line.

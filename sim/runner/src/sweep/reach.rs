@@ -8,7 +8,6 @@
 
 use super::tally::Tally;
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how long a run takes. Written by `sweep --learn`.\n";
@@ -79,12 +78,12 @@ fn place(scenario: &str) -> (PathBuf, String) {
 
 /// Checks all lines, but keeps only the marks of the wanted scenarios. A sweep reads the file once for each of its scenarios.
 fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, String> {
-    let text = match std::fs::read_to_string(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
-        text => text.map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+    let text = match input::read(file) {
+        Err(error) if error.is_missing() => String::new(),
+        text => text.map_err(|error| format!("cannot read {error}"))?,
     };
     let mut all = BTreeMap::<String, Reach>::new();
-    for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+    for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#')) {
         let wrong = || format!("{}:{number}: expected `FILE MARK SEEN/RUNS`; delete the line", file.display());
         if let Some((name, millis)) = line.trim_end().strip_suffix("ms").and_then(|line| line.rsplit_once(' ')) {
             all.entry(name.to_owned()).or_default().millis = millis.parse().map_err(|_| wrong())?;

@@ -170,7 +170,8 @@ pub fn main_with(catalog: &Catalog, check: RemovalCheck, args: &[OsString]) -> E
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    let (files, names): (Vec<&String>, Vec<&String>) = command.words().iter().partition(|word| word.ends_with(".toml"));
+    let (files, names): (Vec<&String>, Vec<&String>) =
+        command.words().iter().partition(|word| word.to_ascii_lowercase().ends_with(".toml"));
     let file = match files[..] {
         [] => FILE,
         [file] => file,

@@ -10,12 +10,10 @@ use contract::host::Host;
 use contract::{Disk, Wall};
 use serde_json::json;
 use std::fmt::Display;
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read};
+use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-const LINE_BYTES_MAX: u64 = 1 << 20;
 /// The size of a new table, which doubles as needed.
 const FIRST_ACCOUNTS: usize = 1_000;
 const DISK_REFUSED: u8 = 7;
@@ -70,7 +68,8 @@ impl ImportKeys {
     fn run(&self) -> Result<Counts, Failure> {
         self.check_node()?;
         let (dir, name) = (self.node.join("disk"), self.export.display());
-        let mut input = BufReader::new(File::open(&self.export).map_err(|error| bad_export(&name, error))?);
+        let unreadable = |error: input::Error| bad_export(&name, error.reason());
+        let export = input::Text::open(&self.export).map_err(unreadable)?;
         let _locks = opening::lock(&dir).map_err(|error| match error {
             Error::Busy(_) => {
                 Failure { code: error.code(), error: error.to_string(), remedy: "Stop the node.".to_owned() }
@@ -84,22 +83,17 @@ impl ImportKeys {
         let table = IdentityFiles::open(&dir, FIRST_ACCOUNTS, seed).map_err(refused)?;
         let mut filling = Filling { import, table, now, counts: Counts::default() };
         let mut end = Wall(0);
-        for number in 1_u64.. {
-            let bad_line = |error: &dyn Display| bad_export(format!("{name}:{number}"), error);
-            let mut line = Vec::new();
-            if input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line).map_err(|error| bad_line(&error))? == 0
-            {
-                break;
-            }
-            match Entry::parse(&line) {
+        for line in export.lines() {
+            let input::Line { number, text } = line.map_err(unreadable)?;
+            match Entry::parse(text.as_bytes()) {
                 Ok(entry) => {
                     end = Wall(entry.created_at.microseconds().saturating_mul(1_000));
                     filling.add(&entry, disk)?;
                 }
-                Err(_) if line.trim_ascii().is_empty() => {}
                 Err(error) => {
                     // The operation may have rotated the key.
-                    let Subject { did } = serde_json::from_slice(&line).map_err(|_| bad_line(&error))?;
+                    let Subject { did } =
+                        serde_json::from_str(&text).map_err(|_| bad_export(format!("{name}:{number}"), error))?;
                     filling.import.trust(did.as_str(), None, disk).map_err(refused)?;
                     filling.counts.skipped += 1;
                 }

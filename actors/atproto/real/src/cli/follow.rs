@@ -21,7 +21,7 @@ const LOOK: Duration = Duration::from_secs(1);
 #[derive(Args)]
 pub(super) struct FollowArgs {
     /// The servers, as wss://HOST or ws://HOST:PORT.
-    #[arg(required = true, value_name = "SERVER")]
+    #[arg(required = true, value_name = "SERVER", value_parser = super::server)]
     servers: Vec<String>,
     /// The directory that knows the keys of accounts.
     #[arg(long, value_name = "ADDRESS", default_value = "https://plc.directory")]
@@ -164,12 +164,12 @@ fn summary(args: &FollowArgs, tallies: &[Tally]) -> ExitCode {
 
 /// Reads how far each server was read.
 fn read(path: &Path) -> Result<Map<String, Value>, Failure> {
-    match std::fs::read(path) {
-        Ok(text) => serde_json::from_slice(&text).map_err(|why| {
+    match input::read(path) {
+        Ok(text) => serde_json::from_str(&text).map_err(|why| {
             failure(&format!("{}: {why}", path.display()), "correct the file, or remove it to begin anew")
         }),
-        Err(why) if why.kind() == std::io::ErrorKind::NotFound => Ok(Map::new()),
-        Err(why) => Err(failure(&format!("{}: {why}", path.display()), "name a file that can be read")),
+        Err(why) if why.is_missing() => Ok(Map::new()),
+        Err(why) => Err(failure(&why, "name a file that can be read")),
     }
 }
 

@@ -44,7 +44,7 @@ enum Command {
     #[command(after_help = "Examples:
   stormproof atproto relay --cluster atproto.toml
   stormproof atproto relay --cluster atproto.toml --listen 0.0.0.0:2470
-If the cluster has an archive, consumers can go back to its beginning, and get nothing that was deleted meanwhile.
+If the cluster has an archive, consumers can go back to its last gap, and get nothing that was deleted meanwhile.
 It speaks HTTP; for TLS, put a proxy such as Caddy or nginx in front of it.")]
     Relay(RelayArgs),
     /// Tells the relay and the mesh of a cluster to follow servers.
@@ -84,7 +84,7 @@ struct RelayArgs {
 #[derive(Args)]
 struct CrawlArgs {
     /// Their addresses, as accounts state them.
-    #[arg(required = true, value_name = "SERVER")]
+    #[arg(required = true, value_name = "SERVER", value_parser = server)]
     servers: Vec<String>,
     #[command(flatten)]
     common: Common,
@@ -97,6 +97,15 @@ struct AuditArgs {
     out: PathBuf,
     #[command(flatten)]
     common: Common,
+}
+
+/// An address from `$(cat servers.txt)` or `xargs`, which pass on the file's byte order mark and carriage returns.
+fn server(argument: &str) -> Result<String, &'static str> {
+    let address = argument.trim_start_matches('\u{feff}').trim();
+    if address.is_empty() || address.contains('\r') {
+        return Err("the list has a blank line, or lines that end in CR; save it with LF line ends");
+    }
+    Ok(address.to_owned())
 }
 
 /// Runs `stormproof atproto ...`; `args` begins with the program's name and `atproto`.

@@ -9,13 +9,15 @@ use clap::{Args, Subcommand};
 use client::cli::{Common, Failure, parse};
 use serde_json::json;
 use std::ffi::OsString;
-use std::io::Read;
 use std::process::ExitCode;
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "rcs";
 /// Its description in the help.
 pub const ABOUT: &str = "Reads, writes, watches and locks keys of a running routing service.";
+
+/// More than any service can be set to accept.
+const VALUE_BYTES_MAX: usize = 1 << 20;
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such key, or it was changed by somebody else · 2 usage, or no such cluster
@@ -29,9 +31,10 @@ enum Command {
     /// Prints the value of a key, or all keys with a prefix and their values.
     #[command(after_help = "Examples:
   stormproof rcs get config/colour
+  stormproof rcs get config/logo --raw > logo.png
   stormproof rcs get config/ --prefix
   stormproof rcs get '' --prefix --json")]
-    Get(Which),
+    Get(GetArgs),
     /// Writes a key and prints the new revision. Without a value, writes the standard input.
     #[command(after_help = "Examples:
   stormproof rcs put config/colour blue
@@ -73,6 +76,15 @@ struct Which {
 }
 
 #[derive(Args)]
+struct GetArgs {
+    #[command(flatten)]
+    which: Which,
+    /// Prints exactly the value, without adding a newline.
+    #[arg(long, conflicts_with_all = ["prefix", "json"])]
+    raw: bool,
+}
+
+#[derive(Args)]
 struct DeleteArgs {
     #[command(flatten)]
     which: Which,
@@ -100,7 +112,7 @@ struct PutArgs {
 /// Runs `stormproof rcs ...`; `args` begins with the program's name and `rcs`.
 pub fn main(args: &[OsString]) -> ExitCode {
     match parse(args, "stormproof rcs", ABOUT, EXIT_CODES) {
-        Ok(Command::Get(args)) => args.common.run(show::get(&args)),
+        Ok(Command::Get(args)) => args.which.common.run(show::get(&args)),
         Ok(Command::Put(args)) => args.common.run(put(&args)),
         Ok(Command::Delete(args)) => args.which.common.run(delete(&args)),
         Ok(Command::Watch(args)) => args.which.common.run(show::watch(&args)),
@@ -134,14 +146,11 @@ impl Which {
 
 async fn put(args: &PutArgs) -> Result<ExitCode, Failure> {
     let client = connect_to_change(&args.common, Keys::One(args.key.as_bytes().into()), args.force).await?;
-    let mut value = Vec::new();
-    match &args.value {
-        Some(given) => value.extend(given.as_bytes()),
-        None => {
-            let read = std::io::stdin().lock().read_to_end(&mut value);
-            read.map_err(|error| failure(2, format!("the standard input cannot be read: {error}"), ""))?;
-        }
-    }
+    let value = match &args.value {
+        Some(given) => given.clone().into_bytes(),
+        None => input::bytes_from("standard input", std::io::stdin(), VALUE_BYTES_MAX)
+            .map_err(|error| failure(if error.is_too_large() { 5 } else { 2 }, error.to_string(), ""))?,
+    };
     let revision = match args.if_modified {
         None => client.put(&args.key, &value).await?,
         Some(seen) => client.swap(&args.key, seen, &value).await?.ok_or_else(|| {

@@ -1,11 +1,12 @@
 //! The commands that read: `get`, `watch` and `status`.
 
-use super::{Which, connect, failure};
+use super::{GetArgs, Which, connect, failure};
 use crate::status::{Member, State};
 use crate::{Change, Row};
 use clap::Args;
 use client::cli::{Common, Failure, bytes};
 use serde_json::{Value, json};
+use std::io::Write;
 use std::process::ExitCode;
 
 #[derive(Args)]
@@ -17,7 +18,7 @@ pub(super) struct WatchArgs {
     from: Option<u64>,
 }
 
-pub(super) async fn get(args: &Which) -> Result<ExitCode, Failure> {
+pub(super) async fn get(GetArgs { which: args, raw }: &GetArgs) -> Result<ExitCode, Failure> {
     let range = connect(&args.common)?.list(args.keys()).await?;
     if args.prefix {
         for row in &range.rows {
@@ -32,7 +33,7 @@ pub(super) async fn get(args: &Which) -> Result<ExitCode, Failure> {
         let remedy = "list the keys: stormproof rcs get '' --prefix";
         return Err(failure(1, format!("there is no key {:?} as of revision {}", args.key, range.revision), remedy));
     };
-    let _ = args.common.print(&row.value, &object(row));
+    let _ = if *raw { output::Stdout.write_all(&row.value) } else { args.common.print(&row.value, &object(row)) };
     Ok(ExitCode::SUCCESS)
 }
 

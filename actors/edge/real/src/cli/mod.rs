@@ -37,8 +37,8 @@ If all nodes reply and a confirmed record is not found, a disk has lost it:
 
 #[derive(Args)]
 struct PutArgs {
-    /// The records.
-    records: Vec<String>,
+    #[command(flatten)]
+    records: client::cli::Records,
     #[command(flatten)]
     common: Common,
 }

@@ -16,7 +16,7 @@ const LINE_MAX: usize = 65_536;
 
 pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
     let client = connect(&args.common)?;
-    let mut records = client::cli::records(&args.records, WINDOW, LINE_MAX);
+    let mut records = args.records.read(WINDOW, LINE_MAX, args.common.is_json());
     let mut on_their_way = VecDeque::new();
     let (mut number, mut failed) = (0_usize, None);
     loop {

@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 /// The longest payload.
-const PAYLOAD_BYTES: usize = 32 << 20;
+pub(super) const PAYLOAD_BYTES: usize = 32 << 20;
 /// The payloads of all open requests together.
 const ROOM_BYTES: usize = 512 << 20;
 /// Longer payloads are reduced outside the threads that serve connections.

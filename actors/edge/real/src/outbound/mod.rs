@@ -82,9 +82,14 @@ fn failure(code: u8, error: impl Display, remedy: impl Display) -> Failure {
     Failure { code, error: error.to_string(), remedy: remedy.to_string() }
 }
 
+/// Reads a payload, unchanged.
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    std::fs::read(path)
-        .map_err(|error| failure(USAGE, format!("{}: {error}", path.display()), "name a file that can be read"))
+    input::bytes(path, gateway::PAYLOAD_BYTES).map_err(unreadable)
+}
+
+fn unreadable(error: input::Error) -> Failure {
+    let remedy = if error.is_too_large() { "" } else { "name a file that can be read" };
+    failure(USAGE, error, remedy)
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
@@ -94,8 +99,21 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
 
 /// The line is not quoted, because it may hold the salt.
 fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    Policy::read(&String::from_utf8_lossy(&read(path)?))
-        .map_err(|error| failure(USAGE, format!("{}:{}: {}", path.display(), error.line, error.message), ""))
+    let bytes = input::bytes(path, input::FILE_BYTES_MAX).map_err(unreadable)?;
+    match input::Text::new(path.display(), &bytes[..]).whole() {
+        Ok(text) => Policy::read(&text).map_err(|error| {
+            let hint = text.lines().nth(error.line - 1).and_then(input::lookalike).unwrap_or_default();
+            failure(USAGE, format!("{}:{}: {}", path.display(), error.line, error.message), hint)
+        }),
+        Err(error) => policy_despite_encoding(&bytes).ok_or_else(|| failure(USAGE, error, "")),
+    }
+}
+
+/// The policy, if the bytes that are not UTF-8 have no effect on it, as in comments. 0.1.0 accepted such files.
+fn policy_despite_encoding(bytes: &[u8]) -> Option<Policy> {
+    let text = String::from_utf8_lossy(bytes);
+    let policy = Policy::read(&text).ok()?;
+    (policy == Policy::read(&text.replace(char::REPLACEMENT_CHARACTER, "???")).ok()?).then_some(policy)
 }
 
 fn now() -> Wall {

@@ -207,12 +207,23 @@ fn numbers(sum: &Sum) -> [(&'static str, Value); 18] {
 fn csv(by: By, rows: &[(String, Sum)]) -> String {
     let mut text = format!("{},{}\n", by.name(), numbers(&Sum::default()).map(|(name, _)| name).join(","));
     for (key, sum) in rows {
-        // Clients choose the names of models, and a spreadsheet would run one that looks like a formula.
-        let guard = if key.starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+        let guard = if !matches!(by, By::Day) && needs_apostrophe(key) { "'" } else { "" };
         let numbers = numbers(sum).map(|(_, number)| number.to_string()).join(",");
         text += &format!("\"{guard}{}\",{numbers}\n", key.replace('"', "\"\""));
     }
     text
+}
+
+/// Whether a spreadsheet may take a name, which clients choose, for a formula, number, date or Boolean.
+fn needs_apostrophe(name: &str) -> bool {
+    const MONTHS: &str = "january february march april may june july august september october november december";
+    let name = name.trim().to_lowercase();
+    let letters: String = name.chars().filter(|it| it.is_alphabetic()).collect();
+    let is_month = letters.len() >= 3 && MONTHS.split(' ').any(|month| month.starts_with(&letters));
+    let is_numeric = is_month || matches!(&*letters, "" | "am" | "pm") || name.parse::<f64>().is_ok();
+    name.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '#', '\''])
+        || matches!(&*name, "true" | "false")
+        || (is_numeric && name.contains(|it: char| it.is_ascii_digit()))
 }
 
 fn object(by: By, rows: &[(String, Sum)], report: &Report) -> Value {
@@ -224,4 +235,22 @@ fn object(by: By, rows: &[(String, Sum)], report: &Report) -> Value {
     let budgets: Value = budgets(report).iter().map(|(name, used, _)| json!({ "name": name, "used": used })).collect();
     let total = Value::from_iter(numbers(&Sum::of(&report.transmissions)));
     json!({ "rows": rows, "total": total, "budgets": budgets, "gaps": report.gaps })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{By, Sum, csv};
+
+    #[test]
+    fn names_stay_text_in_a_spreadsheet() {
+        let is_guarded =
+            |by, name: &str| csv(by, &[(name.to_owned(), Sum::default())]).contains(&format!("\n\"'{name}\","));
+        for name in ["=1+1", "\t=A1", " @x", "007", "1234567e00000004", "3-4", "SEPT2", "True", "'a"] {
+            assert!(is_guarded(By::Model, name), "{name}");
+        }
+        for name in ["", "anna", "april", "gpt-4o", "e5", "1c9e52a700000004"] {
+            assert!(!is_guarded(By::Model, name), "{name}");
+        }
+        assert!(!is_guarded(By::Day, "2026-12-01"));
+    }
 }

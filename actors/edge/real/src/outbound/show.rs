@@ -30,7 +30,11 @@ pub(super) struct Arguments {
 }
 
 fn id(text: &str) -> Result<u64, &'static str> {
-    u64::from_str_radix(text, 16).ok().filter(|id| *id < TRANSMISSIONS).ok_or("copy the 16 digits of x-outbound-id")
+    // `report --csv` puts an apostrophe before an id that looks like a number.
+    u64::from_str_radix(text.trim_start_matches('\''), 16)
+        .ok()
+        .filter(|id| *id < TRANSMISSIONS)
+        .ok_or("copy the 16 digits of x-outbound-id")
 }
 
 pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {

@@ -19,7 +19,7 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(200);
 pub(super) async fn run(args: &AppendArgs) -> Result<ExitCode, Failure> {
     let log = args.which.connect_if(|guard| if args.force { Ok(()) } else { guard.append(args.which.log) })?;
     let owner = log.open().await?;
-    let mut records = client::cli::records(&args.records, WINDOW, LINE_MAX);
+    let mut records = args.records.read(WINDOW, LINE_MAX, args.which.common.is_json());
     let mut on_their_way: VecDeque<Submitted> = VecDeque::new();
     let mut appended = Appended::new();
     let mut unread = None;

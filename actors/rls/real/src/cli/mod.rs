@@ -30,6 +30,7 @@ enum Command {
     #[command(after_help = "Examples:
   stormproof log append 'deposit 100' 'withdraw 30'
   stormproof log append --log 2 < events.txt
+  stormproof log read --log 2 --json | stormproof log append --log 3 --input json
 Without arguments, each line of the standard input is a record. One program at a time appends to a log: this one takes it
 over from any other.")]
     Append(AppendArgs),
@@ -79,8 +80,8 @@ struct Which {
 
 #[derive(Args)]
 struct AppendArgs {
-    /// The records.
-    records: Vec<String>,
+    #[command(flatten)]
+    records: client::cli::Records,
     /// Also appends to the log of a graph's territory, which can destroy the territory.
     #[arg(long)]
     force: bool,

@@ -3,6 +3,7 @@
 //! Results go to standard output, everything else to standard error. Each failure says what went wrong and
 //! which command resolves it (`remedy`).
 
+mod append;
 mod lock;
 mod remedy;
 mod show;
@@ -46,9 +47,10 @@ enum Command {
     #[command(after_help = "Examples:
   stormproof workspace append accounts --domain tx --key order-7 --payload '{\"sum\":3}'
   generate-events | stormproof workspace append accounts
+  stormproof workspace log accounts --json | stormproof workspace append copy --batches
 Without --payload, each line of the standard input is an event: {\"domain\":\"tx\",\"key\":\"order-7\",\"payload\":{}}.
-The lines of one call are appended together, all or none.")]
-    Append(show::AppendArgs),
+Without --batches, the lines of one call are appended together, all or none.")]
+    Append(append::AppendArgs),
     /// Prints events, one per line; takes no lock.
     #[command(after_help = "Examples:
   stormproof workspace log accounts --from 100 --limit 20
@@ -154,7 +156,14 @@ pub fn main(args: &[OsString]) -> ExitCode {
     };
     let again: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
     let (common, result) = match cli.command {
-        Command::Append(args) => (args.common.clone(), show::append(&args)),
+        Command::Append(args) => match append::run(&args) {
+            Ok(()) => (args.common, Outcome::of("", Value::Null)),
+            Err(append::Failure::Workspace(error)) => (args.common, Err(error)),
+            Err(append::Failure::Input(error)) => {
+                report(&args.common, &error, &[remedy::SEE_THE_FORM.to_owned()]);
+                return ExitCode::from(client::cli::USAGE);
+            }
+        },
         Command::Log(args) => (args.common.clone(), show::log(&args)),
         Command::Lock(args) => {
             let common = args.common.clone();
@@ -188,18 +197,21 @@ fn finish(common: &Common, again: &[String], result: Result<Outcome, Error>) -> 
         }
     }
     for error in &failures {
-        let remedies = remedy::remedies(error, &common.dir, again);
-        if common.how.json {
-            eprintln!("{}", json!({ "error": error.to_string(), "remedies": remedies }));
-        } else {
-            eprintln!("error: {error}");
-            remedies.iter().for_each(|remedy| eprintln!("  {remedy}"));
-        }
+        report(common, error, &remedy::remedies(error, &common.dir, again));
     }
     let code = ExitCode::from(failures.first().map_or(0, remedy::code));
     match common.how.json {
         true => output::finish_with(code, |error, remedy| json!({ "error": error, "remedies": [remedy] }).to_string()),
         false => output::finish(code),
+    }
+}
+
+fn report(common: &Common, error: &dyn std::error::Error, remedies: &[String]) {
+    if common.how.json {
+        eprintln!("{}", json!({ "error": error.to_string(), "remedies": remedies }));
+    } else {
+        eprintln!("error: {error}");
+        remedies.iter().for_each(|remedy| eprintln!("  {remedy}"));
     }
 }
 

@@ -6,6 +6,8 @@ use ::workspace::format::Status;
 use contract::DiskError;
 use std::path::Path;
 
+pub(super) const SEE_THE_FORM: &str = "see the form:        stormproof workspace append --help";
+
 /// The commands, each after its purpose. `again` is the command line that failed.
 pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     let here = quoted(&dir.display().to_string());
@@ -30,7 +32,7 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
         }
         Error::LockLost(_) => vec![format!("see what is there:   stormproof workspace verify {here}")],
         Error::Stuck(error) | Error::Unsettled(error) => remedies(error, dir, again),
-        Error::Unfit(_) => vec!["see the form:        stormproof workspace append --help".to_owned()],
+        Error::Unfit(_) => vec![SEE_THE_FORM.to_owned()],
         Error::FileDamaged(_) | Error::LedgerDamaged(..) => vec![
             format!("keep what is there:  cp -a {here} {here}.damaged"),
             format!("see the snapshots:   ls {here}/snapshots"),

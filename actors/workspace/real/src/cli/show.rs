@@ -1,37 +1,20 @@
-//! The commands `status`, `append` and `log`.
+//! The commands `status` and `log`.
 
 use super::{Common, Outcome};
 use crate::admin::Overview;
 use crate::open::Workspace;
 use ::workspace::Error;
 use ::workspace::format::{CURRENT, Status};
-use ::workspace::ledger::{Cursor, Event, NewEvent, Unfit};
+use ::workspace::ledger::{Cursor, Event};
 use clap::Args;
-use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use std::io::{BufRead, Write};
+use std::io::Write;
 use std::time::Duration;
 
 /// How many bytes of the ledger to read at once.
 const PAGE: usize = 1 << 20;
 /// How often `log --follow` looks for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-
-#[derive(Args)]
-pub struct AppendArgs {
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// The part of the workspace that the event is about, such as `tx`.
-    #[arg(long, requires = "payload")]
-    domain: Option<String>,
-    /// Your own id for the event.
-    #[arg(long, default_value = "", requires = "payload")]
-    key: String,
-    /// The event's content, as JSON.
-    #[arg(long, requires = "domain")]
-    payload: Option<String>,
-}
 
 #[derive(Args)]
 pub struct LogArgs {
@@ -49,16 +32,6 @@ pub struct LogArgs {
     /// Keeps printing new events until interrupted.
     #[arg(long)]
     follow: bool,
-}
-
-/// An event on a line of standard input.
-#[derive(Deserialize)]
-struct Line<'l> {
-    domain: String,
-    #[serde(default)]
-    key: String,
-    #[serde(borrow)]
-    payload: &'l RawValue,
 }
 
 pub(super) fn status(common: &Common) -> Result<Outcome, Error> {
@@ -99,35 +72,6 @@ fn text(workspace: &Workspace, overview: &Overview) -> String {
     text
 }
 
-pub(super) fn append(args: &AppendArgs) -> Result<Outcome, Error> {
-    let workspace = args.common.open()?;
-    let events = match (&args.domain, &args.payload) {
-        (Some(domain), Some(payload)) => {
-            vec![NewEvent { domain: domain.clone(), key: args.key.clone(), payload: payload.clone() }]
-        }
-        _ => from_input()?,
-    };
-    let ids = workspace.append(&events)?;
-    let text = match (ids.start, ids.end - 1) {
-        (first, last) if first == last => format!("event {first} is on the disk"),
-        (first, last) => format!("events {first} to {last} are on the disk"),
-    };
-    Outcome::of(text, json!({ "first": ids.start, "last": ids.end - 1 }))
-}
-
-fn from_input() -> Result<Vec<NewEvent>, Error> {
-    let mut events = Vec::new();
-    for line in std::io::stdin().lock().lines() {
-        let line = line.map_err(|error| Error::Directory("standard input".into(), error.to_string()))?;
-        if line.trim().is_empty() {
-            continue;
-        }
-        let Line { domain, key, payload } = serde_json::from_str(&line).map_err(|_| Error::Unfit(Unfit::Payload))?;
-        events.push(NewEvent { domain, key, payload: payload.get().to_owned() });
-    }
-    Ok(events)
-}
-
 /// Prints events as they are read, so the outcome has nothing left to print.
 pub(super) fn log(args: &LogArgs) -> Result<Outcome, Error> {
     let workspace = args.common.open()?;
@@ -142,7 +86,7 @@ pub(super) fn log(args: &LogArgs) -> Result<Outcome, Error> {
                 break;
             }
             left -= 1;
-            let line = if args.common.how.json { as_json(event).to_string() } else { as_text(event) };
+            let line = if args.common.how.json { as_json(event) } else { as_text(event) };
             // `finish` reports the error, unless the reader has only closed the pipe.
             if writeln!(out, "{line}").is_err() {
                 left = 0;
@@ -162,7 +106,7 @@ fn as_text(event: &Event) -> String {
     format!("{:>8}  {at}  {:<12} {:<16} {}", event.id, event.domain, event.key, event.payload)
 }
 
-fn as_json(event: &Event) -> Value {
-    let payload: Value = serde_json::from_str(&event.payload).unwrap_or(Value::Null);
-    json!({ "eventId": event.id, "domain": event.domain, "at": event.at, "key": event.key, "payload": payload })
+/// The payload is copied, since parsing it would round numbers and reorder or drop members.
+fn as_json(Event { id, domain, at, key, payload, .. }: &Event) -> String {
+    format!(r#"{{"at":{at},"domain":{},"eventId":{id},"key":{},"payload":{payload}}}"#, json!(domain), json!(key))
 }

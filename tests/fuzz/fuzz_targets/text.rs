@@ -1,0 +1,14 @@
+//! Text input: decoding never panics, and does not depend on where a read ends.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use std::io::Read;
+
+fuzz_target!(|bytes: &[u8]| {
+    let Some((cut, bytes)) = bytes.split_first() else { return };
+    let lines = |cut: usize| {
+        let (first, second) = bytes.split_at(cut.min(bytes.len()));
+        input::Text::new("input", first.chain(second)).line_bytes_max(64).lines()
+    };
+    assert!(lines(0).eq(lines(usize::from(*cut))));
+});
