@@ -123,6 +123,7 @@ impl Service for Relay {
         let arrival = match heard {
             Heard::Subscribe(ask) => {
                 self.window.serve(&ask, ctx);
+                self.pace(ctx);
                 return Ok(());
             }
             Heard::Standing(Ask { call, question }) => {
@@ -163,11 +164,15 @@ impl Service for Relay {
             Timer::KeepAlive => {
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
+                self.pace(ctx);
                 self.window.tell(ctx);
                 self.watchdog.check(&self.intake, ctx);
                 ctx.set_timer(Timer::KeepAlive, self.config.outlet.keep_alive);
             }
-            Timer::Write => self.write_all(ctx)?,
+            Timer::Write => {
+                self.write_all(ctx)?;
+                self.pace(ctx);
+            }
             Timer::GoOn(server) => {
                 let arrival = self.intake.go_on(server as usize, ctx);
                 self.take(arrival, ctx);
@@ -195,6 +200,18 @@ impl Relay {
         }
         if !self.unwritten.is_empty() || self.intake.is_unsettled() {
             ctx.set_timer(Timer::Write, Duration::ZERO);
+        }
+    }
+
+    /// Back-pressure: while the archive lags, events stay on their servers.
+    fn pace(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let waits = self.window.waits_for_archive(ctx);
+        if waits {
+            ctx.mark(mark!("relay.waits_for_archive"));
+        }
+        if let Some(server) = self.intake.set_blocked(waits) {
+            let arrival = self.intake.go_on(server as usize, ctx);
+            self.take(arrival, ctx);
         }
     }
 

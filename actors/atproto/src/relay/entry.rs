@@ -49,6 +49,8 @@ pub(super) struct Base {
     pub(super) restored: Option<i64>,
     /// Sequence numbers that consumers may have seen before a restore.
     pub(super) undone: Vec<Range<u64>>,
+    /// Whether an archive follows the relay, so that a restart must not outrun it.
+    pub(super) has_archive: bool,
 }
 
 /// Adds the parts of a message to `entries`, and then the entry that `last` makes of the final offset and bytes.

@@ -1,16 +1,20 @@
-//! The window on a test disk.
+//! The relay and its window on a test disk.
 
 use super::entry::Event;
 use super::window::Window;
+use super::{Config, Relay};
 use crate::identity::syntax::Tid;
-use crate::message::Subscribe;
+use crate::message::{Batch, Crawl, Subscribe};
+use crate::planted::Planted;
 use crate::server::account::Account;
 use crate::server::repository::Envelope;
-use crate::stream::intake::{Progress, What};
+use crate::stream::intake::{self, Progress, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
 use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
+use component::config::defaults;
+use component::metrics::Meter;
 use component::{Answered, Ask, Asked, Ctx, Question, Service, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
@@ -19,10 +23,10 @@ use kit::FakeHost;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Adds an event, if there is one, and tidies up.
+/// Adds an event, if there is one, and tidies up. The reply to a mere tidying is whether the relay must wait.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Add(Option<Blob>);
-component::question!(Add => () = "test.add/1");
+component::question!(Add => bool = "test.add/1");
 
 component::hears! {
     /// From the test.
@@ -44,7 +48,10 @@ impl Service for Owner {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Subscribe(ask) => self.0.serve(&ask, ctx),
-            Heard::Add(Ask { question: Add(None), .. }) => self.0.erase(ctx)?,
+            Heard::Add(Ask { question: Add(None), call }) => {
+                self.0.erase(ctx)?;
+                call.answer(self.0.waits_for_archive(ctx), ctx);
+            }
             Heard::Add(Ask { question: Add(Some(message)), .. }) => {
                 let (server, did) = Default::default();
                 let event = Event { seq: self.0.next(), server, did, what: What::Identity, message };
@@ -166,7 +173,60 @@ fn a_burst_waits_for_a_reader_and_then_leaves_the_log() {
     (0..20).for_each(|_| rig.set_status(None));
     assert_eq!(rig.read(FEED), rig.events);
     rig.erase_and_restart();
-    (0..6).for_each(|_| rig.set_status(None));
+    rig.set_status(None);
+    assert_eq!(rig.read(FEED), rig.events, "readers get time to reconnect");
+    rig.host.now = rig.host.now + Duration::from_secs(4);
+    (0..7).for_each(|_| rig.set_status(None));
     assert!(!rig.stores("oldest"));
-    assert_eq!(rig.read(FEED), rig.events[22..]);
+    assert_eq!(rig.read(FEED), rig.events[24..]);
+}
+
+#[test]
+fn the_relay_waits_for_an_archive_while_that_advances_and_also_after_a_restart() {
+    let mut rig = Rig::new();
+    let waits_at = |rig: &mut Rig, seconds, cursor| {
+        rig.host.now = rig.host.now + Duration::from_secs(seconds);
+        rig.ask(Subscribe { server: outlet::ARCHIVE.to_owned(), connection: 1, cursor: Some(cursor) });
+        rig.ask(Add(None)).unwrap()
+    };
+    assert!(!waits_at(&mut rig, 0, 0));
+    let config = outlet::Config { keep_alive: Duration::ZERO, window: 3_300, buffer: 1 };
+    rig.host.disk.power_loss();
+    rig.cell = blueprint::<Serving<Owner>>(Arc::new(config)).boot(&mut rig.host).unwrap();
+    (0..1_103).for_each(|_| rig.set_status(None));
+    assert_eq!(rig.ask(Add(None)), Some(true), "the archive has not reconnected yet");
+    assert_eq!([1, 1, 1, 2, 3].map(|cursor| waits_at(&mut rig, 15, cursor)), [true, true, false, true, false]);
+}
+
+#[test]
+fn a_relay_is_not_ready_while_no_server_replies() {
+    let peer = ProcessId(1);
+    let intake = Arc::new(intake::Config {
+        servers: vec![Directory::known(peer)],
+        directory: Directory::known(peer),
+        workers: vec![Directory::known(peer)],
+        patience: Duration::from_secs(5),
+        again: defaults().unwrap(),
+        planted: Planted::default(),
+    });
+    let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
+    let config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
+    let mut rig = Rig::new();
+    rig.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut rig.host).unwrap();
+    let is_ready_after = |rig: &mut Rig, seconds| {
+        let end = rig.host.now + Duration::from_secs(seconds);
+        while let Some(alarm) = rig.host.next_alarm(end) {
+            rig.cell.fire(alarm, &mut rig.host).unwrap();
+        }
+        let mut meter = Meter::new(&crate::METRICS[0]);
+        rig.host.marks.iter().for_each(|mark| _ = meter.see(mark));
+        meter.is_ready()
+    };
+    assert!(is_ready_after(&mut rig, 60), "it has no server yet");
+    rig.ask(Crawl { servers: vec!["https://a.test".to_owned()] });
+    assert!(is_ready_after(&mut rig, 20) && !is_ready_after(&mut rig, 12));
+    let (_, request) = rig.host.take::<Asked<Subscribe>>().pop().unwrap();
+    let reply = Answered::<Subscribe> { id: request.id, answer: Batch { messages: Vec::new(), cursor: 0 } };
+    rig.cell.deliver(peer, Box::new(reply), &mut rig.host).unwrap();
+    assert!(is_ready_after(&mut rig, 1));
 }

@@ -8,6 +8,7 @@ use super::entry::{self, Base, Entry, Event, Parts};
 use crate::message::Subscribe;
 use crate::stream::intake::{Progress, Recalled};
 use crate::stream::outlet::{self, Outlet};
+use crate::stream::parts;
 use component::operator::restored_at;
 use component::{Ask, Ctx, Service};
 use contract::{Duration, Halt, Time, mark};
@@ -21,6 +22,8 @@ const ERASE_AFTER: Duration = Duration::from_secs(300);
 const PARTS_PER_MESSAGE: usize = 4;
 /// One step of erasing copies so many times the largest message.
 const COPY_MESSAGES: usize = 16;
+/// How long the relay waits for an archive that makes no progress. It covers a restart or the sealing of a segment.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub(super) struct Window {
@@ -31,6 +34,14 @@ pub(super) struct Window {
     deletions: Deletions,
     cut: Option<Cut>,
     planned: Option<Erasure>,
+    archive: Option<Archive>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Archive {
+    cursor: u64,
+    /// When it last moved on, or had everything.
+    advanced: Time,
 }
 
 /// The next cut of the log.
@@ -83,12 +94,18 @@ impl Window {
         let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });
         let (mut outlet, mut deletions) = (Outlet::default(), Deletions::default());
         outlet.forget(base.gone);
+        if !messages.is_empty() {
+            // The servers' backlog arrives before the archive and the fronts have reconnected.
+            outlet.retain_for(0, Some(base.gone), config, ctx.now());
+        }
         messages.values().for_each(|message| deletions.note(message));
         for (seq, message) in messages.split_off(&(base.gone + 1)) {
             outlet.add(seq, message, config);
         }
         base.undone.iter().for_each(|seqs| outlet.skip(seqs.clone()));
-        let mut window = Window { config: Arc::clone(config), log, base, outlet, deletions, cut: None, planned: None };
+        let archive = base.has_archive.then(|| Archive { cursor: outlet.seq(), advanced: ctx.now() });
+        let mut window =
+            Window { config: Arc::clone(config), log, base, outlet, deletions, cut: None, planned: None, archive };
         window.skip_undone(ctx)?;
         Ok(window)
     }
@@ -145,13 +162,28 @@ impl Window {
     }
 
     pub(super) fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, S>) {
+        if let Some(cursor) = ask.question.cursor.filter(|_| ask.question.server == outlet::ARCHIVE).map(parts::plain)
+            && (cursor >= self.seq() || self.archive.is_none_or(|archive| archive.cursor != cursor))
+        {
+            self.archive = Some(Archive { cursor, advanced: ctx.now() });
+        }
         if ask.question.server == outlet::REPLAY {
             let visible = |message: &_| self.deletions.visible(message);
             ask.call.answer(self.outlet.replay(ask.question.cursor, ctx.message_bytes_max(), visible), ctx);
         } else {
-            self.outlet.retain_for(&ask.question, &self.config, ctx.now());
+            self.outlet.retain_for(ask.question.connection, ask.question.cursor, &self.config, ctx.now());
             self.outlet.serve(ask, &self.config, ctx);
         }
+    }
+
+    fn live_archive(&self, now: Time) -> Option<Archive> {
+        self.archive.filter(|archive| now.since(archive.advanced) < ARCHIVE_TIMEOUT)
+    }
+
+    /// Whether new events must wait, or they would push out those that the archive has not read.
+    pub(super) fn waits_for_archive<S: Service>(&self, ctx: &Ctx<'_, S>) -> bool {
+        let lags = |archive: Archive| self.outlet.is_far_ahead(archive.cursor, &self.config, ctx.message_bytes_max());
+        self.live_archive(ctx.now()).is_some_and(lags)
     }
 
     /// Replies to the consumers that wait.
@@ -193,6 +225,10 @@ impl Window {
         ctx: &mut Ctx<'_, S>,
         checkpoint: impl FnOnce(&mut Ctx<'_, S>) -> Result<(), Halt>,
     ) -> Result<(), Halt> {
+        if self.base.has_archive != self.live_archive(ctx.now()).is_some() {
+            self.base.has_archive ^= true;
+            self.write_base(ctx)?;
+        }
         let gone = self.outlet.gone();
         if self.cut.is_none() && gone > self.base.gone {
             self.cut = Some(self.start_file(ctx)?);

@@ -24,6 +24,8 @@ use std::ops::Range;
 pub(crate) const FEED: &str = "#feed";
 /// The `server` of a front's replay: see [`Outlet::replay`].
 pub(crate) const REPLAY: &str = "#replay";
+/// The `server` of an archive's stream, which the relay does not outrun.
+pub const ARCHIVE: &str = "#archive";
 /// The reasons of `OutdatedCursor`.
 pub(crate) const TOO_OLD: &str = "the events after this cursor are no longer kept";
 const UNDONE: &str = "the relay was restored from a backup: events may come again under new numbers";
@@ -33,8 +35,11 @@ const BATCH: usize = 500;
 /// The kept events may have so many bytes on average, or [`WINDOW_BYTES`] in all if that is more.
 const EVENT_BYTES: usize = 8 << 10;
 const WINDOW_BYTES: usize = 256 << 20;
-/// How long events beyond `window` are kept for a consumer that has stopped asking.
-const RETAINED_FOR: Duration = Duration::from_secs(5);
+/// How long events beyond `window` are kept for a consumer that has stopped asking, for each event of the window. The
+/// default gives 30 s, which covers a restart and the timeouts after it.
+const RETAINED_PER_EVENT: Duration = Duration::from_millis(3);
+/// Longer than any `keep_alive`.
+const RETAINED_AT_LEAST: Duration = Duration::from_secs(4);
 /// Connections that are remembered. Beyond that, some may fall behind without an error.
 const CONNECTIONS: usize = 1_000;
 
@@ -78,7 +83,7 @@ struct Waiting {
 #[derive(Clone, Copy, Debug)]
 struct Reader {
     cursor: u64,
-    asked: Time,
+    until: Time,
 }
 
 impl Outlet {
@@ -107,7 +112,7 @@ impl Outlet {
     }
 
     fn trim(&mut self, config: &Config) {
-        let bytes_max = WINDOW_BYTES.max(config.window.saturating_mul(EVENT_BYTES));
+        let bytes_max = window_bytes(config);
         while let Some((seq, message)) = self.events.front() {
             let is_read = || self.readers.values().all(|reader| reader.cursor >= *seq);
             if self.bytes <= bytes_max && !(self.events.len() > config.window && is_read()) {
@@ -150,7 +155,7 @@ impl Outlet {
 
     /// Replies to those who wait, even if nothing has happened.
     pub fn keep_alive<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
-        self.readers.retain(|_, reader| ctx.now().since(reader.asked) < RETAINED_FOR);
+        self.readers.retain(|_, reader| ctx.now() < reader.until);
         for Waiting { call, cursor } in std::mem::take(&mut self.waiting) {
             call.answer(self.after(cursor, ctx.message_bytes_max()), ctx);
         }
@@ -190,15 +195,24 @@ impl Outlet {
         self.seq.max(self.skipped.last().map_or(0, |seqs| seqs.end - 1))
     }
 
+    /// Whether a third of the window follows a cursor. A restart may let as much pass again.
+    pub(crate) fn is_far_ahead(&self, cursor: u64, config: &Config, message_bytes: usize) -> bool {
+        let unread = self.events.range(self.index_after(cursor)..);
+        let bytes_max = window_bytes(config) / 3;
+        // Even with a tiny window, the reader gets full batches.
+        unread.len() > (config.window / 3).max(message_bytes >> 10)
+            || self.bytes > bytes_max && unread.map(|(_, message)| message.len()).sum::<usize>() > bytes_max
+    }
+
     /// Leaves out numbers that may have been used before a restore.
     pub(crate) fn skip(&mut self, seqs: Range<u64>) {
         self.skipped.push(seqs);
     }
 
     /// Keeps the events that this connection has not read, beyond `window` but within the limit in bytes.
-    pub(crate) fn retain_for(&mut self, request: &Subscribe, config: &Config, now: Time) {
-        let cursor = request.cursor.map_or(self.seq, parts::plain);
-        self.readers.insert(request.connection, Reader { cursor, asked: now });
+    pub(crate) fn retain_for(&mut self, connection: u64, asked: Option<u64>, config: &Config, now: Time) {
+        let until = now + RETAINED_AT_LEAST.max(RETAINED_PER_EVENT * config.window as u32);
+        self.readers.insert(connection, Reader { cursor: asked.map_or(self.seq, parts::plain), until });
         self.trim(config);
     }
 
@@ -221,6 +235,10 @@ impl Outlet {
         self.bytes += message.len();
         Some((*seq, message.clone()))
     }
+}
+
+fn window_bytes(config: &Config) -> usize {
+    WINDOW_BYTES.max(config.window.saturating_mul(EVENT_BYTES))
 }
 
 pub(crate) fn outdated(why: &str) -> Blob {
