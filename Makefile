@@ -318,6 +318,10 @@ bench-identities: ## Compares key lookups among IDENTITIES (10 million) with oth
 territories: ## Measures recoveries and migrations of territories that run as real processes, and plots them in the target directory.
 	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(abspath $(TARGET))
 
+large-graph: ## Imports, migrates and recovers 3 million edges, and compares the cost with a tenth of them; PROGRAM=path skips the build.
+	$(if $(PROGRAM),,cargo build --release --locked -p stormproof-scenarios)
+	cargo run --quiet --release --locked -p stormproof-tests --bin large-graph -- $(or $(PROGRAM),$(TARGET)/release/stormproof)
+
 hubs: ## Measures write latency and propagation to all proxies for a supernode with 20,000 edges, on real processes.
 	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(abspath $(TARGET))
 
@@ -332,6 +336,11 @@ relayed: ## Runs a relay with 10,000 servers behind it: memory, processor time, 
 	cargo build --release --locked
 	cargo build --release --locked -p stormproof-firehose --example relayed
 	ulimit -n 20000 && $(TARGET)/release/examples/relayed $(RELAYED)
+
+bench-relay: ## Runs a relay and its archive with 1 and 10 million known accounts, through bursts and kills. Needs 5 GB in TMPDIR.
+	cargo build --release --locked
+	cargo build --release --locked -p stormproof-firehose --example scale
+	$(TARGET)/release/examples/scale $(TARGET)/release/stormproof $(SCALE)
 
 audit-table: ## Measures how well the audit detects events that an AT Protocol relay omits, over a thousand runs.
 	cargo run --quiet --release --locked -p stormproof-tests --example audit-table

@@ -248,7 +248,7 @@ impl Storage for FakeDisk {
         let (done, result) = self.call("truncate", &self.name_of(ino));
         if done {
             let inode = &mut self.inodes[ino];
-            inode.cache.truncate(len as usize);
+            inode.cache.resize(len as usize, 0);
             inode.forgotten.retain(|range| range.start < len as usize);
         }
         result

@@ -1,4 +1,4 @@
-//! AT Protocol archives, commits and tree nodes: decoding never panics, and each value has one encoding.
+//! AT Protocol archives, commits, tree nodes and stored rows: decoding never panics, and each value has one encoding.
 #![no_main]
 
 use std::collections::BTreeMap;
@@ -15,6 +15,9 @@ fuzz_target!(|bytes: &[u8]| {
         assert_eq!(Blocks::read(&again).as_ref(), Ok(&blocks));
     }
     let _ = Commit::read(bytes);
+    let mut len = 0;
+    let rows = atproto::stream::store::rows(bytes, |key, value| len += 8 + key.len() + value.len());
+    assert_eq!(rows.is_some(), len == bytes.len());
     if let Ok(Some(node)) = Node::<Cid>::decode_top(bytes) {
         let mut again = Vec::new();
         node.encode(&mut again, |cid, _| *cid);

@@ -1,5 +1,6 @@
 //! The processes under test.
 
+use crate::SURPRISE;
 use client::{Client, Cluster};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,12 +27,14 @@ pub struct Nodes {
 impl Nodes {
     pub fn new(program: &Path, directory: &str, workers: usize) -> Nodes {
         let folder = std::env::temp_dir().join(format!("stormproof-scale-{}", std::process::id()));
-        fs::create_dir(&folder).unwrap();
+        fs::create_dir(&folder).expect(SURPRISE);
         // Below the ephemeral ports, so that no connection takes one while its node is down.
         let addresses = (7_830..8_000).map(|port| format!("127.0.0.1:{port}"));
         let mut free = addresses.filter(|address| TcpListener::bind(address).is_ok());
-        let lines =
-            ALL.iter().filter(|name| **name != FRONT).map(|name| format!("{name} = {:?}", free.next().unwrap()));
+        let lines = ALL
+            .iter()
+            .filter(|name| **name != FRONT)
+            .map(|name| format!("{name} = {:?}", free.next().expect(SURPRISE)));
         let nodes = lines.collect::<Vec<_>>().join("\n");
         let text = format!(
             "name = \"scale\"\ndata = \"data\"\n[nodes]\n{nodes}\n\
@@ -39,13 +42,13 @@ impl Nodes {
             [settings.relay]\nworkers = {workers}\nserver_accounts = 100000000\n\
             per_second = 1000000\nper_hour = 1000000000\nper_day = 1000000000\n"
         );
-        fs::write(folder.join("cluster.toml"), text).unwrap();
-        let front = free.next().unwrap();
+        fs::write(folder.join("cluster.toml"), text).expect(SURPRISE);
+        let front = free.next().expect(SURPRISE);
         Nodes { program: program.to_owned(), folder, front, running: BTreeMap::new(), heap: BTreeMap::new() }
     }
 
     pub fn client(&self, role: &str) -> Client {
-        Client::new(&Cluster::read(self.folder.join("cluster.toml")).unwrap().role(role).unwrap())
+        Client::new(&Cluster::read(self.folder.join("cluster.toml")).expect(SURPRISE).role(role).expect(SURPRISE))
     }
 
     pub fn disk(&self, name: &str) -> PathBuf {
@@ -58,9 +61,13 @@ impl Nodes {
             FRONT => command.args(["atproto", "relay", "--listen", &self.front, "--cluster"]),
             _ => command.args(["node", "--node", name, "--config"]),
         };
-        let log = File::options().create(true).append(true).open(self.folder.join(name)).unwrap();
-        command.arg(self.folder.join("cluster.toml")).stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
-        self.running.insert(name, command.spawn().unwrap());
+        let log = File::options().create(true).append(true).open(self.folder.join(name)).expect(SURPRISE);
+        command
+            .arg(self.folder.join("cluster.toml"))
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().expect(SURPRISE))
+            .stderr(log);
+        self.running.insert(name, command.spawn().expect(SURPRISE));
     }
 
     /// Sends SIGKILL.
@@ -72,9 +79,9 @@ impl Nodes {
 
     pub fn sample_heap(&mut self) {
         for (name, child) in &self.running {
-            let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
+            let status = fs::read_to_string(format!("/proc/{}/status", child.id())).expect(SURPRISE);
             let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.split_whitespace().next());
-            let kib: f64 = kib.unwrap_or_else(|| panic!("{name} has exited")).parse().unwrap();
+            let kib: f64 = kib.unwrap_or_else(|| panic!("{name} has exited")).parse().expect(SURPRISE);
             let peak = self.heap.entry(name).or_default();
             *peak = peak.max(kib / 1_024.0);
         }
@@ -99,7 +106,7 @@ impl Drop for Nodes {
 }
 
 pub fn processor_seconds(process: u32) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
-    let user_and_system = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(2);
-    user_and_system.map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect(SURPRISE);
+    let user_and_system = stat.rsplit(')').next().expect(SURPRISE).split_whitespace().skip(11).take(2);
+    user_and_system.map(|ticks| ticks.parse::<f64>().expect(SURPRISE) / 100.0).sum()
 }

@@ -1,5 +1,6 @@
 //! The accounts that the relay knows, and the commits of those that write.
 
+use crate::SURPRISE;
 use archive::identities::{Identity, Key, Name, Server, Status};
 use archives::IdentityFiles;
 use atproto::identity::key::SigningKey;
@@ -10,11 +11,12 @@ use atproto::stream::store::{Import, Preloaded};
 use atproto::wire::{Cid, Frame};
 use contract::host::Host;
 use contract::{Disk, Wall};
+use data_encoding::{Encoding, Specification};
 use host::Local;
 use host::local::Silent;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 pub const SERVERS: usize = 20;
 /// Commit `n` has the revision `FIRST_REV + n`.
@@ -38,14 +40,17 @@ fn hash(value: impl Hash) -> u64 {
 
 /// DIDs ascend with both numbers. Each writer is followed by its share of the idle accounts, and is number 0 itself.
 fn did(writer: usize, idle: usize) -> String {
-    let bits = (writer as u128) << 96 | (idle as u128) << 64 | u128::from(hash((writer, idle)));
-    let letters =
-        (0..24).rev().map(|at| char::from(b"234567abcdefghijklmnopqrstuvwxyz"[(bits >> (5 * at)) as usize % 32]));
-    "did:plc:".chars().chain(letters).collect()
+    static SORTED_BASE32: LazyLock<Encoding> = LazyLock::new(|| {
+        let symbols = "234567abcdefghijklmnopqrstuvwxyz".to_owned();
+        Specification { symbols, ..Specification::new() }.encoding().expect(SURPRISE)
+    });
+    let order = (writer as u64) << 32 | idle as u64;
+    let bits = u128::from(order) << 64 | u128::from(order.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    format!("did:plc:{}", SORTED_BASE32.encode(&bits.to_be_bytes()[1..]))
 }
 
 /// One commit in 5,000 has 1.2 MB, one in 100 has 50 KB, and the others have a record of 0.3 to 4 KB.
-fn writes(number: usize) -> Writes {
+fn writes(number: usize, text: &[u8]) -> Writes {
     let sizes = match number {
         _ if number % 5_000 == 2_501 => vec![600_000; 2],
         _ if hash(number).is_multiple_of(100) => vec![5_000; 10],
@@ -56,9 +61,8 @@ fn writes(number: usize) -> Writes {
             Ok(short) => [&[0x79][..], &short.to_be_bytes()].concat(),
             Err(_) => [&[0x7a][..], &(len as u32).to_be_bytes()].concat(),
         };
-        let words = (0..).flat_map(|at: u32| hash(hash((number, nth, at)) % 2_000).to_le_bytes());
-        let text = words.map(|byte| b'a' + byte % 26).take(len);
-        let record = b"\xa1\x64text".iter().copied().chain(header).chain(text).collect();
+        let text = &text[hash((number, nth)) as usize % (text.len() - len)..][..len];
+        let record = [b"\xa1\x64text", &header[..], text].concat();
         (format!("app.bsky.feed.post/{number}-{nth}"), Some(record))
     };
     sizes.into_iter().enumerate().map(record).collect()
@@ -72,18 +76,20 @@ pub fn number(message: &[u8]) -> Option<usize> {
 
 impl Traffic {
     pub fn new(writers: usize) -> Traffic {
+        let words = (0..1 << 20).flat_map(|at: u32| hash(hash(at) % 2_000).to_le_bytes());
+        let text: Vec<u8> = words.map(|byte| b'a' + byte % 26).collect();
         let mut turns: Vec<usize> = (0..writers).collect();
         turns.sort_by_key(|turn| hash(turn / SERVERS));
         let mut commits = vec![Arc::default(); 2 * writers];
         let write = |(writer, turn): (usize, usize)| {
-            let secret = *Cid::of_raw(&writer.to_le_bytes()).as_bytes().last_chunk().unwrap();
-            let (did, key) = (did(writer, 0), SigningKey::k256(&secret).unwrap());
-            let mut repository = Repository::new(&did, Tid::new(FIRST_REV - 1, 0).unwrap(), &key);
+            let secret = *Cid::of_raw(&writer.to_le_bytes()).as_bytes().last_chunk().expect(SURPRISE);
+            let (did, key) = (did(writer, 0), SigningKey::k256(&secret).expect(SURPRISE));
+            let mut repository = Repository::new(&did, Tid::new(FIRST_REV - 1, 0).expect(SURPRISE), &key);
             let head = Head { rev: repository.rev(), commit: repository.commit(), data: repository.data() };
             for number in [turn, writers + turn] {
-                let rev = Tid::new(FIRST_REV + number as u64, 0).unwrap();
+                let rev = Tid::new(FIRST_REV + number as u64, 0).expect(SURPRISE);
                 let envelope = Envelope { seq: 1, did: &did, time: "2023-11-14T22:13:20.000Z" };
-                let (frame, _) = repository.prepare(&writes(number), rev, &key, envelope).unwrap();
+                let (frame, _) = repository.prepare(&writes(number, &text), rev, &key, envelope).expect(SURPRISE);
                 let Ok(Frame::Commit(event)) = Frame::decode(&frame) else { unreachable!() };
                 repository.take(&event);
                 commits[number] = frame.into();
@@ -96,15 +102,16 @@ impl Traffic {
     /// Fills a relay's disk. Idle accounts borrow a writer's key and head, which makes them no smaller.
     pub fn preload(&self, accounts: usize, servers: &[String], dir: &Path) {
         let each = accounts / self.writers.len();
-        let mut here = Local::open(dir, 64, Box::new(Silent)).unwrap();
+        let mut here = Local::open(dir, 64, Box::new(Silent)).expect(SURPRISE);
         let (now, random) = (here.wall(), here.random());
-        let mut table = IdentityFiles::open(dir, accounts, random).unwrap();
+        let mut table = IdentityFiles::open(dir, accounts, random).expect(SURPRISE);
         let mut identities = Vec::new();
         for (number, writer) in self.writers.iter().enumerate() {
             let key = Some(Key::from(&writer.key.public()));
             let identity = Identity { key, server: Server::default(), status: Status::Active, expires: Wall(i64::MAX) };
-            (0..each)
-                .for_each(|idle| table.put(Name::of(&did(number, idle).parse().unwrap()), &identity, now).unwrap());
+            (0..each).for_each(|idle| {
+                table.put(Name::of(&did(number, idle).parse().expect(SURPRISE)), &identity, now).expect(SURPRISE)
+            });
             identities.push((writer.key.public().to_did_key(), servers[number % SERVERS].clone()));
         }
         drop(table);
@@ -117,8 +124,8 @@ impl Traffic {
             }
         };
         let disk = &mut Disk::new(here.storage());
-        let mut import = Import::open(random, now, disk).unwrap();
-        import.preload((0..accounts).map(account), disk).unwrap();
-        import.commit(disk).unwrap();
+        let mut import = Import::open(random, now, disk).expect(SURPRISE);
+        import.preload((0..accounts).map(account), disk).expect(SURPRISE);
+        import.commit(disk).expect(SURPRISE);
     }
 }

@@ -6,6 +6,9 @@
 //!
 //! An intake that is not attached to a store keeps everything in memory.
 
+#[cfg(test)]
+mod tests;
+
 use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
 use crate::stream::store::Store;

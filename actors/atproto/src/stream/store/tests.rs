@@ -1,3 +1,5 @@
+//! The store and the key cache on a disk that crashes and rots.
+
 use super::keys::{Keys, fingerprint, reference};
 use super::*;
 use crate::server::account::signer;
@@ -68,6 +70,7 @@ proptest! {
     #[test]
     fn a_damaged_cache_returns_the_trusted_key_or_none(at: usize, byte: u8) {
         let (mut disk, mut keys, key) = (FakeDisk::default(), Keys::default(), key(1));
+        disk.in_place = true;
         keys.put("did:web:a", &key, Wall(0), 7, &mut Disk::new(&mut disk)).unwrap();
         disk.change("identities-1", |bytes| bytes[at % 320] = byte);
         let disk = &mut Disk::new(&mut disk);
@@ -133,6 +136,7 @@ fn damage_and_lost_files_are_reported() {
 #[test]
 fn a_worker_finds_every_current_key_and_no_rotated_one_while_the_table_grows() {
     let (mut disk, mut worker, [old, new]) = (FakeDisk::default(), Keys::default(), [1, 2].map(key));
+    disk.in_place = true;
     let disk = &mut Disk::new(&mut disk);
     let did = |number: usize| format!("did:web:{number}.test");
     for count in 0..60 {
