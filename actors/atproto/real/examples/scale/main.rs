@@ -75,7 +75,7 @@ fn bare_checks() -> Rate {
     let signed: Vec<_> = (0..=255).map(|byte| ([byte; 150], key.sign(&[byte; 150]))).collect();
     let (public, began, used) = (key.public(), Instant::now(), nodes::processor_seconds(std::process::id()));
     let check = || {
-        signed.iter().cycle().take(EACH).for_each(|(text, signature)| public.verify(text, signature).expect(SURPRISE))
+        signed.iter().cycle().take(EACH).for_each(|(text, signature)| public.verify(text, signature).expect(SURPRISE));
     };
     std::thread::scope(|scope| (0..cores()).for_each(|_| _ = scope.spawn(check)));
     let (checks, used) = ((EACH * cores()) as f64, nodes::processor_seconds(std::process::id()) - used);

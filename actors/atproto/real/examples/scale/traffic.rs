@@ -110,7 +110,7 @@ impl Traffic {
             let key = Some(Key::from(&writer.key.public()));
             let identity = Identity { key, server: Server::default(), status: Status::Active, expires: Wall(i64::MAX) };
             (0..each).for_each(|idle| {
-                table.put(Name::of(&did(number, idle).parse().expect(SURPRISE)), &identity, now).expect(SURPRISE)
+                table.put(Name::of(&did(number, idle).parse().expect(SURPRISE)), &identity, now).expect(SURPRISE);
             });
             identities.push((writer.key.public().to_did_key(), servers[number % SERVERS].clone()));
         }
