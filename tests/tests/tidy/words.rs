@@ -29,6 +29,7 @@ const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast somethin
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
 const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of commands");
 const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
+const EDGE_LIST: (&str, &str) = ("actors/territory/real/src/edge_list/", "orders names by their first appearance");
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
@@ -38,7 +39,7 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["HashMap", "HashSet", "RandomState"],
         instead: "BTreeMap, BTreeSet or an index: iteration order must be the same in every run",
-        allowed: &[CLIENT, NET, HOST, OUTSIDE, TESTS],
+        allowed: &[CLIENT, NET, HOST, OUTSIDE, TESTS, EDGE_LIST],
     },
     Ban {
         words: &["Instant", "SystemTime", "thread::sleep"],

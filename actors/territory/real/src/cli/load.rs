@@ -1,60 +1,97 @@
 //! The commands that move many edges: `import` and `export`.
 
-use super::{ExportArgs, ImportArgs, connect, in_file, read};
-use crate::{Draw, Loaded, table};
-use client::cli::Failure;
+use super::progress::Progress;
+use super::{ExportArgs, ImportArgs, connect};
+use crate::edge_list::{self, Columns, EdgeList, Options, ReadError};
+use crate::{Draw, Error, Loaded};
+use client::cli::{Failure, USAGE};
+use output::Replacement;
 use serde_json::json;
-use std::fs::File;
-use std::io::{IsTerminal, Write, stderr};
+use std::path::Path;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
-
-/// The time between two looks at the progress.
-const PROGRESS_EVERY: Duration = Duration::from_millis(200);
+use std::time::Instant;
 
 pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
-    let edges = match (&args.file, args.random) {
-        (Some(file), _) => read(file)?.edges,
-        (None, count) => Draw::new(args.vertices, args.seed).edges(count.unwrap_or_default()),
-    };
-    let (count, began, mut shown) = (edges.len(), Instant::now(), None);
-    let live = stderr().is_terminal();
-    let progress = |Loaded { edges, of }| {
-        if live && shown.unwrap_or(began).elapsed() >= PROGRESS_EVERY {
-            let _ = write!(stderr(), "\r{edges} of {of} edges ");
-            shown = Some(Instant::now());
-        }
-    };
-    let imported = connect(&args.common)?.import(edges, progress).await;
-    if live {
-        // Removes the line with the progress.
-        let _ = write!(stderr(), "\r\x1b[K");
+    let Some(file) = &args.file else { return import_random(args).await };
+    let (began, mut progress) = (Instant::now(), Progress::new(args.common.is_json()));
+    let EdgeList { graph, columns, notes } =
+        edge_list::read_file(file, &args.table, |rows| progress.show(format_args!("{rows} rows read")))
+            .map_err(|error| unreadable(file, &error, "nothing was changed"))?;
+    let (count, vertices) = (graph.edges.len(), graph.names.len());
+    if !args.dry_run {
+        connect(&args.common)?.import_named(graph, |it| show(&mut progress, it)).await.map_err(interrupted)?;
     }
-    imported.map_err(|error| match Failure::from(error) {
-        refused @ Failure { code: 5, .. } => refused,
-        failure => Failure { remedy: "import it again: what is there already stays the same".to_owned(), ..failure },
-    })?;
+    drop(progress);
+    let seconds = began.elapsed().as_secs_f64();
+    let mut text = if args.dry_run {
+        format!("{count} edges between {vertices} vertices; nothing was changed\ncolumns: {columns}")
+    } else {
+        format!("{count} edges in {seconds:.1} s\ncolumns: {columns}")
+    };
+    text.extend(notes.iter().flat_map(|note| ["\n", note]));
+    let Columns { from, to, weight, ignored } = columns;
+    let columns = json!({ "from": from, "to": to, "weight": weight, "ignored": ignored });
+    let json = json!({ "edges": count, "seconds": seconds, "vertices": vertices, "columns": columns, "notes": notes });
+    let _ = args.common.print(text.as_bytes(), &json);
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn import_random(args: &ImportArgs) -> Result<ExitCode, Failure> {
+    let edges = Draw::new(args.vertices, args.seed).edges(args.random.unwrap_or_default());
+    let (count, began, mut progress) = (edges.len(), Instant::now(), Progress::new(args.common.is_json()));
+    connect(&args.common)?.import(edges, |it| show(&mut progress, it)).await.map_err(interrupted)?;
+    drop(progress);
     let seconds = began.elapsed().as_secs_f64();
     let text = format!("{count} edges in {seconds:.1} s");
     let _ = args.common.print(text.as_bytes(), &json!({ "edges": count, "seconds": seconds }));
     Ok(ExitCode::SUCCESS)
 }
 
+fn show(progress: &mut Progress, Loaded { edges, of }: Loaded) {
+    progress.show(format_args!("{edges} of {of} edges"));
+}
+
+fn interrupted(error: Error) -> Failure {
+    match Failure::from(error) {
+        refused @ Failure { code: 5, .. } => refused,
+        failure => Failure { remedy: "import it again: what is there already stays the same".to_owned(), ..failure },
+    }
+}
+
+/// The names in the file of `--names`, spelled as 0.1.0 read them.
+pub(super) fn hints(file: Option<&Path>) -> Result<Vec<String>, Failure> {
+    let Some(file) = file else { return Ok(Vec::new()) };
+    let options = Options { unweighted: true, verbatim: true, ..Options::default() };
+    let remedy = "only a graph that 0.1.0 imported needs --names, with the file that it read";
+    Ok(edge_list::read_file(file, &options, drop).map_err(|error| unreadable(file, &error, remedy))?.graph.names)
+}
+
+fn unreadable(file: &Path, ReadError { line, message }: &ReadError, remedy: &str) -> Failure {
+    let line = line.map(|line| format!(":{line}")).unwrap_or_default();
+    Failure { code: USAGE, error: format!("{}{line}: {message}", file.display()), remedy: remedy.to_owned() }
+}
+
 pub(super) async fn export(args: &ExportArgs) -> Result<ExitCode, Failure> {
-    let names = args.names.as_deref().map(read).transpose()?.unwrap_or_default().names;
-    let graph = connect(&args.common)?;
-    let file = File::create_new(&args.file).map_err(|error| in_file(&args.file, &error, "take another name"))?;
-    let written = async {
-        let edges = graph.all().await?;
-        let written = table::write(&edges, &names, std::io::BufWriter::new(file));
-        written.map_err(|error| in_file(&args.file, &error, "make room, or take another folder"))?;
-        Ok::<usize, Failure>(edges.len())
+    let unwritable = |why: &str, remedy: &str| Failure {
+        code: USAGE,
+        error: format!("{}: {why}", args.file.display()),
+        remedy: remedy.to_owned(),
     };
-    let count = written.await.inspect_err(|_| {
-        // A part of the graph would be taken for all of it.
-        let _ = std::fs::remove_file(&args.file);
-    })?;
-    let text = format!("{}: {count} edges", args.file.display());
-    let _ = args.common.print(text.as_bytes(), &json!({ "edges": count }));
+    let is_new =
+        || args.file.symlink_metadata().map_or(Ok(()), |_| Err(unwritable("File exists", "take another name")));
+    is_new()?;
+    args.common.check_output(&args.file)?;
+    let hints = hints(args.names.as_deref())?;
+    let graph = connect(&args.common)?.all_named(&hints).await?;
+    let failed = |error: std::io::Error| unwritable(&error.to_string(), "make room, or take another folder");
+    args.file.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
+    // After a kill, a part of the graph would be taken for all of it.
+    let mut file = Replacement::begin(&args.file).map_err(failed)?;
+    let write = if args.verbatim { edge_list::write_verbatim } else { edge_list::write };
+    write(&graph, &mut file).map_err(failed)?;
+    is_new()?;
+    file.commit().map_err(failed)?;
+    let text = format!("{}: {} edges", args.file.display(), graph.edges.len());
+    let _ = args.common.print(text.as_bytes(), &json!({ "edges": graph.edges.len() }));
     Ok(ExitCode::SUCCESS)
 }
