@@ -258,7 +258,9 @@ impl View {
         if let Some(subgraph) = subgraphs.find(|subgraph| !self.routes.contains_key(subgraph)) {
             let (first, date) = (name(subgraph % now.size.0), date::iso(now.wall));
             let record = Route { primary_territory_id: first.clone(), version: 1, last_updated_ts: date.clone() };
-            return Ok(Some((Record::Route(subgraph, record), route::register(&subgraph.to_string(), &first, &date)?)));
+            let mut transaction = route::register(&subgraph.to_string(), &first, &date)?;
+            transaction.then.extend(self.routes.is_empty().then(crate::directory::founding));
+            return Ok(Some((Record::Route(subgraph, record), transaction)));
         }
         if let Some(write) = self.ordain(now)? {
             return Ok(Some(write));

@@ -13,7 +13,7 @@ struct Reserved {
 
 const RESERVED: [Reserved; 2] = [
     Reserved {
-        prefixes: &["posts/", "routes/subgraphs/", "migrations/", "policies/"],
+        prefixes: &["posts/", "routes/subgraphs/", "migrations/", "policies/", "vertex-names/"],
         roles: &["manager", "territory"],
         owner: "the graph's territories",
     },

@@ -1,8 +1,8 @@
 //! The commands that read: `query` and `status`.
 
-use super::{QueryArgs, connect, read};
+use super::load::hints;
+use super::{QueryArgs, connect};
 use crate::algorithms::{strongest_path, summary};
-use crate::table::{name, vertex};
 use crate::{Appraisal, Flaw, Graph, Phase, Spread, Status, word};
 use client::cli::{Common, Failure, USAGE};
 use consensus::rcs::schema::Migration;
@@ -16,11 +16,13 @@ const HUBS: usize = 5;
 const SHOWN: usize = 16;
 
 pub(super) async fn query(args: &QueryArgs) -> Result<ExitCode, Failure> {
-    let names = args.names.as_deref().map(read).transpose()?.unwrap_or_default().names;
+    let hints = hints(args.names.as_deref())?;
     let graph = connect(&args.common)?;
     let Some(from) = &args.vertex else {
         let summary = summary(&graph.all().await?, HUBS);
-        let hubs = summary.hubs.iter().map(|(vertex, edges)| format!("{} ({edges})", name(*vertex, &names)));
+        let names = graph.names(&hints).await?;
+        let hub_names: Vec<String> = summary.hubs.iter().map(|(vertex, _)| names.of(*vertex)).collect();
+        let hubs = hub_names.iter().zip(&summary.hubs).map(|(name, (_, edges))| format!("{name} ({edges})"));
         let text = format!(
             "{} vertices, {} edges with a weight of {} in all\n{} components, {} strongly connected ones\nmost edges: {}",
             summary.vertices,
@@ -33,24 +35,32 @@ pub(super) async fn query(args: &QueryArgs) -> Result<ExitCode, Failure> {
         let json = json!({
             "vertices": summary.vertices, "edges": summary.edges, "weight": summary.weight,
             "components": summary.components, "strong_components": summary.strong_components, "hubs": summary.hubs,
+            "hub_names": hub_names,
         });
         let _ = args.common.print(text.as_bytes(), &json);
         return Ok(ExitCode::SUCCESS);
     };
     if let Some(to) = &args.to {
-        let path = strongest_path(&graph.all().await?, vertex(from), vertex(to));
-        let path: Option<Vec<String>> = path.map(|path| path.iter().map(|it| name(*it, &names)).collect());
+        let edges = graph.all().await?;
+        let ends = graph.find(from).await?.zip(graph.find(to).await?);
+        let path = ends.and_then(|(from, to)| strongest_path(&edges, from, to));
+        let names = graph.names(&hints).await?;
+        let path: Option<Vec<String>> = path.map(|path| path.iter().map(|it| names.of(*it)).collect());
         let text = path.as_ref().map_or("there is no path".to_owned(), |path| path.join(" -> "));
         let _ = args.common.print(text.as_bytes(), &json!({ "path": path }));
         return Ok(ExitCode::from(u8::from(path.is_none())));
     }
-    let mut edges = graph.edges_from(vertex(from)).await?;
+    let mut edges = match graph.find(from).await? {
+        Some(vertex) => graph.edges_from(vertex).await?,
+        None => Vec::new(),
+    };
+    let names = graph.names(&hints).await?;
     edges.sort_by_key(|edge| std::cmp::Reverse(edge.weight));
     if edges.is_empty() && !args.common.is_json() {
         let _ = args.common.print(b"no edges begin there", &Value::Null);
     }
     for edge in edges {
-        let to = name(edge.to, &names);
+        let to = names.of(edge.to);
         let text = format!("{from} -> {to}\t{}", edge.weight);
         if args.common.print(text.as_bytes(), &json!({ "from": from, "to": to, "weight": edge.weight })).is_err() {
             break;

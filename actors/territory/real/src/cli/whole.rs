@@ -6,6 +6,7 @@ use crate::plan::plan;
 use crate::{Graph, Overview};
 use client::cli::{Common, Failure, redraw};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
@@ -68,19 +69,26 @@ pub(super) async fn planned(args: &PlanArgs) -> Result<ExitCode, Failure> {
 
 pub(super) async fn watch(common: &Common) -> Result<ExitCode, Failure> {
     let graph = connect(common)?;
-    redraw(common, async || Ok((picture(&graph).await?, json!({ "error": "see status --json" })))).await
+    let mut hubs = BTreeMap::new();
+    redraw(common, async || Ok((picture(&graph, &mut hubs).await?, json!({ "error": "see status --json" })))).await
 }
 
 /// Everything that the cluster has: territories, migrations, the graph as a whole, supernodes and shadows.
-async fn picture(graph: &Graph) -> Result<String, Failure> {
+/// `hubs` caches the names of supernodes between calls.
+async fn picture(graph: &Graph, hubs: &mut BTreeMap<u32, String>) -> Result<String, Failure> {
     let (mut text, _) = territories(graph).await?;
     if let Ok(overview) = graph.overview().await {
         text += "\n";
         text += &describe_whole(&overview);
     }
     let kept = graph.kept().await;
+    let shown = || kept.iter().flat_map(|(_, vertices)| vertices).flatten().map(|it| it.hub);
+    if shown().any(|hub| !hubs.contains_key(&hub)) {
+        let names = graph.names(&[]).await?;
+        *hubs = shown().map(|hub| (hub, names.of(hub))).collect();
+    }
     if !kept.is_empty() {
-        text += "\nsupernodes: number (edges), and how old the copy may be\n";
+        text += "\nsupernodes: name (edges), and how old the copy may be\n";
     }
     for (node, vertices) in kept {
         let line = vertices.map_or_else(
@@ -88,7 +96,7 @@ async fn picture(graph: &Graph) -> Result<String, Failure> {
             |vertices| {
                 let one = |it: &crate::Kept| {
                     let age = it.age_ms.map_or("fetched".to_owned(), |age| format!("{age} ms"));
-                    format!("{} ({}) {age}", it.hub, it.edges)
+                    format!("{} ({}) {age}", hubs[&it.hub], it.edges)
                 };
                 vertices.iter().map(one).collect::<Vec<_>>().join(", ")
             },

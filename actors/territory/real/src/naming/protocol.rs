@@ -1,0 +1,97 @@
+//! Reads and stores names, against a cluster or against the model of the tests.
+
+use super::rules::{Plan, Purpose, Rules, Undecided};
+use crate::Error;
+use rcs::{Row, Transaction};
+use std::collections::BTreeSet;
+use territory::directory::{Directory, End, NAME_BYTES_MAX};
+
+/// What naming needs of a cluster.
+pub(super) trait Backend {
+    /// The rows of [`Directory::keys`].
+    async fn rows(&self) -> Result<Vec<Row>, Error>;
+    /// Returns the revision after the transaction, if its comparisons held.
+    async fn transact(&self, transaction: Transaction) -> Result<Option<u64>, Error>;
+    /// The vertices with edges.
+    async fn scan(&self) -> Result<BTreeSet<u32>, Error>;
+}
+
+/// The numbers of some names, in their order.
+#[derive(Debug)]
+pub(super) struct Assigned {
+    pub vertices: Vec<u32>,
+    end: End,
+}
+
+impl Assigned {
+    /// Call this after writing edges: a restore may have removed their names meanwhile.
+    pub async fn confirm(&self, backend: &impl Backend) -> Result<(), Error> {
+        if self.end == End::default() {
+            return Ok(());
+        }
+        match backend.transact(self.end.check()).await {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) => Err(Error::Unknown("the cluster was restored from a backup meanwhile".to_owned())),
+            Err(Error::Unavailable(why)) => Err(Error::Unknown(why)),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+pub(super) async fn directory(backend: &impl Backend) -> Result<Directory, Error> {
+    Directory::read(&backend.rows().await?)
+        .map_err(|why| Error::Invalid(format!("{why}: upgrade this program, or restore a backup")))
+}
+
+/// Makes a decision on the current directory, after a scan if it needs one.
+async fn decide<T>(
+    backend: &impl Backend,
+    scanned: &mut Option<BTreeSet<u32>>,
+    decision: impl Fn(&Rules<'_>) -> Result<T, Undecided>,
+) -> Result<(T, End), Error> {
+    loop {
+        let directory = directory(backend).await?;
+        match decision(&Rules { directory: &directory, scanned: scanned.as_ref() }) {
+            Ok(decided) => return Ok((decided, directory.end())),
+            Err(Undecided::NeedsScan) => *scanned = Some(backend.scan().await?),
+            Err(Undecided::Ambiguous(why)) => return Err(Error::Invalid(why)),
+        }
+    }
+}
+
+pub(super) async fn find(backend: &impl Backend, name: &str) -> Result<Option<u32>, Error> {
+    Ok(decide(backend, &mut None, |rules| rules.find(name)).await?.0)
+}
+
+/// Stores those of `names` that are new. It starts over only if another client has made progress, or after a restore.
+pub(super) async fn assign(backend: &impl Backend, names: &[String], purpose: Purpose) -> Result<Assigned, Error> {
+    check(names)?;
+    let mut scanned = None;
+    'plan: loop {
+        let (Plan { vertices, new }, mut end) = decide(backend, &mut scanned, |it| it.plan(names, purpose)).await?;
+        let mut rest = &new[..];
+        while !rest.is_empty() {
+            let Some(revision) = backend.transact(end.append(&mut rest)).await? else { continue 'plan };
+            end = end.appended(revision);
+        }
+        return Ok(Assigned { vertices, end });
+    }
+}
+
+fn check(names: &[String]) -> Result<(), Error> {
+    let mut seen = BTreeSet::new();
+    for name in names {
+        if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
+            let bytes = name.len();
+            return Err(Error::Invalid(format!("a vertex's name needs 1 to {NAME_BYTES_MAX} bytes, not {bytes}")));
+        }
+        // An export with such a name could not be read as text.
+        if name.contains('\0') {
+            return Err(Error::Invalid(format!("the name {name:?} has a zero byte: remove it")));
+        }
+        if !seen.insert(name) {
+            return Err(Error::Invalid(format!("the name {name:?} is listed twice")));
+        }
+    }
+    Ok(())
+}
