@@ -200,6 +200,28 @@ fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     assert!(after.len() > 5_000 && began.elapsed() < PATIENCE, "the fold of the logs, edge by edge");
 }
 
+#[test]
+fn commands_take_and_print_names_after_a_restore() {
+    let nodes = "rcs-0 bookie-0 bookie-1 bookie-2 rls-0 dss_store-0 dss_controller-0 territory-0 manager-0";
+    let nodes: Vec<&str> = nodes.split(' ').collect();
+    let setup = Running::start("territory-names", &nodes, "[settings.manager]\nterritories = 1\nsubgraphs = 2\n");
+    let run = |words: &str| setup.check(&words.split(' ').collect::<Vec<_>>(), 0);
+    let territory = |words: &str| run(&format!("territory {words} --deadline 60"));
+    // These two have the same hash.
+    let (one, other) = ("720575940626477020", "720575940645454726");
+    territory("grow 7 AVAL --weight 900");
+    std::fs::write(setup.folder.join("in.csv"), format!("from,to,weight\nAVAL,007,900\n007,{one},900\n")).unwrap();
+    territory("import in.csv");
+    for words in ["cluster down", "cluster backup copy", "cluster restore copy", "cluster up"] {
+        run(words);
+    }
+    territory(&format!("grow {one} {other} --weight 900"));
+    assert_eq!(territory(&format!("query 7 --to {other}")).trim(), format!("7 -> AVAL -> 007 -> {one} -> {other}"));
+    assert!(territory("query AVAL").starts_with("AVAL -> 007\t"));
+    assert!(territory("query").contains("AVAL (2)"));
+    setup.check(&["rcs", "delete", "vertex-names/0000000000"], 5);
+}
+
 /// Imports the connectome of a larva.
 #[derive(Clone, Debug)]
 struct Larva;
@@ -292,4 +314,23 @@ fn commands_say_what_is_wrong_and_what_to_do() {
     assert!(error.contains("16 subgraphs and 8 territories"), "{error}");
     let status = setup.check(&["territory", "status"], 0);
     assert!(status.contains("territory-9") && status.contains("without a territory"), "{status}");
+    an_export_is_imported_without_a_change(&setup);
+}
+
+fn an_export_is_imported_without_a_change(setup: &Running) {
+    let run = |line: &str, code| setup.check(&format!("territory {line}").split(' ').collect::<Vec<_>>(), code);
+    let export = |name: &str, flags: &str| {
+        run(&format!("export {name}{flags}"), 0);
+        std::fs::read_to_string(setup.folder.join(name)).unwrap()
+    };
+    std::fs::write(setup.folder.join("sheet.csv"), "Cells\r\nPre;Post;n;kind\r\n007;=1+1;3,0;x\r\n").unwrap();
+    assert!(run("import sheet.csv --dry-run", 0).contains("--weight-column"));
+    assert!(!export("dry.csv", "").contains("007"));
+    assert!(run("import sheet.csv --weight-column n", 0).contains(r#"weight "n"; ignored: "kind""#));
+    let first = export("first.csv", "");
+    assert!(first.contains("\n'007,'=1+1,3\n"), "{first}");
+    run("import first.csv", 0);
+    assert_eq!(export("second.csv", ""), first);
+    assert_eq!(export("verbatim.csv", " --verbatim"), first.replace('\'', ""));
+    assert!(run("export first.csv", 2).contains("exists"));
 }

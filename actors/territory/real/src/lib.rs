@@ -15,7 +15,8 @@
 //! | to | read |
 //! |---|---|
 //! | change a graph, read it, and move its parts | [`Graph`] |
-//! | read a file of edges, or draw a random graph | [`table`], [`Draw`] |
+//! | read a file of edges, or draw a random graph | [`edge_list`], [`Draw`] |
+//! | use names for vertices | [`Graph::import_named`], [`Graph::find`], [`Names`] |
 //! | know how a graph is connected | [`algorithms`] |
 //! | know what an error means | [`Error`] |
 
@@ -25,16 +26,20 @@
 pub mod algorithms;
 #[cfg(feature = "cli")]
 pub mod cli;
+pub mod edge_list;
 pub mod error;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 mod loading;
+mod naming;
 pub mod plan;
 pub mod table;
 
 pub use client::{Cluster, ClusterError, Node};
 pub use error::Error;
 pub use loading::Loaded;
+pub use naming::{NamedEdges, Names};
+pub use territory::directory::NAME_BYTES_MAX;
 pub use territory::event::{EDITS_MAX, Edit, Weight};
 pub use territory::graph::{Draw, Edge};
 pub use territory::growth::Reason;

@@ -7,6 +7,8 @@
 //!
 //! The columns of an edge's beginning and end are called `pre` and `post`, `from` and `to`, or `source` and `target`; `weight`
 //! may be missing. Other columns are ignored. The weights of repeated edges are added up.
+//!
+//! This module hashes names, which may collide. [`edge_list`](crate::edge_list) keeps them, and reads more forms.
 
 use crate::Edge;
 use std::collections::BTreeMap;

@@ -1,16 +1,16 @@
 //! `stormproof territory`: the commands, their flags and their help.
 
 mod load;
+mod progress;
 mod show;
 mod whole;
 
-use crate::table::{self, Table};
-use crate::{Edge, Error, Graph};
+use crate::{Error, Graph};
 use clap::{Args, Subcommand};
-use client::cli::{Common, Failure, USAGE, parse};
+use client::cli::{Common, Failure, parse};
 use serde_json::json;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// The name of the subcommand of `stormproof`.
@@ -28,19 +28,23 @@ enum Command {
     /// Gives edges the weights that a CSV file says.
     #[command(after_help = "Examples:
   stormproof territory import connectome.csv
+  stormproof territory import cells.tsv.gz --from-column axon --to-column dendrite --dry-run
   stormproof territory import --random 1000000 --vertices 50000 --seed 7
-The header names the columns: pre and post, from and to, or source and target, and perhaps weight. Edges that are there
-already get the file's weight, so after a failure the import can be repeated.")]
+The header names the columns: pre and post, from and to, or source and target, and perhaps weight.
+Existing edges get the file's weight, so after a failure the import can be repeated.
+Limits: 1,000 bytes for a name, 1 MiB and 16,384 columns for a row, 512 MiB for the file.
+A gzip file may expand 100 times.")]
     Import(ImportArgs),
     /// Shows the edges from a vertex, the strongest path to another one or, without a vertex, the graph in numbers.
     #[command(after_help = "Examples:
   stormproof territory query
-  stormproof territory query AVAL --names connectome.csv
-  stormproof territory query AVAL --to DB1 --names connectome.csv")]
+  stormproof territory query AVAL
+  stormproof territory query AVAL --to DB1")]
     Query(QueryArgs),
     /// Lets an edge grow between two vertices, if the policy allows it in both territories.
     #[command(after_help = "Examples:
   stormproof territory grow 7 9 --weight 3
+  stormproof territory grow AVAL DB1
 Exits with 1 if the edge may not grow, and says why.")]
     Grow(GrowArgs),
     /// Puts a policy into force in all territories: what may grow.
@@ -96,7 +100,7 @@ struct ImportArgs {
     #[arg(required_unless_present = "random")]
     file: Option<PathBuf>,
     /// Draws so many different edges instead; few vertices have most of them.
-    #[arg(long, value_name = "EDGES", conflicts_with = "file")]
+    #[arg(long, value_name = "EDGES", conflicts_with_all = ["file", "Options"])]
     random: Option<usize>,
     /// Between how many vertices edges are drawn.
     #[arg(long, value_name = "COUNT", default_value_t = 10_000, requires = "random", value_parser = clap::value_parser!(u32).range(1..))]
@@ -104,6 +108,11 @@ struct ImportArgs {
     /// Equal seeds draw equal graphs.
     #[arg(long, value_name = "NUMBER", default_value_t = 0, requires = "random")]
     seed: u64,
+    /// Only shows how the file would be read; needs no cluster.
+    #[arg(long, conflicts_with = "random")]
+    dry_run: bool,
+    #[command(flatten)]
+    table: crate::edge_list::Options,
     #[command(flatten)]
     common: Common,
 }
@@ -115,7 +124,7 @@ struct QueryArgs {
     /// Shows the strongest path to this vertex.
     #[arg(long, value_name = "VERTEX", requires = "vertex")]
     to: Option<String>,
-    /// The imported file, for the names of vertices.
+    /// A file that 0.1.0 imported, for the names that it did not store.
     #[arg(long, value_name = "FILE")]
     names: Option<PathBuf>,
     #[command(flatten)]
@@ -124,10 +133,10 @@ struct QueryArgs {
 
 #[derive(Args)]
 struct GrowArgs {
-    /// The vertex where the edge begins.
-    from: u32,
+    /// The vertex where the edge begins: a number or a name.
+    from: String,
     /// The one where it ends.
-    to: u32,
+    to: String,
     /// How much heavier it gets.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     weight: u32,
@@ -147,7 +156,10 @@ struct PolicyArgs {
 struct ExportArgs {
     /// The file to write; it must not exist.
     file: PathBuf,
-    /// The imported file, for the names of vertices.
+    /// Omits the apostrophe that keeps names such as 007 and =1+1 text in a spreadsheet.
+    #[arg(long)]
+    verbatim: bool,
+    /// A file that 0.1.0 imported, for the names that it did not store.
     #[arg(long, value_name = "FILE")]
     names: Option<PathBuf>,
     #[command(flatten)]
@@ -196,8 +208,7 @@ async fn migrate(args: &MigrateArgs) -> Result<ExitCode, Failure> {
 }
 
 async fn grow(args: &GrowArgs) -> Result<ExitCode, Failure> {
-    let edge = Edge { from: args.from, to: args.to, weight: args.weight };
-    let ended = connect(&args.common)?.grow(edge).await?;
+    let ended = connect(&args.common)?.grow_named(&args.from, &args.to, args.weight).await?;
     let (code, details) = ended.map_or_else(crate::Reason::code, |()| ("", "the edge has grown"));
     let text = if ended.is_ok() { details.to_owned() } else { format!("the edge may not grow: {details} ({code})") };
     let _ = args.common.print(text.as_bytes(), &json!({ "grown": ended.is_ok(), "reason_code": code }));
@@ -208,20 +219,6 @@ async fn policy(args: &PolicyArgs) -> Result<ExitCode, Failure> {
     let epoch = connect(&args.common)?.ordain(&args.rules).await?;
     let _ = args.common.print(format!("policy {epoch} is in force").as_bytes(), &json!({ "policy": epoch }));
     Ok(ExitCode::SUCCESS)
-}
-
-/// Reads a file of edges.
-fn read(path: &Path) -> Result<Table, Failure> {
-    let file = std::fs::File::open(path)
-        .map_err(|error| in_file(path, &error, "name a CSV file with the columns from and to"))?;
-    table::read(file).map_err(|error| {
-        let remedy = "correct the file; nothing was changed".to_owned();
-        Failure { code: USAGE, error: format!("{}:{}: {}", path.display(), error.line, error.message), remedy }
-    })
-}
-
-fn in_file(path: &Path, why: &std::io::Error, remedy: &str) -> Failure {
-    Failure { code: USAGE, error: format!("{}: {why}", path.display()), remedy: remedy.to_owned() }
 }
 
 impl From<Error> for Failure {
