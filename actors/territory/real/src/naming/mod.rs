@@ -9,7 +9,7 @@ use crate::{Edge, Error, Graph, Loaded, Reason, table};
 use protocol::Backend;
 use rcs::{Row, Transaction};
 use rules::{NAMED, Purpose};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use territory::directory::Directory;
 
 /// Edges between named vertices.
@@ -89,7 +89,7 @@ impl Graph {
     pub async fn all_named(&self, hints: &[String]) -> Result<NamedEdges, Error> {
         let mut edges = self.all().await?;
         let known = self.names(hints).await?;
-        let (mut names, mut indices) = (Vec::new(), HashMap::new());
+        let (mut names, mut indices) = (Vec::new(), BTreeMap::new());
         for vertex in edges.iter_mut().flat_map(|edge| [&mut edge.from, &mut edge.to]) {
             *vertex = *indices.entry(*vertex).or_insert_with(|| {
                 names.push(known.of(*vertex));
@@ -138,12 +138,12 @@ impl Backend for Graph {
     }
 
     async fn scan(&self) -> Result<BTreeSet<u32>, Error> {
-        let mut vertices = HashSet::new();
+        let mut vertices = BTreeSet::new();
         for subgraph in 0..self.subgraphs().await? {
             for edge in self.edges(subgraph, (0, 0), (u32::MAX, u32::MAX)).await? {
                 vertices.extend([edge.from, edge.to]);
             }
         }
-        Ok(vertices.into_iter().collect())
+        Ok(vertices)
     }
 }
