@@ -130,7 +130,7 @@ impl Service for Relay {
                 // What the relay has dealt with is on its stream by then.
                 self.write_all(ctx)?;
                 self.intake.fetch(&question.did, ctx)?;
-                call.answer(self.standing(&question, ctx), ctx);
+                call.answer(self.standing(&question, ctx)?, ctx);
                 return Ok(());
             }
             Heard::Crawl(Ask { call, question }) => {
@@ -263,10 +263,13 @@ impl Relay {
     }
 
     /// Whether the relay passes an event on.
-    fn passes(&self, Arrival { server, did, what, .. }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
+    fn passes(&mut self, Arrival { server, did, what, .. }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
         let new = if let What::Commit(new) = what { Some(new) } else { None };
         if let Some(why) = self.bars(server.0, did) {
             if why == THROTTLED {
+                if new.is_some() {
+                    self.intake.note_throttled(server.0, did);
+                }
                 let server = self.intake.address(server.0).to_owned();
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
             }
@@ -306,14 +309,16 @@ fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) 
 
 /// What the relay says about itself.
 impl Relay {
-    fn standing(&self, question: &message::Ask, ctx: &Ctx<'_, Self>) -> Standing {
+    fn standing(&self, question: &message::Ask, ctx: &mut Ctx<'_, Self>) -> Result<Standing, Halt> {
         let server = self.intake.find(&question.server);
-        Standing {
+        let was_throttled = self.intake.was_throttled(&question.server, &question.did, &mut ctx.disk())?;
+        let barred = server.and_then(|server| self.bars(server, &question.did)).filter(|why| *why != THROTTLED);
+        Ok(Standing {
             server_seq: server.map_or(0, |server| self.intake.dealt(server, &question.did)),
             is_slowed: server.is_some_and(|server| self.intake.is_slowed(server, ctx.now())),
             seq: self.window.seq(),
-            status: server.and_then(|server| self.bars(server, &question.did)).map(str::to_owned),
-        }
+            status: barred.or(was_throttled.then_some(THROTTLED)).map(str::to_owned),
+        })
     }
 
     fn repos(&self, Repos { from, count }: &Repos, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Repo>, Halt> {

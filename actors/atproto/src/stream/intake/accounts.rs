@@ -13,7 +13,7 @@ use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
 use crate::stream::store::Store;
 use crate::stream::store::keys::{self, Keys};
-use crate::stream::store::records::{Account, Record, Server, Trust};
+use crate::stream::store::records::{Account, Record, Server, Throttled, Trust};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +29,8 @@ pub(super) struct Accounts {
     keys: Keys,
     /// Accounts whose identity is not durable yet.
     resolved: BTreeSet<String>,
+    /// The keys of [`Throttled`] records that may not be durable yet.
+    throttled: BTreeSet<String>,
     /// The servers as the store has them, by number.
     servers: Vec<Server>,
     uses: u64,
@@ -100,7 +102,7 @@ impl Accounts {
 
     /// Whether the owner must write even without an event.
     pub(super) fn needs_write(&self) -> bool {
-        self.failure.is_some() || !self.resolved.is_empty() || self.is_full()
+        self.failure.is_some() || !self.resolved.is_empty() || !self.throttled.is_empty() || self.is_full()
     }
 
     /// The last event that the store covers.
@@ -201,10 +203,22 @@ impl Intake {
         Ok(())
     }
 
-    /// Makes changed identities durable. The owner calls it before it writes events.
+    /// Remembers that a commit was barred for lack of room, since the server may have room by the time an audit asks.
+    pub(crate) fn note_throttled(&mut self, server: u32, did: &str) {
+        self.accounts.throttled.insert(Throttled::key(did, self.address(server)));
+    }
+
+    /// Whether that was noted before the last write.
+    pub(crate) fn was_throttled(&self, server: &str, did: &str, disk: &mut Disk<'_>) -> Result<bool, Halt> {
+        let Some(store) = &self.accounts.store else { return Ok(false) };
+        Ok(Throttled::get(&Throttled::key(did, server), store, disk)?.is_some())
+    }
+
+    /// Makes changed identities and throttled accounts durable. The owner calls it before it writes events.
     pub(crate) fn before_write<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         self.accounts.failure.clone().map_or(Ok(()), Err)?;
-        let mut rows = Vec::new();
+        let mut rows: Vec<_> =
+            std::mem::take(&mut self.accounts.throttled).iter().map(|key| Throttled.row(key)).collect();
         for did in std::mem::take(&mut self.accounts.resolved) {
             let known = self.accounts.known_mut(&did);
             let trust = Trust::new(known.identity.as_ref(), ctx.wall());

@@ -90,6 +90,20 @@ impl Account {
     }
 }
 
+/// A server had no room for an account when one of its commits came. The key is [`Throttled::key`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Throttled;
+
+impl Throttled {
+    pub fn key(did: &str, server: &str) -> String {
+        format!("{did} {server}")
+    }
+}
+
+impl Record for Throttled {
+    const TAG: u8 = b'x';
+}
+
 impl Record for Account {
     const TAG: u8 = b'a';
 }
