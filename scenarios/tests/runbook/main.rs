@@ -60,7 +60,7 @@ fn an_operator_who_follows_the_book_loses_nothing() {
 
 fn run(procedure: &Procedure, loaded: bool) -> String {
     let released = || std::env::var("STORMPROOF_RELEASED").expect("STORMPROOF_RELEASED names the released program");
-    let mut site = Site::start((procedure.name == "upgrade").then(released));
+    let mut site = Site::start((procedure.name == "upgrade").then(released).as_deref());
     site.clients.set_load(loaded);
     site.clients.write();
     (procedure.follow)(&mut site);

@@ -30,10 +30,10 @@ pub(super) struct Site {
 
 impl Site {
     /// Starts the nodes with `program`, or else with the one under test.
-    pub(super) fn start(program: Option<String>) -> Site {
+    pub(super) fn start(program: Option<&str>) -> Site {
         let running = Running::prepare("runbook", &Vec::from_iter(NODES.split(' ')), SETTINGS);
         let site = Site { clients: Clients::new(&running.folder.join("cluster.toml")), running, disks: Vec::new() };
-        site.tool(program.as_deref().unwrap_or(env!("CARGO_BIN_EXE_stormproof")), "cluster up");
+        site.tool(program.unwrap_or(env!("CARGO_BIN_EXE_stormproof")), "cluster up");
         site
     }
 
