@@ -34,10 +34,10 @@ impl Audits {
     fn check(&self, commit: u64) -> Result<(), Violation> {
         let Some((verdict, event)) = self.verdicts.get(&commit) else { return Ok(()) };
         let wrong = match &**verdict {
+            // After a restart with other settings, a relay may pass on what it did hide.
+            "hidden" if self.hidden.contains(&commit) => return Ok(()),
             "hidden" if self.relayed.contains(&commit) => "called hidden, and the relay has passed it on",
-            "hidden" if self.barred.contains(&commit) && !self.hidden.contains(&commit) => {
-                "called hidden, and the relay has a reason"
-            }
+            "hidden" if self.barred.contains(&commit) => "called hidden, and the relay has a reason",
             "throttled" | "policy" if !self.barred.contains(&commit) => "called a matter of policy, and is none",
             "arrived sooner" | "arrived later" if !self.relayed.contains(&commit) => "called arrived, and never was",
             _ => return Ok(()),
@@ -92,7 +92,8 @@ impl Judge for Audits {
         for commit in &self.hidden {
             let Some((verdict, event)) = self.verdicts.get(commit) else { continue };
             let may_be_unknown = self.has_gap || self.seen.get(commit).is_some_and(|did| self.changed.contains(did));
-            if verdict != "hidden" && !may_be_unknown {
+            let has_arrived = self.relayed.contains(commit) && verdict.starts_with("arrived");
+            if verdict != "hidden" && !has_arrived && !may_be_unknown {
                 let facts = format!("the relay has hidden commit {commit}, and the audit says: {verdict}");
                 return Err(Self::broken("M3", "a hidden commit is not found", facts).seen_in(&[*event]));
             }

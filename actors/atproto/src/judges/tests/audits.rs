@@ -39,6 +39,14 @@ fn only_what_was_hidden_is_called_that() {
 }
 
 #[test]
+fn a_verdict_stays_true_when_the_relay_stops_hiding() {
+    let (hidden, sent) = ("relay relay.hidden did=anna commit=11", "relay relay.sent seq=1 did=anna rev=r1 commit=11");
+    let verdict = |word: &str| format!("audit audit.verdict commit=11 verdict={word} after_us=5");
+    after_a_sighting(&format!("{hidden}\n{}\n{sent}\nfinish", verdict("hidden")));
+    after_a_sighting(&format!("{hidden}\n{sent}\n{}\nfinish   <- M3", verdict("unverifiable")));
+}
+
+#[test]
 fn what_was_hidden_is_found() {
     after_a_sighting(
         "
