@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The number of runs to compare: at least one of each scenario.
-const RUNS: usize = 160;
+const RUNS: usize = 180;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Nothing;

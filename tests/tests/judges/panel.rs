@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 42] = [
+const NAMES: [&str; 44] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -32,6 +32,8 @@ const NAMES: [&str; 42] = [
     "erasure",
     "streams",
     "audits",
+    "replays",
+    "accounts",
     "names",
     "limits",
     "leadership",
@@ -292,7 +294,18 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     }
     (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
     assert_eq!(facts, 520_003);
-    let of_records = ["custody", "exactly_once", "outbound", "confirmed", "revisions", "limits", "bounded_growth"];
+    let of_records = [
+        "custody",
+        "exactly_once",
+        "outbound",
+        "confirmed",
+        "revisions",
+        "erasure",
+        "replays",
+        "accounts",
+        "limits",
+        "bounded_growth",
+    ];
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle, of_records, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
