@@ -66,6 +66,9 @@ impl Service for Node {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        if config.inspect_files {
+            ctx.mark(mark!("archive.inspecting"));
+        }
         ctx.set_timer(Timer::Erase, PAUSE);
         Ok(Node { config: Arc::clone(config), keeper: Keeper::start(&config.keeper, ctx)?, reported: 0 })
     }

@@ -19,6 +19,8 @@ component::facts! {
         Received { as_of: u64, records: Vec<u64> } = "reader.received",
         /// A file contains these records, after the deletions up to `as_of` were erased.
         Stored { as_of: u64, file: String, records: Vec<u64> } = "archive.stored",
+        /// The node will report its files. Without this, nobody waits for an erasure.
+        Inspecting {} = "archive.inspecting",
         /// All files were reported.
         Inspected { as_of: u64 } = "archive.inspected",
     }
@@ -34,6 +36,7 @@ pub(crate) struct Erasure {
     last: u64,
     last_deletion: u64,
     inspected: u64,
+    is_inspecting: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -102,17 +105,18 @@ impl Judge for Erasure {
                     return Err(Self::broken("B4", "a file contains an erased record", format!("{file} has {record}")));
                 }
             }
+            Fact::Inspecting {} => self.is_inspecting = true,
             Fact::Inspected { as_of } => self.inspected = as_of,
         }
         Ok(())
     }
 
     fn counts(&self, fact: &Fact) -> bool {
-        !matches!(fact, Fact::Took { .. })
+        !matches!(fact, Fact::Took { .. } | Fact::Inspecting {})
     }
 
     fn waits_for(&self) -> Option<String> {
-        (self.inspected < self.last_deletion)
+        (self.is_inspecting && self.inspected < self.last_deletion)
             .then(|| format!("the erasure of what message {} deletes", self.last_deletion))
     }
 }
@@ -136,6 +140,8 @@ mod tests {
         after_an_update(
             "
             archive archive.stored as_of=1 file=log records=[5 6 7]
+            pending nothing
+            archive archive.inspecting
             pending the erasure
             archive archive.stored as_of=2 file=log records=[6 7]
             archive archive.inspected as_of=2

@@ -17,6 +17,7 @@ component::facts! {
         /// `seq` is 0 for the reply to a request for the status.
         Announced { server: String, seq: u64, did: String, what: String } = "server.announced",
         WentBack { server: String } = "server.went_back",
+        Watched {} = "watcher.started",
         Heard { seq: u64, did: String, what: String } = "watcher.heard",
         Listed { did: String, server: String } = "watcher.listed",
         Sent { commit: u64 } = "server.sent",
@@ -53,6 +54,8 @@ pub(crate) struct Accounts {
     went_back: BTreeSet<String>,
     sent: BTreeSet<u64>,
     decided: BTreeSet<u64>,
+    /// Without a watcher, nobody reports what the relay passes on.
+    is_watched: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,6 +79,7 @@ impl Judge for Accounts {
             Fact::Announced { server, seq, did, what } => {
                 _ = self.events.entry((did, what)).or_default().sent.insert((server, seq));
             }
+            Fact::Watched {} => self.is_watched = true,
             Fact::WentBack { server } => _ = self.went_back.insert(server),
             Fact::Heard { seq, did, what } => {
                 let Copies { sent, heard } = self.events.entry((did.clone(), what.clone())).or_default();
@@ -103,6 +107,9 @@ impl Judge for Accounts {
     }
 
     fn waits_for(&self) -> Option<String> {
+        if !self.is_watched {
+            return None;
+        }
         if let Some(commit) = self.sent.difference(&self.decided).next() {
             return Some(format!("the relay has not decided about commit {commit}"));
         }

@@ -34,6 +34,7 @@ impl Service for Watcher {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.mark(contract::mark!("watcher.started"));
         let watcher = Watcher { config: Arc::clone(config), cursor: 0, joiner: Joiner::default() };
         watcher.subscribe(ctx);
         Ok(watcher)

@@ -6,6 +6,7 @@ use component::trial::check;
 
 fn after_a_deletion(story: &str) {
     let start = "
+        watcher watcher.started
         directory directory.key did=anna server=home
         pds server.announced server=home seq=1 did=anna what=deleted@1
         watcher watcher.heard seq=7 did=anna what=deleted@1
