@@ -294,20 +294,9 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     }
     (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
     assert_eq!(facts, 520_003);
-    let of_records = [
-        "custody",
-        "exactly_once",
-        "outbound",
-        "confirmed",
-        "revisions",
-        "erasure",
-        "replays",
-        "accounts",
-        "limits",
-        "bounded_growth",
-    ];
+    let expected = "custody exactly_once outbound confirmed revisions erasure replays accounts limits bounded_growth";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
-    assert_eq!(idle, of_records, "no limit was stated and no record kept");
+    assert_eq!(idle.join(" "), expected, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
 }
