@@ -20,8 +20,6 @@ FRAMEWORK = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' sim/Cargo.toml
 SOURCES = $(or $(CARGO_HOME),$(HOME)/.cargo)/registry/src
 # Where a measurement of the network and the protocol should not depend on how long the disk takes.
 MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
-# For what `make test` builds, unless there is another wrapper, such as a cache.
-QUICKLY := RUSTC_WRAPPER="$(or $(RUSTC_WRAPPER),$(CURDIR)/tests/rustc.sh)"
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The program from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
@@ -45,7 +43,7 @@ run: ## Finds a planted defect in the book's bank, shrinks it, explains it and r
 	$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
 test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects.
-	$(QUICKLY) cargo test --workspace --locked --tests --no-run
+	cargo test --workspace --locked --tests --no-run
 	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
 
 ##@ Development
@@ -55,7 +53,7 @@ fmt: ## Formats the sources.
 
 lint: lint-scripts ## Checks format and lints; a warning is an error.
 	cargo fmt --all --check
-	$(QUICKLY) cargo clippy --workspace --all-targets --locked -- -D warnings
+	cargo clippy --workspace --all-targets --locked -- -D warnings
 
 lint-scripts: $(LINTERS)/installed ## Checks Python scripts with ruff and mypy, which it installs from PyPI; needs Python 3.11.
 	$(call RUFF,format) --check
@@ -76,7 +74,7 @@ computing-tests: ## Runs the CPU-bound tests.
 waiting-tests: ## Runs the other tests and the doc tests, and checks the build without planted defects.
 	$(LANE)
 	nice $(ALONE) test --workspace --locked --doc
-	$(QUICKLY) nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
+	nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 compat: ## Checks the Rust API of all libraries for breaking changes since RELEASE; needs `cargo install --locked cargo-semver-checks`.
 	cargo run --quiet --locked -p stormproof-compat -- $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
