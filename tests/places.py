@@ -45,10 +45,13 @@ def shrunk(program, root, defect, folder, limit):
 def planted():
     """The files and lines that ask for each defect."""
     found = {}
-    for file in [*Path("actors").rglob("src/**/*.rs"), *Path("sim/component/src").rglob("*.rs")]:
-        for number, line in enumerate(file.read_text().splitlines(), 1):
-            for defect in re.findall(r"has\(Defect::(P\d+)\)", line):
-                found.setdefault(defect, set()).add((str(file), number))
+    for folder in [*Path("actors").iterdir(), Path("sim/component")]:
+        texts = {file: file.read_text() for file in folder.rglob("src/**/*.rs")}
+        ids = {name: defect for text in texts.values() for defect, name in re.findall(r'^(?!\s*//).*\b(P\d+) (\w+) = "', text, re.M)}
+        for file, text in texts.items():
+            for number, line in enumerate(text.splitlines(), 1):
+                for name in re.findall(r"^(?!\s*//).*?has\(Defect::(\w+)\)", line):
+                    found.setdefault(ids.get(name, name), set()).add((str(file), number))
     for defect, (file, code) in HANDED_ON.items():
         numbered = enumerate(Path(file).read_text().splitlines(), 1)
         found[defect].add((file, next(number for number, line in numbered if code in line)))

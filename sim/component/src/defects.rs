@@ -14,16 +14,21 @@ pub struct DefectInfo {
 
 /// Declares the defects that can be planted in a component, and `Planted`: those that are switched on in one process.
 ///
+/// A defect has an id, which scenario files and reports use, and a name, which the code uses. The name is optional.
 /// Without the component's cargo feature `planted`, every defect is off and its branch compiles away.
 ///
 /// ```ignore
 /// defects! {
-///     P01 = "commit unlinks staging while failed records live in memory only",
+///     P01 LostOnCommit = "commit unlinks staging while failed records live in memory only",
+/// }
+///
+/// if planted.has(Defect::LostOnCommit) {
+///     return planted::unlink_staging(disk);
 /// }
 /// ```
 #[macro_export]
 macro_rules! defects {
-    ($($id:ident = $title:literal),+ $(,)?) => {
+    ($($id:ident $($name:ident)? = $title:literal),+ $(,)?) => {
         /// The defects that can be planted in this component.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Defect {
@@ -34,6 +39,8 @@ macro_rules! defects {
             /// All of them.
             pub const ALL: &'static [$crate::defects::DefectInfo] =
                 &[$($crate::defects::DefectInfo { id: stringify!($id), title: $title }),+];
+
+            $($crate::defect_name!($id $($name)? = $title);)+
         }
 
         /// Its id and its title.
@@ -82,6 +89,18 @@ macro_rules! defects {
     };
 }
 
+/// Used by [`defects!`]: declares a defect's name, if it has one. The variant stays the id, so that both match.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! defect_name {
+    ($id:ident = $title:literal) => {};
+    ($id:ident $name:ident = $title:literal) => {
+        #[doc = $title]
+        #[allow(non_upper_case_globals, reason = "it is used like a variant")]
+        pub const $name: Defect = Defect::$id;
+    };
+}
+
 /// Used by [`defects!`]: returns a bit for each defect that is wanted.
 ///
 /// # Errors
@@ -109,6 +128,23 @@ mod tests {
 
     fn wanted(ids: &[&str]) -> BTreeSet<String> {
         ids.iter().map(|id| (*id).to_owned()).collect()
+    }
+
+    #[expect(dead_code, reason = "the test needs only a part of what the macro declares")]
+    mod declared {
+        crate::defects! { T01 Forgetful = "it has a name", T02 = "it has none" }
+    }
+
+    #[test]
+    fn a_name_is_another_spelling_of_the_id() {
+        use declared::Defect;
+        let number = |defect| match defect {
+            Defect::Forgetful => 1,
+            Defect::T02 => 2,
+        };
+        assert_eq!([Defect::T01, Defect::Forgetful, Defect::T02].map(number), [1, 1, 2]);
+        assert_eq!(format!("{:?}", Defect::Forgetful), "T01");
+        assert_eq!(<(&str, &str)>::from(Defect::Forgetful), ("T01", "it has a name"));
     }
 
     #[test]
