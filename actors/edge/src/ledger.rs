@@ -85,6 +85,7 @@ impl Service for Ledger {
         };
         let (log, mut disk) = ((LOG, config.file_bytes), ctx.disk());
         let read = if config.planted.has(Defect::P64) {
+            #[expect(deprecated, reason = "this is the defect that it exists for")]
             Log::recover_trusting(log, random, &mut disk, each)
         } else {
             Log::recover(log, random, &mut disk, each)

@@ -72,6 +72,8 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
     ///
     /// # Errors
     /// Same as [`Log::open`].
+    #[doc(hidden)]
+    #[deprecated(note = "it loses data on purpose, to test the simulator: use `Log::recover`")]
     pub fn recover_trusting(
         log: (&'static str, u64),
         random: u64,
