@@ -8,7 +8,7 @@
 //! A message that was lost or delayed can be a cause too, because nobody can say what it would have changed. The cone
 //! therefore includes everything that a fault prevented or delayed before the evidence, and what led to it.
 
-use super::model::{Deed, Run};
+use crate::model::{Deed, Run};
 use kernel::{FaultKind, What};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -110,7 +110,7 @@ fn evidence(run: &Run) -> Vec<usize> {
     if !named.is_empty() || !run.verdict.failed() {
         return named;
     }
-    if run.verdict.exit == crate::exit::Exit::Panicked {
+    if run.verdict.exit == scenario::exit::Exit::Panicked {
         return run.events.len().checked_sub(1).into_iter().collect();
     }
     let mut last = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! Runs that resemble a failing one. What holds in all of them that fail, and in none that pass, is no accident of one seed.
 
-use super::twin::{Lab, Trial, Variant};
+use crate::twin::{Lab, Trial, Variant};
 use contract::Duration;
 
 /// The processor time for finding the runs of one kind.

@@ -4,13 +4,13 @@
 //! goes on until its time limit, long after the last thing of interest. Every pass over a run uses this module, so that all
 //! see the same events.
 
-use super::nearest::quiet;
-use crate::draw::Drawn;
-use crate::engine::{End, Engine, Phase};
-use crate::liveness::Check;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
+use crate::nearest::quiet;
+use scenario::draw::Drawn;
+use scenario::engine::{End, Engine, Phase};
+use scenario::file::Scenario;
+use scenario::liveness::Check;
+use scenario::registry::Registry;
+use scenario::run;
 
 /// How many events are kept after a stall has set in, to show what repeats.
 const TAIL: u64 = 500;
@@ -18,7 +18,7 @@ const TAIL: u64 = 500;
 const ONSET_MAX: u64 = 20_000;
 
 /// The way from the start of a run to its verdict.
-pub(super) struct Course {
+pub(crate) struct Course {
     /// The run when it is over.
     pub end: Engine,
     /// The number of the last event of interest.
@@ -74,6 +74,6 @@ impl Course {
     }
 }
 
-pub(super) fn is_over(engine: &Engine) -> bool {
+pub(crate) fn is_over(engine: &Engine) -> bool {
     matches!(engine.phase(), Phase::Over(_))
 }

@@ -5,18 +5,19 @@
 //! most. Short runs are probed after every event; in long ones, the steepest stretch is halved until one event is left.
 //! The forks of a stall are cut short during the search, and the result is confirmed with the full time limit.
 
-use super::course::{Course, is_over};
-use super::difference::phrase;
-use super::model::Run;
-use super::significance::Share;
-use crate::draw::Drawn;
-use crate::engine::{End, Engine, Phase};
-use crate::liveness::Check;
-use crate::registry::Registry;
-use crate::scenario::Scenario;
-use crate::{parallel, run};
+use crate::course::{Course, is_over};
+use crate::difference::phrase;
+use crate::model::Run;
+use crate::significance::Share;
 use contract::Time;
 use kernel::What;
+use scenario::draw::Drawn;
+use scenario::engine::{End, Engine, Phase};
+use scenario::file::Scenario;
+use scenario::liveness::Check;
+use scenario::parallel;
+use scenario::registry::Registry;
+use scenario::run;
 use std::mem::{Discriminant, discriminant};
 
 /// Events that all forks together should handle. After a tenth of them, only the deciding event is narrowed down.
@@ -123,12 +124,12 @@ impl Prober<'_> {
 impl Curve {
     /// Measures it for a run that fails; `None` if its forks take far too long.
     pub fn of(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Curve> {
-        let start = run::checked(scenario, registry, &super::nearest::quiet(drawn));
+        let start = run::checked(scenario, registry, &crate::nearest::quiet(drawn));
         Curve::along(&Course::abridged(scenario, registry, drawn), &start, drawn.seed)
     }
 
     /// The same for a known course. `start` is the run before its first event.
-    pub(super) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
+    pub(crate) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
         let (end, all) = (&course.end, course.end.world().events());
         let storm_end = end.healed_at().unwrap_or(end.world().now());
         let full =
@@ -180,7 +181,7 @@ impl Curve {
             return [format!("Event {number} decides, which is not among the recorded ones."), evidence];
         };
         let event = &run.events[index];
-        let deed = event.effects.iter().find(|effect| !effect.taken_back && super::story::matters(effect));
+        let deed = event.effects.iter().find(|effect| !effect.taken_back && crate::model::matters(effect));
         let deed = deed
             .filter(|_| event.what != What::Crash)
             .map_or(String::new(), |effect| format!(" ({:.100})", effect.words(run)));

@@ -3,17 +3,17 @@
 //! Two of the runs are drawn separately. The third is copied from the first at intervals and must behave the same,
 //! because forks, stepping back and liveness checks rely on copies.
 
-use crate::draw;
-use crate::engine::{Engine, Phase};
-use crate::explain::places::Symbols;
-use crate::explain::{difference, record};
-use crate::registry::Registry;
-use crate::run::{self, Keep};
-use crate::scenario::Scenario;
-use crate::verdict::hex;
+use crate::{difference, record};
 use contract::Time;
 use contract::plan::PlanError;
 use kernel::{TraceLine, World};
+use scenario::draw;
+use scenario::engine::{Engine, Phase};
+use scenario::file::Scenario;
+use scenario::places::Symbols;
+use scenario::registry::Registry;
+use scenario::run::{self, Keep};
+use scenario::verdict::hex;
 
 /// Describes the first difference between two runs of one seed, one sentence per line; `None` if there is none.
 pub fn difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Option<Vec<String>>, PlanError> {

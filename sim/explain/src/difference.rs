@@ -1,8 +1,8 @@
 //! Finds where two runs first diverge by comparing them event by event. If that is a timer, which explains nothing, it
 //! finds the next difference that does explain something.
 
-use super::causes::{Near, Slice};
-use super::model::{Deed, Effect, Event, Run};
+use crate::causes::{Near, Slice};
+use crate::model::{Deed, Effect, Event, Run};
 use contract::Time;
 use contract::timer::Alarm;
 use kernel::{Family, What};
@@ -242,7 +242,8 @@ fn delayed(run: &Run, event: &Event) -> String {
 }
 
 /// A duration rounded to three digits.
-pub(crate) fn rounded(nanos: u64) -> String {
+#[doc(hidden)]
+pub fn rounded(nanos: u64) -> String {
     let (unit, name) = match nanos {
         0..1_000 => return format!("{nanos} ns"),
         1_000..1_000_000 => (1e3, "us"),

@@ -1,9 +1,9 @@
 //! Describes what each fault did in a sentence: which messages it stopped, which calls it made fail, which processes it
 //! ended.
 
-use super::causes::Slice;
-use super::difference::rounded;
-use super::model::{Deed, Effect, Event, Run, Window};
+use crate::causes::Slice;
+use crate::difference::rounded;
+use crate::model::{Deed, Effect, Event, Run, Window};
 use kernel::{FaultKind, What};
 
 /// Maximum number of pairs of nodes listed separately.

@@ -2,10 +2,10 @@
 //!
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
-use crate::exit::Exit;
-use crate::scenario::action::Action;
-use crate::verdict::Verdict;
 use kernel::{FaultKind, What};
+use scenario::exit::Exit;
+use scenario::file::action::Action;
+use scenario::verdict::Verdict;
 
 /// A recorded run.
 #[derive(Clone, Debug)]
@@ -162,11 +162,11 @@ impl Window {
     }
 
     /// The operator's action, if the window is one. Its first event has the name as its text.
-    pub(super) fn action(&self, run: &Run) -> Option<Action> {
+    pub(crate) fn action(&self, run: &Run) -> Option<Action> {
         Action::named(&run.events.get(self.event)?.text)
     }
 
-    pub(super) fn kind_name(&self, run: &Run) -> &'static str {
+    pub(crate) fn kind_name(&self, run: &Run) -> &'static str {
         self.action(run).map_or(self.kind.name(), Action::name)
     }
 }
@@ -178,12 +178,12 @@ impl Run {
     }
 
     /// How many events of a stall came after the last recorded one.
-    pub(super) fn tail(&self) -> u64 {
+    pub(crate) fn tail(&self) -> u64 {
         self.verdict.events.saturating_sub(self.left_out + self.events.len() as u64)
     }
 
     /// Whether the verdict points at events. A stall does not.
-    pub(super) fn has_evidence(&self) -> bool {
+    pub(crate) fn has_evidence(&self) -> bool {
         self.verdict.exit == Exit::Panicked || self.verdict.evidence.iter().any(|number| self.index(*number).is_some())
     }
 
@@ -245,5 +245,13 @@ impl Effect {
             Deed::Mark { text, .. } => text.clone(),
         };
         if self.taken_back { format!("{words} (taken back by the crash)") } else { words }
+    }
+}
+
+/// Successful reads are left out: they explain little, and there are many.
+pub(crate) fn matters(effect: &Effect) -> bool {
+    match &effect.deed {
+        Deed::Disk(call) => call.outcome.is_err() || call.is_change() || call.is_durable_point(),
+        _ => true,
     }
 }

@@ -1,14 +1,14 @@
 //! Finds the nearest run that passes. It first tries the same seed with single faults removed, then without one kind of
 //! fault, then without any, and finally other seeds.
 
-use super::causes::Slice;
-use super::model::Run;
-use crate::draw::{self, Drawn};
-use crate::registry::Registry;
-use crate::run::{self, Keep};
-use crate::scenario::Scenario;
+use crate::causes::Slice;
+use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
+use scenario::draw::{self, Drawn};
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::{self, Keep};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -108,7 +108,7 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
 }
 
 /// The same run, for when only its verdict is needed.
-pub(super) fn quiet(drawn: &Drawn) -> Drawn {
+pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
     let mut quiet = drawn.clone();
     (quiet.settings.trace_capacity, quiet.settings.narrate) = (Keep::LITTLE.trace, false);
     quiet
@@ -182,7 +182,7 @@ fn words(change: &Change, drawn: &Drawn, run: &Run) -> String {
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().find(|it| it.message.as_ref().is_some_and(|it| it.identity == *identity));
-            let which = met.map(|event| super::difference::phrase(run, event)).unwrap_or_default();
+            let which = met.map(|event| crate::difference::phrase(run, event)).unwrap_or_default();
             let place = met.map_or("nobody", |event| run.place(event));
             format!("the same seed with one message spared from {}: {place} {which}", kind(slot))
         }

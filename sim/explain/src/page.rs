@@ -1,15 +1,15 @@
 //! Renders the report as one self-contained HTML page with inline style, script and data.
 
-use super::causes::{Because, Slice};
-use super::difference::{Difference, phrase};
-use super::model::{Deed, Effect, Event, Run, Window};
-use super::places::Place;
-use super::report::Report;
-use super::sites::Site;
-use super::spots::{self, Spot};
-use super::summary;
-use crate::verdict::hex;
+use crate::causes::{Because, Slice};
+use crate::difference::{Difference, phrase};
+use crate::model::{Deed, Effect, Event, Run, Window};
+use crate::report::Report;
+use crate::sites::Site;
+use crate::spots::{self, Spot};
+use crate::summary;
 use kernel::{Family, What};
+use scenario::places::Place;
+use scenario::verdict::hex;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -49,8 +49,9 @@ pub fn html(report: &Report) -> String {
 }
 
 /// A page of tables, which `script` makes of `data`.
-pub(crate) fn tables(script: &str, data: &Value) -> String {
-    include_str!("../report.html").replace("{{script}}", script).replace("{{data}}", &embeddable(data))
+#[doc(hidden)]
+pub fn tables(script: &str, data: &Value) -> String {
+    include_str!("page/report.html").replace("{{script}}", script).replace("{{data}}", &embeddable(data))
 }
 
 /// JSON that is safe inside a script element: nothing in it can end the element or start a comment.

@@ -3,9 +3,9 @@
 //! Each process has a track, grouped by node. Handlers are slices, messages are flow arrows, and marks, crashes and
 //! lost messages are instants. Fault windows are on an asynchronous track per node. Times are virtual, in microseconds.
 
-use super::causes::{Near, Slice};
-use super::difference::phrase;
-use super::model::{Deed, Event, Run};
+use crate::causes::{Near, Slice};
+use crate::difference::phrase;
+use crate::model::{Deed, Event, Run};
 use kernel::What;
 use serde_json::{Value, json};
 

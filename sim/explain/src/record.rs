@@ -1,16 +1,16 @@
 //! Repeats a run with notes and builds its model for a report.
 
-use super::course::Course;
-use super::model::{Deed, Effect, Event, Message, Process, Run, Window, index};
-use super::{nearest, touched};
-use crate::draw::Drawn;
-use crate::legible;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
+use crate::course::Course;
+use crate::model::{Deed, Effect, Event, Message, Process, Run, Window, index};
+use crate::{nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
+use scenario::draw::Drawn;
+use scenario::file::Scenario;
+use scenario::legible;
+use scenario::registry::Registry;
+use scenario::run;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
@@ -24,11 +24,11 @@ pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
 }
 
 /// Records the events of a course.
-pub(super) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
+pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let quiet = nearest::quiet(drawn);
     let mut drawn = drawn.clone();
     (drawn.settings.trace_capacity, drawn.settings.narrate) = (EVENTS_MAX, true);
-    drawn.settings.finder = kernel::Finder(super::places::here);
+    drawn.settings.finder = kernel::Finder(scenario::places::here);
     let mut engine = run::checked(scenario, registry, &drawn).recording();
     let mut outline = oracles::Outline::default();
     while course.continues(&engine) {
@@ -53,7 +53,7 @@ pub(super) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     run
 }
 
-fn empty(verdict: crate::verdict::Verdict, plan: &Plan, healed: Option<u64>, end: Time) -> Run {
+fn empty(verdict: scenario::verdict::Verdict, plan: &Plan, healed: Option<u64>, end: Time) -> Run {
     let process = |it: &ProcessPlan| {
         let node = it.node.0 as usize;
         Process { name: it.name.clone(), node, client: plan.nodes[node].kind == RoleKind::Workload }

@@ -1,22 +1,22 @@
 //! The content of a report, before it is rendered.
 
-use super::causes::{self, Slice};
-use super::course::Course;
-use super::deciding::Curve;
-use super::difference::{self, Difference};
-use super::faults::{self, Fault};
-use super::model::Run;
-use super::nearest::{self, Change};
-use super::record;
-use super::sites::{self, Site};
-use super::spots::{self, Search, Spot};
-use super::twin::Twin;
-use crate::draw::Drawn;
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
+use crate::causes::{self, Slice};
+use crate::course::Course;
+use crate::deciding::Curve;
+use crate::difference::{self, Difference};
+use crate::faults::{self, Fault};
+use crate::model::Run;
+use crate::nearest::{self, Change};
+use crate::record;
+use crate::sites::{self, Site};
+use crate::spots::{self, Search, Spot};
+use crate::twin::Twin;
 use contract::Time;
+use scenario::draw::Drawn;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run;
 
 /// An explained run.
 pub struct Report {

@@ -5,7 +5,7 @@ const LEVEL: f64 = 0.05;
 
 /// In how many runs something happened.
 #[derive(Clone, Copy)]
-pub(super) struct Share {
+pub(crate) struct Share {
     pub hits: u64,
     pub runs: u64,
 }

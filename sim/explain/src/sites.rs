@@ -3,20 +3,20 @@
 //!
 //! A client that received wrong data did nothing wrong, so the process that sent the data is reported instead.
 
-use super::causes::Slice;
-use super::changes;
-use super::course::Course;
-use super::model::{Deed, Effect, Run};
-use super::nearest::quiet;
-use super::places::{Place, Symbols};
-use crate::draw::Drawn;
-use crate::engine::Engine;
-use crate::legible;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
+use crate::causes::Slice;
+use crate::changes;
+use crate::course::Course;
+use crate::model::{Deed, Effect, Run};
+use crate::nearest::quiet;
 use contract::ProcessId;
 use kernel::What;
+use scenario::draw::Drawn;
+use scenario::engine::Engine;
+use scenario::file::Scenario;
+use scenario::legible;
+use scenario::places::{Place, Symbols};
+use scenario::registry::Registry;
+use scenario::run;
 use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.
@@ -65,9 +65,9 @@ pub fn sites(scenario: &Scenario, registry: &Registry, drawn: &Drawn, run: &Run,
 }
 
 /// The site of any event, if it changed its actor. `start` is the run before its first event.
-pub(super) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) -> Option<Site> {
+pub(crate) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) -> Option<Site> {
     let it = &run.events[event];
-    let effect = it.effects.iter().find(|effect| !effect.taken_back && super::story::matters(effect));
+    let effect = it.effects.iter().find(|effect| !effect.taken_back && crate::model::matters(effect));
     // A fault has no state of its own, but the first process that it kills does.
     let is_victim = |next: &usize| {
         let next = &run.events[*next];
@@ -76,7 +76,7 @@ pub(super) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) 
     let affected = (event..run.events.len()).find(is_victim).unwrap_or(event);
     let site = Site {
         event,
-        deed: effect.map_or_else(|| super::difference::phrase(run, it), |effect| effect.words(run)),
+        deed: effect.map_or_else(|| crate::difference::phrase(run, it), |effect| effect.words(run)),
         lines: effect.map(|effect| lines(Symbols::default().of(&effect.origin))).unwrap_or_default(),
         changes: changed(course, start, run, affected),
     };

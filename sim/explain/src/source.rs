@@ -1,11 +1,13 @@
 //! Reads source files as far as a report needs them: where a function begins and ends.
 
-use super::places::plain;
-use super::spots::NEAR;
+use scenario::places::plain;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use trail::Line;
+
+/// Two places at most this many lines apart are reported as one.
+pub const NEAR: u32 = 5;
 
 /// Functions that are usually derived or trivial.
 const ROUTINE: [&str; 12] = [

@@ -1,13 +1,13 @@
 //! Finds a line that runs in the failing runs of a cohort and hardly ever in the passing ones.
 //!
-//! This is spectrum-based fault localisation. Unlike [forcing](super::suspects), it also finds a wrong
+//! This is spectrum-based fault localisation. Unlike [forcing](crate::suspects), it also finds a wrong
 //! value or call, provided that the line is on a rare path.
 
-use super::cohort::Cohort;
-use super::model::Run;
-use super::significance::Share;
-use super::source::Sources;
-use super::twin::Twin;
+use crate::cohort::Cohort;
+use crate::model::Run;
+use crate::significance::Share;
+use crate::source::Sources;
+use crate::twin::Twin;
 use contract::Duration;
 use std::collections::BTreeSet;
 use trail::{Line, Program};
@@ -49,7 +49,7 @@ impl Spectrum {
 }
 
 /// The line that stands out, or a sentence on why none does.
-pub(super) fn telltale(
+pub(crate) fn telltale(
     run: &Run,
     twin: &Twin,
     program: &Program,

@@ -1,24 +1,23 @@
 //! Finds the places in the code that evidence sets apart, by repeating the failure and tracing it line by line.
 //!
-//! There are two experiments, and each names at most one place. The [suspects](super::suspects) are conditions that remove
-//! the failure when they are forced. The [spectrum](super::spectrum) finds a line that only failing runs reach. Neither knows
+//! There are two experiments, and each names at most one place. The [suspects](crate::suspects) are conditions that remove
+//! the failure when they are forced. The [spectrum](crate::spectrum) finds a line that only failing runs reach. Neither knows
 //! what is correct.
 
-use super::causes::Slice;
-use super::cohort::Cohort;
-use super::model::Run;
-use super::places::{Place, plain, shown};
-use super::source::Sources;
-use super::spectrum::{Spectrum, telltale};
-use super::suspects::{Similar, suspect};
-use super::twin::Twin;
+pub use crate::source::NEAR;
+
+use crate::causes::Slice;
+use crate::cohort::Cohort;
+use crate::model::Run;
+use crate::source::Sources;
+use crate::spectrum::{Spectrum, telltale};
+use crate::suspects::{Similar, suspect};
+use crate::twin::Twin;
+use scenario::places::{Place, plain, shown};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use trail::Line;
-
-/// Two places at most this many lines apart are reported as one.
-pub const NEAR: u32 = 5;
 
 /// A place to look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +62,7 @@ impl Spot {
 }
 
 /// The result of the experiments.
-pub(super) enum Search {
+pub(crate) enum Search {
     Found(Vec<Spot>),
     /// Why no place stands out, in sentences.
     Nothing(String),
@@ -86,7 +85,7 @@ pub fn spots(run: &Run, _slice: &Slice, twin: &Twin) -> io::Result<Vec<Spot>> {
 }
 
 /// Runs both experiments on a failure.
-pub(super) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
+pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
     let program = twin.program()?;
     let Some(cohort) = Cohort::of(&mut twin.lab(&program)) else {
         let why = "The failure did not recur in a second process, which allows at least a minute to converge.";

@@ -1,14 +1,14 @@
 //! Renders the report as plain text, with the causal slice oldest first.
 
-use super::causes::{Near, Slice};
-use super::difference::phrase;
-use super::model::{Deed, Effect, Run};
-use super::places::Place;
-use super::report::Report;
-use super::spots::Spot;
-use super::summary;
+use crate::causes::{Near, Slice};
+use crate::difference::phrase;
+use crate::model::{Run, matters};
+use crate::report::Report;
+use crate::spots::Spot;
+use crate::summary;
 use contract::Time;
 use kernel::What;
+use scenario::places::Place;
 use std::fmt::Write;
 
 /// How many of the first and of the last causes of a stall are listed. Its retries form long chains.
@@ -136,14 +136,6 @@ fn beginning(run: &Run, slice: &Slice, told: &[usize]) -> usize {
         slice.near[*index] == Near::Evidence || event.what == What::Strike || !event.met.is_empty()
     };
     told.iter().position(matters).unwrap_or_default().saturating_sub(RUN_UP)
-}
-
-/// Successful reads are left out: they explain little, and there are many.
-pub(super) fn matters(effect: &Effect) -> bool {
-    match &effect.deed {
-        Deed::Disk(call) => call.outcome.is_err() || call.is_change() || call.is_durable_point(),
-        _ => true,
-    }
 }
 
 fn compare(out: &mut String, report: &Report) {

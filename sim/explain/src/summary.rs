@@ -1,23 +1,23 @@
 //! The head of a report, which the terminal, the page and the JSON output share: the deciding event, and the changes of
 //! state that it and the last event behind the verdict made.
 
-use super::difference::phrase;
-use super::model::Run;
-use super::report::Report;
-use super::sites::Site;
+use crate::difference::phrase;
+use crate::model::Run;
+use crate::report::Report;
+use crate::sites::Site;
 use contract::Time;
 use kernel::What;
 use serde_json::{Value, json};
 
 /// A key event and what it changed.
-pub(super) struct StateChange<'r> {
+pub(crate) struct StateChange<'r> {
     pub site: &'r Site,
     /// Introduces the changes, or says why there are none.
     pub what: String,
 }
 
 /// The deciding event and its evidence, or why there is none. Empty if the run passed.
-pub(super) fn deciding(report: &Report) -> Vec<String> {
+pub(crate) fn deciding(report: &Report) -> Vec<String> {
     match &report.curve {
         Some(curve) => curve.words(&report.failing).into(),
         None if report.failing.verdict.failed() => {
@@ -28,7 +28,7 @@ pub(super) fn deciding(report: &Report) -> Vec<String> {
 }
 
 /// Those of the deciding event and of the last event behind the verdict.
-pub(super) fn state_changes(report: &Report) -> Vec<StateChange<'_>> {
+pub(crate) fn state_changes(report: &Report) -> Vec<StateChange<'_>> {
     let run = &report.failing;
     let deciding = report.curve.as_ref().and_then(|curve| curve.deciding(run)).map(|(event, ..)| event);
     let first = report.sites.iter().find(|site| Some(site.event) == deciding);
@@ -58,12 +58,12 @@ fn introduction(report: &Report, site: &Site) -> String {
 }
 
 /// The changes of state as JSON.
-pub(crate) fn json(report: &Report) -> Value {
+pub fn json(report: &Report) -> Value {
     let one = |StateChange { site, what }| json!({"event": report.failing.events[site.event].number, "what": what, "changes": site.changes});
     state_changes(report).into_iter().map(one).collect()
 }
 
 /// What the events at the end of the causal chains are.
-pub(super) fn evidence(run: &Run) -> &'static str {
+pub(crate) fn evidence(run: &Run) -> &'static str {
     if run.has_evidence() { "evidence for the verdict" } else { "the last recorded event of its process" }
 }

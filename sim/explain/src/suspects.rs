@@ -1,17 +1,17 @@
 //! Finds the condition that decides a failure, by experiment.
 //!
-//! Each condition that the failing run evaluates is forced to hold, and not to, in a [twin](super::twin). Many of these
+//! Each condition that the failing run evaluates is forced to hold, and not to, in a [twin](crate::twin). Many of these
 //! changes let that one run pass: they move its timing, or switch off something that the failure needs. So they compete on
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
 //! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
 
-use super::cohort::{Cohort, Runs};
-use super::model::Run;
-use super::places::is_supervision;
-use super::source::Sources;
-use super::twin::{Lab, Trial, Twin, Variant};
-use crate::parallel;
+use crate::cohort::{Cohort, Runs};
+use crate::model::Run;
+use crate::source::Sources;
+use crate::twin::{Lab, Trial, Twin, Variant};
 use contract::Duration;
+use scenario::parallel;
+use scenario::places::is_supervision;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -95,7 +95,7 @@ struct Round {
 }
 
 /// The suspect that stands out, or a sentence on why none does.
-pub(super) fn suspect(
+pub(crate) fn suspect(
     run: &Run,
     twin: &Twin,
     program: &Program,
@@ -176,7 +176,7 @@ fn standing_out(mut all: Vec<Suspect>, sources: &mut Sources) -> Result<Suspect,
 
 impl Similar {
     /// The evidence for a suspect that stands out.
-    pub(super) fn words(self) -> String {
+    pub(crate) fn words(self) -> String {
         let Similar { tried, failed, failed_before, coverage, .. } = self;
         format!(
             "With this condition forced, the run passes, and so do {} of {tried} similar runs, of which {failed_before} fail \

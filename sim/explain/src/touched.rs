@@ -1,13 +1,13 @@
 //! Finds which events a fault affected. Its effects on messages are in the log of decisions. For the rest, the run is
 //! repeated event by event while watching the faults' counters.
 
-use super::course::Course;
-use super::model::{Deed, Run};
-use crate::draw::Drawn;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
+use crate::course::Course;
+use crate::model::{Deed, Run};
 use kernel::{FaultKind, What, World};
+use scenario::draw::Drawn;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -19,7 +19,7 @@ pub struct Touch {
 }
 
 /// The effects of a run's faults on anything but messages, in order.
-pub(super) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
+pub(crate) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
     let mut engine = run::checked(scenario, registry, drawn);
     let (mut found, mut decided) = (Vec::new(), 0);
     let mut known: Vec<u64> = Vec::new();

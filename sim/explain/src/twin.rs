@@ -2,16 +2,16 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
-use super::course::Course;
-use super::places;
-use crate::draw::{self, Drawn, Draws, below};
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run::{self, Keep};
-use crate::scenario::Scenario;
+use crate::course::Course;
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::Span;
+use scenario::draw::{self, Drawn, Draws, below};
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::{self, Keep};
+use scenario::{places, program};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,8 +20,6 @@ use std::process::Command;
 use std::sync::Arc;
 use trail::{Condition, Line, Program, Statement, Traced};
 
-/// Tells a process that it is a twin.
-const ROLE: &str = "STORMPROOF_TWIN";
 /// The moment after which the oracles run.
 const ORACLES: &str = "oracles";
 /// The least time that a trial gets to converge. A file may allow too little for a repaired run.
@@ -76,7 +74,7 @@ impl Twin {
     /// A twin of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Twin> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
-        crate::program::FILE.get().map(|program| Twin { program: program.clone(), arguments, environment: None })
+        program::FILE.get().map(|program| Twin { program: program.clone(), arguments, environment: None })
     }
 
     /// A twin of a run that a test makes: the test program with this test alone, and with a variable that names the run.
@@ -88,7 +86,11 @@ impl Twin {
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         // The seed comes from the arguments or the scenario, not from the environment.
-        command.args(&self.arguments).env_remove("STORMPROOF_SEED").envs(self.environment.clone()).env(ROLE, "true");
+        command
+            .args(&self.arguments)
+            .env_remove("STORMPROOF_SEED")
+            .envs(self.environment.clone())
+            .env(program::TWIN, "true");
         command
     }
 
@@ -181,7 +183,7 @@ impl Lab<'_> {
 
 /// Whether this process is a twin.
 pub fn is_asked() -> bool {
-    std::env::var_os(ROLE).is_some()
+    program::is_twin()
 }
 
 /// Carries out the orders of the process that has started this twin.

@@ -2,51 +2,32 @@
 //!
 //! A program registers its roles, oracles and planted defects in a [`Registry`] and passes it to [`main`] together with
 //! its arguments. The runner itself depends on no component and no host.
+//!
+//! The work is done by the crates `scenario`, `explain` and `search`, whose modules are re-exported here.
 
-mod checkout;
 pub mod cli;
-mod compare;
 mod console;
-mod crash_points;
-pub mod debug;
-mod determinism;
-mod diagnostic;
-pub mod draw;
-pub mod engine;
-pub mod exhaust;
-mod exit;
-pub mod explain;
-pub mod explore;
-mod judge;
-mod legible;
-pub mod liveness;
-mod operator;
 pub mod outputs;
-mod panics;
-mod parallel;
-mod program;
 mod real;
-pub mod recording;
-mod registry;
-pub mod run;
-pub mod scenario;
-mod schema;
 mod show;
-pub mod shrink;
-mod stalls;
-pub mod sweep;
 pub mod test;
-mod token;
-pub mod units;
-pub mod verdict;
 
+/// Explains why a run failed, by its causes and by comparison with the nearest run that passes.
+pub mod explain {
+    pub use ::explain::{Near, Passing, Report, Run, Site, Slice, Spot, Twin};
+    pub use ::explain::{causes, changes, deciding, difference, faults, model, nearest, page, perfetto};
+    pub use ::explain::{record, report, sites, spectrum, spots, story, suspects, twin};
+    pub use ::scenario::places;
+}
+
+pub use ::explain::{debug, recording};
+pub use ::scenario::{DefectInfo, Exit, Extra, Judge, Registry, Scenario};
+pub use ::scenario::{draw, engine, exhaust, explore, file as scenario, liveness, run, units, verdict};
 pub use console::Console;
-pub use exit::Exit;
-pub use judge::Judge;
 pub use real::{Engine, Inputs, RealJob, RealReport, RealWorld};
-pub use registry::{DefectInfo, Extra, Registry};
-pub use scenario::Scenario;
+pub use search::{shrink, sweep};
 
+use ::scenario::program;
 use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::process::ExitCode;

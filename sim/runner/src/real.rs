@@ -4,14 +4,14 @@
 //! oracles. The [`RealWorld`] starts the processes, injects faults, heals them and passes on the marks. It also
 //! connects to the queue through which machines share a sweep.
 
-use crate::draw::Drawn;
-use crate::judge::Judge;
-use crate::scenario::Scenario;
-use crate::sweep::queue::WorkQueue;
 use crate::{Console, Exit, Registry};
 use contract::time::Duration;
 use contract::{Observed, ProcessId};
 use kernel::{FaultCount, FaultKind};
+use scenario::draw::Drawn;
+use scenario::file::Scenario;
+use scenario::judge::Judge;
+use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;

@@ -1,19 +1,19 @@
 //! Prints reports for the terminal: the drawn plan of a run, its verdict, its faults.
 
 use crate::console::{Console, Tone};
-use crate::determinism;
-use crate::draw::Drawn;
-use crate::exit::Exit;
-use crate::scenario::action::Action;
-use crate::scenario::write::fault_rows;
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario, keys, knob};
-use crate::units::{show_nanos, show_span};
-use crate::verdict::{Verdict, hex};
 use contract::Time;
 use contract::knobs::{Knob, Knobs};
 use contract::mark::Name;
 use contract::time::nanos;
+use explain::determinism;
 use kernel::{FaultCount, FaultKind, FaultSpec, Settings, TraceLine};
+use scenario::draw::Drawn;
+use scenario::exit::Exit;
+use scenario::file::action::Action;
+use scenario::file::write::fault_rows;
+use scenario::file::{FaultAsk, Group, Hardware, Scenario, keys, knob};
+use scenario::units::{show_nanos, show_span};
+use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.

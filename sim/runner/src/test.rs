@@ -20,21 +20,21 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read their variables and write reports")]
 
-use crate::draw;
-use crate::exit::Exit;
-use crate::explain::{Twin, twin};
-use crate::program;
-use crate::registry::Registry;
-use crate::run::Keep;
-use crate::scenario::{LoadError, Scenario};
-use crate::shrink;
-use crate::sweep::findings::{self, Finding};
-use crate::sweep::tally::Tally;
-use crate::sweep::{self, Options, Watcher};
-use crate::token::quoted_for_shell;
-use crate::units;
-use crate::verdict::Verdict;
 use contract::time::Duration;
+use explain::{Twin, twin};
+use scenario::draw;
+use scenario::exit::Exit;
+use scenario::file::{LoadError, Scenario};
+use scenario::program;
+use scenario::registry::Registry;
+use scenario::run::Keep;
+use scenario::token::quoted_for_shell;
+use scenario::units;
+use scenario::verdict::Verdict;
+use search::shrink;
+use search::sweep::findings::{self, Finding};
+use search::sweep::tally::Tally;
+use search::sweep::{self, Options, Watcher};
 use std::io::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};

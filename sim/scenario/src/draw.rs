@@ -6,9 +6,10 @@
 mod budget;
 mod hardware;
 
-use crate::scenario::reserved::{MAILBOX, MESSAGE_BYTES};
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
-use crate::units::Bounds;
+use crate::file::knob::legal;
+use crate::file::reserved::{MAILBOX, MESSAGE_BYTES};
+use crate::file::{FaultAsk, Group, Hardware, Scenario};
+use crate::units::{Bounds, rounded};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::{Plan, PlanError, RoleKind};
 use contract::time::{Duration, nanos};
@@ -74,7 +75,8 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
 }
 
 /// The value that a seed gives a key of `[host]`, if the file sets it.
-pub(crate) fn host_limit(scenario: &Scenario, name: &str, seed: u64) -> Option<u64> {
+#[doc(hidden)]
+pub fn host_limit(scenario: &Scenario, name: &str, seed: u64) -> Option<u64> {
     scenario.host_limit(name).map(|bounds| between(&mut Draws { seed }.stream(&format!("host{name}")), bounds))
 }
 
@@ -89,12 +91,13 @@ pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
 
 /// One seed's random streams, by name.
 #[derive(Clone, Copy)]
-pub(crate) struct Draws {
-    pub(crate) seed: u64,
+#[doc(hidden)]
+pub struct Draws {
+    pub seed: u64,
 }
 
 impl Draws {
-    pub(crate) fn stream(self, decision: &str) -> ChaCha8Rng {
+    pub fn stream(self, decision: &str) -> ChaCha8Rng {
         let mut key = [0u8; 32];
         key[..8].copy_from_slice(&self.seed.to_le_bytes());
         key[8..16].copy_from_slice(b"scenario");
@@ -104,13 +107,14 @@ impl Draws {
     }
 
     /// True with a probability of 1 in `n`.
-    pub(crate) fn one_in(self, decision: &str, n: u64) -> bool {
+    pub fn one_in(self, decision: &str, n: u64) -> bool {
         below(&mut self.stream(decision), n) == 0
     }
 }
 
 /// A uniform number below `bound`.
-pub(crate) fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
+#[doc(hidden)]
+pub fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
     assert!(bound > 0, "`bound` must be greater than 0");
     ((u128::from(rng.next_u64()) * u128::from(bound)) >> 64) as u64
 }
@@ -125,7 +129,8 @@ fn scaled(rng: &mut ChaCha8Rng, value: u64, power: u64) -> u64 {
 
 /// A number within the bounds, all octaves equally likely; zero counts as an octave. Rounded to two significant digits
 /// unless that would leave the bounds.
-pub(crate) fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
+#[doc(hidden)]
+pub fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
     let Bounds { least, most } = bounds;
     assert!(least <= most, "bounds have an order");
     let octaves = u64::from((most / least.max(1)).max(1).ilog2()) + 1;
@@ -137,15 +142,6 @@ pub(crate) fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
     let ceiling = floor.saturating_mul(2).min(most);
     let drawn = floor + below(rng, (ceiling - floor).saturating_add(1));
     rounded(drawn).clamp(least, most)
-}
-
-/// Rounds down to two significant digits, so that drawn values are readable.
-pub(crate) fn rounded(nanos: u64) -> u64 {
-    let mut unit = 1;
-    while nanos / unit >= 100 {
-        unit *= 10;
-    }
-    nanos / unit * unit
 }
 
 /// Names a fault in the keys of decisions: its kind and its index among the faults of that kind.
@@ -206,7 +202,8 @@ fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
 }
 
 /// The least and the most that a seed can make of a fault's usual span.
-pub(crate) fn stretch_of(usual: Span) -> Span {
+#[doc(hidden)]
+pub fn stretch_of(usual: Span) -> Span {
     let shortest = ending_at(usual, nanos(usual.most) >> FAULT_OCTAVES);
     Span { least: shortest.least, most: ending_at(usual, nanos(usual.most).max(1) << FAULT_OCTAVES).most }
 }
@@ -282,16 +279,6 @@ fn turn(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
     legal(knob, value)
 }
 
-/// The least and the most that a seed can make of a knob that the file leaves open.
-pub(crate) fn reach(knob: &Knob) -> Bounds {
-    Bounds { least: legal(knob, knob.default / 8), most: legal(knob, knob.default.max(1).saturating_mul(8)) }
-}
-
-fn legal(knob: &Knob, value: u64) -> u64 {
-    let value = if matches!(knob.unit, Unit::Time | Unit::Rate) { rounded(value) } else { value };
-    value.clamp(knob.least, knob.most)
-}
-
 /// A quarter of the seeds heal the system early, so that it must converge from the middle of a storm.
 fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
     let whole = nanos(scenario.limits.safety);
@@ -305,6 +292,7 @@ fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::file::knob::reach;
 
     #[test]
     fn scaled_values_stay_within_their_octaves_and_reach_both_ends() {

@@ -6,12 +6,12 @@
 //! itself has passed, so that a failure without them is reported in its simplest form.
 
 use crate::draw::{self, Drawn};
+use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
 use crate::liveness::{self, AT_THE_END, Check};
 use crate::operator;
 use crate::panics;
 use crate::registry::Registry;
-use crate::scenario::{Fork, Scenario};
 use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
@@ -38,26 +38,31 @@ pub struct Engine {
     /// All marks so far, if they are recorded.
     history: Option<Vec<Observed>>,
     /// Liveness checks still to come, in time order.
-    pub(crate) checks: VecDeque<Check>,
+    #[doc(hidden)]
+    pub checks: VecDeque<Check>,
     /// Forks still to come, in time order.
     forks: VecDeque<Fork>,
     /// Copies made for liveness checks, which still have to run.
     copies: Vec<Engine>,
     /// The liveness check that this engine was copied for, if any.
-    pub(crate) check: Option<Check>,
+    #[doc(hidden)]
+    pub check: Option<Check>,
     /// The check whose copy [`Engine::step`] changes over to when it is made.
     follows: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
     /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
-    pub(crate) explains: bool,
+    #[doc(hidden)]
+    pub explains: bool,
     /// What the oracles waited for in a run beyond its budget, and when to ask them again.
     awaited: (Vec<(&'static str, String)>, Time),
     warnings: Vec<String>,
     /// Ends the run when it returns true.
-    pub(crate) alarm: Option<Alarm>,
+    #[doc(hidden)]
+    pub alarm: Option<Alarm>,
     /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the judges.
-    pub(crate) around_steps: fn(Option<u64>),
+    #[doc(hidden)]
+    pub around_steps: fn(Option<u64>),
 }
 
 /// Called between slices: returns whether the run has taken too much real time. Does not affect runs that end in time.
@@ -215,7 +220,8 @@ impl Engine {
     }
 
     /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
-    pub(crate) fn heading_for(self, check: Option<Check>) -> Engine {
+    #[doc(hidden)]
+    pub fn heading_for(self, check: Option<Check>) -> Engine {
         Engine { follows: check, ..self }
     }
 
@@ -289,7 +295,8 @@ impl Engine {
     }
 
     /// The world right after it was healed, if it was.
-    pub(crate) fn healed(&self) -> Option<&World> {
+    #[doc(hidden)]
+    pub fn healed(&self) -> Option<&World> {
         self.healed.as_deref()
     }
 
@@ -405,7 +412,8 @@ impl Engine {
     }
 
     /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
-    pub(crate) fn follow(&mut self, check: Option<&Check>, events: u64) {
+    #[doc(hidden)]
+    pub fn follow(&mut self, check: Option<&Check>, events: u64) {
         self.follows = check.cloned();
         while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
             self.step();
@@ -414,7 +422,8 @@ impl Engine {
     }
 
     /// Ends the storm now and continues under another seed. Heals the core of `check`, or everything.
-    pub(crate) fn calm(&mut self, seed: u64, check: Option<&Check>) {
+    #[doc(hidden)]
+    pub fn calm(&mut self, seed: u64, check: Option<&Check>) {
         self.fork(seed);
         if let Phase::Storm(until) = self.phase {
             (self.check, self.slice) = (check.cloned(), None);
@@ -465,7 +474,8 @@ impl Engine {
     }
 
     /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
-    pub(crate) fn core(&self) -> BTreeSet<NodeId> {
+    #[doc(hidden)]
+    pub fn core(&self) -> BTreeSet<NodeId> {
         self.check.as_ref().map_or_else(|| liveness::all(&self.scenario), |check| check.core.clone())
     }
 

@@ -2,9 +2,9 @@
 //!
 //! Simulated and real runs use the same judge.
 
+use crate::file::Scenario;
 use crate::operator;
 use crate::registry::Registry;
-use crate::scenario::Scenario;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId};

@@ -6,7 +6,7 @@
 //! the core must still converge. This is modelled on TigerBeetle's liveness mode.
 
 use crate::draw::{Drawn, Draws, below};
-use crate::scenario::Scenario;
+use crate::file::Scenario;
 use contract::time::nanos;
 use contract::{NodeId, Time};
 use rand_chacha::ChaCha8Rng;

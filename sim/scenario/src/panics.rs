@@ -3,8 +3,8 @@
 //! The panic hook is global. It is installed once and is silent only on threads that are inside [`caught`]. The
 //! thread-local is set only during such a call, so it carries no state from one run to the next.
 
-use crate::explain::places::{self, Symbols};
-use crate::explain::twin;
+use crate::places::{self, Symbols};
+use crate::program;
 use std::cell::RefCell;
 use std::fmt::{Display, Formatter};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
@@ -91,7 +91,7 @@ fn describe(info: &PanicHookInfo<'_>) -> Caught {
         info.location().map_or_else(String::new, |at| format!("{}:{}", at.file().replace('\\', "/"), at.line()));
     let own = info.location().is_none_or(|at| places::is_component(Path::new(at.file())));
     // A twin meets thousands of panics, and nobody reads them.
-    Caught { message, place, caller: if own || twin::is_asked() { None } else { caller() } }
+    Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } }
 }
 
 /// The innermost line of a component on the call stack.

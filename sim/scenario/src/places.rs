@@ -8,14 +8,17 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 /// Folders of the framework's sources, in this repository and in a copy downloaded by cargo.
-const FRAMEWORK: [&str; 9] = [
+const FRAMEWORK: [&str; 12] = [
     "/sim/component/src/",
     "/sim/contract/src/",
+    "/sim/explain/src/",
     "/sim/host/src/",
     KERNEL,
     "/sim/log/src/",
     "/sim/oracles/src/",
     "/sim/runner/src/",
+    "/sim/scenario/src/",
+    "/sim/search/src/",
     "/sim/shared/src/",
     "/sim/trail/src/",
 ];
@@ -103,7 +106,8 @@ fn resolve(address: usize) -> Vec<(Owner, Place)> {
 }
 
 /// Shortens `<edge::buffer::Buffer>::on_drain<T>` to `on_drain`.
-pub(super) fn plain(function: &str) -> String {
+#[doc(hidden)]
+pub fn plain(function: &str) -> String {
     let name = function.rsplit_once(">::").map_or(function, |(_, name)| name);
     let name = name.split('<').next().unwrap_or_default().rsplit("::").next().unwrap_or_default();
     if name.starts_with('{') { "a closure".to_owned() } else { name.to_owned() }
@@ -133,7 +137,8 @@ pub fn is_supervision(file: &Path) -> bool {
 }
 
 /// The path relative to the current folder if it is inside it, so that an editor started here can open it.
-pub(super) fn shown(file: &Path) -> String {
+#[doc(hidden)]
+pub fn shown(file: &Path) -> String {
     let below = std::env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok().map(Path::to_owned));
     let path = below.as_deref().unwrap_or(file);
     path.components().filter(|part| *part != Component::CurDir).collect::<PathBuf>().display().to_string()

@@ -2,10 +2,10 @@
 
 use crate::draw::{self, Drawn};
 use crate::engine::{End, Ended, Engine};
+use crate::file::Scenario;
 use crate::judge::Judge;
 use crate::liveness;
 use crate::registry::Registry;
-use crate::scenario::Scenario;
 use crate::verdict::Verdict;
 use contract::Time;
 use contract::plan::PlanError;

@@ -1,8 +1,8 @@
 //! The JSON Schema of scenario files, generated from the parser's own tables, with this build's names in it.
 
+use crate::file::keys::{self, Form, Key, NODES_MAX, Vocabulary};
+use crate::file::knob;
 use crate::registry::Registry;
-use crate::scenario::keys::{self, Form, Key, NODES_MAX, Vocabulary};
-use crate::scenario::knob;
 use contract::knobs::{Knob, Unit};
 use contract::plan::RoleKind;
 use serde_json::{Map, Value, json};

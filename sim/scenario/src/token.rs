@@ -1,7 +1,7 @@
 //! The token that replays a failure: `SP1:PATH:hash=H:seed=N:sig=S:fp=F`. The token of an explored run also has
 //! `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless they are the defaults.
 
-use crate::scenario::{Fork, Strategy, fork};
+use crate::file::{Fork, Strategy, fork};
 use clap::ValueEnum;
 use std::fmt;
 

@@ -167,6 +167,16 @@ fn quantity(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     u64::try_from(total * u128::from(size) / scale).ok()
 }
 
+/// Rounds down to two significant digits, so that drawn values are readable.
+#[doc(hidden)]
+pub fn rounded(nanos: u64) -> u64 {
+    let mut unit = 1;
+    while nanos / unit >= 100 {
+        unit *= 10;
+    }
+    nanos / unit * unit
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,11 +2,11 @@
 
 use crate::engine::End;
 use crate::exit::Exit;
+use crate::file::{Fork, Scenario, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
 use crate::panics::without_numbers;
 use crate::program;
-use crate::scenario::{Fork, Scenario, Strategy, fork};
 use crate::token::Token;
 use contract::Time;
 use contract::mark::Name;

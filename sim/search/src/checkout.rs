@@ -5,8 +5,8 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
-use crate::scenario::Scenario;
-use crate::scenario::write::{Comments, write};
+use scenario::file::Scenario;
+use scenario::file::write::{Comments, write};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};

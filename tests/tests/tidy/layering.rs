@@ -32,6 +32,9 @@ const EVERYONE: &[&str] = &[
     "kernel",
     "oracles",
     "output",
+    "scenario",
+    "explain",
+    "search",
     "runner",
     "host",
     "kit",
@@ -69,7 +72,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 24] = [
+const LAYERS: [Layer; 27] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -89,8 +92,26 @@ const LAYERS: [Layer; 24] = [
     Layer { folder: "sim/triage", may_know: &["input", "output"], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
+        folder: "sim/scenario",
+        may_know: &["contract", "input", "kernel", "oracles"],
+        tests_may_know: &[],
+        real: false,
+    },
+    Layer {
+        folder: "sim/explain",
+        may_know: &["contract", "kernel", "oracles", "scenario", "trail"],
+        tests_may_know: &[],
+        real: false,
+    },
+    Layer {
+        folder: "sim/search",
+        may_know: &["contract", "explain", "input", "kernel", "output", "scenario", "trail"],
+        tests_may_know: &[],
+        real: false,
+    },
+    Layer {
         folder: "sim/runner",
-        may_know: &["contract", "input", "kernel", "oracles", "output", "trail"],
+        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search", "trail"],
         tests_may_know: &["triage"],
         real: false,
     },

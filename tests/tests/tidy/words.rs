@@ -18,8 +18,11 @@ const NET: (&str, &str) = ("sim/net/", "is the real network");
 const CLIENT: (&str, &str) = ("sim/client/", "is for programs of the real world");
 const REAL_SIDE: (&str, &str) = ("actors/*/real/", "is a component for programs of the real world");
 const SERVICE: (&str, &str) = ("sim/service/", "runs nodes on real machines");
-const RUNNER: (&str, &str) =
-    ("sim/runner/", "is the command line: it reads files, shows progress and sweeps on threads");
+const RUNNER: (&str, &str) = ("sim/runner/", "is the command line: it reads files and shows progress");
+const SEARCH: (&str, &str) = ("sim/search/", "keeps results in files, and limits searches by the machine's time");
+const EXPLAIN: (&str, &str) = ("sim/explain/", "reads source files, and repeats a run in another process");
+const SCENARIO: (&str, &str) =
+    ("sim/scenario/", "spreads runs over threads, catches their panics and ends in exit codes");
 const FACADE: (&str, &str) = ("sim/src/", "is the command line of applications, and runs scenarios on real processes");
 const ROOT: (&str, &str) = ("scenarios/", "is the composition root: it starts processes of the real world");
 const BENCHES: (&str, &str) = ("scenarios/benches/", "measures running clusters from outside");
@@ -44,19 +47,19 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["Instant", "SystemTime", "thread::sleep"],
         instead: "Context::now, Context::wall and a timer",
-        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS, EXAMPLES, DETECTION],
+        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
-        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, TESTS],
+        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS],
     },
     Ban {
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
         instead: "Context::send, Context::disk, and the configuration that boot is given",
         allowed: &[
-            INPUT, OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, FACADE, ROOT, EXAMPLE, TESTS,
-            DETECTION,
+            INPUT, OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, EXPLAIN, SCENARIO,
+            FACADE, ROOT, EXAMPLE, TESTS, DETECTION,
         ],
     },
     Ban {
@@ -79,6 +82,7 @@ const BANS: [Ban; 7] = [
             HOST,
             SERVICE,
             RUNNER,
+            SCENARIO,
             OUTSIDE,
             BENCHES,
             TESTS,

@@ -1,10 +1,10 @@
 //! Manual interventions in a run: crashes, other faults, healing, and a new seed.
 
 use super::command::{node, process};
-use crate::engine::{Engine, Phase};
-use crate::units::duration;
 use contract::time::Duration;
 use kernel::{FaultKind, FaultSpec, Span};
+use scenario::engine::{Engine, Phase};
+use scenario::units::duration;
 
 /// How long a fault lasts by default.
 const USUALLY: Duration = Duration::from_secs(1);

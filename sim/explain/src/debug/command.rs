@@ -1,10 +1,10 @@
 //! The commands of the debugger.
 
 use super::timeline::Target;
-use crate::units::duration;
 use contract::plan::Plan;
 use contract::time::nanos;
 use contract::{NodeId, ProcessId, Time};
+use scenario::units::duration;
 
 /// The syntax of each command, and what it does.
 pub const HELP: [(&str, &str); 25] = [

@@ -17,15 +17,15 @@ mod timeline;
 pub use terminal::run as run_in_terminal;
 pub use timeline::{Moment, Target, Timeline};
 
-use crate::draw;
-use crate::engine::Phase;
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run;
-use crate::scenario::Scenario;
-use crate::verdict::Verdict;
 use command::{count, target};
 use contract::plan::PlanError;
+use scenario::draw;
+use scenario::engine::Phase;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run;
+use scenario::verdict::Verdict;
 
 /// Maximum number of events that can be listed. To see earlier ones, go back.
 const LISTED: usize = 512;

@@ -3,7 +3,6 @@
 use super::Debugger;
 use super::command;
 use super::show;
-use crate::engine::Phase;
 use contract::ProcessId;
 use ratatui::Frame;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
@@ -11,6 +10,7 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Block, Clear, Paragraph, Wrap};
+use scenario::engine::Phase;
 
 /// Moves made by `N` and `B`.
 const FAR: u64 = 100;

@@ -2,11 +2,11 @@
 
 use super::command::{count, help, node, process};
 use super::{Debugger, hex};
-use crate::engine::{End, Phase};
-use crate::units::show_ppm;
-use crate::verdict;
 use contract::{NodeId, ProcessId, Time};
 use kernel::{TraceLine, World};
+use scenario::engine::{End, Phase};
+use scenario::units::show_ppm;
+use scenario::verdict;
 use std::ops::Range;
 
 /// Events that `trace` shows by default.

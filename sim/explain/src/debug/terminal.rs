@@ -1,12 +1,12 @@
 //! Runs the debugger on a real terminal, which is restored at the end, even after a panic.
 
 use super::screen::Screen;
-use crate::panics;
 use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::event::{self, Event, KeyEventKind};
 use ratatui::crossterm::execute;
 use ratatui::crossterm::terminal::{EnterAlternateScreen, enable_raw_mode};
+use scenario::panics;
 use std::io::{self, stdout};
 
 /// Draws and handles keys until the user leaves.

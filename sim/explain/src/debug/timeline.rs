@@ -5,9 +5,9 @@
 //! Older checkpoints are thinned out, so their number grows only with the logarithm of the run's length.
 
 use super::act::act;
-use crate::engine::{Engine, Phase};
 use contract::{Observed, Time};
 use oracles::Outline;
+use scenario::engine::{Engine, Phase};
 use std::collections::BTreeMap;
 
 /// Moves between recent checkpoints. A step back replays at most this many moves.

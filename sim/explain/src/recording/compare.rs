@@ -2,11 +2,11 @@
 
 use super::Recording;
 use super::sample::{DEEDS_MAX, Deeds, Sample, Samples, deed_words};
-use crate::run::Finished;
-use crate::scenario::Scenario;
-use crate::verdict::seconds;
 use contract::Time;
 use kernel::{Note, World};
+use scenario::file::Scenario;
+use scenario::run::Finished;
+use scenario::verdict::seconds;
 use serde::Serialize;
 
 /// The first difference between a run and a recorded one. Its keys are part of the command line's stable interface.

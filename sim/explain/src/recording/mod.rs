@@ -12,11 +12,11 @@ pub use compare::Divergence;
 pub use file::{MAGIC, Refused};
 pub use sample::{Deeds, Sample, Samples};
 
-use crate::explain::record::EVENTS_MAX;
-use crate::registry::Registry;
-use crate::run::{self, Finished, Keep};
-use crate::scenario::Scenario;
+use crate::record::EVENTS_MAX;
 use contract::plan::PlanError;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::{self, Finished, Keep};
 use serde::{Deserialize, Serialize};
 
 /// The most samples in a recording. Of longer runs, only every second, fourth, ... event is sampled.

@@ -1,8 +1,8 @@
 //! Samples of a run: events with their separate fields, and digests of what their handlers did.
 
-use crate::scenario::Scenario;
 use contract::{NodeId, ProcessId, Time};
 use kernel::{Happening, Note, What, World};
+use scenario::file::Scenario;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;

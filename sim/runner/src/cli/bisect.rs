@@ -4,10 +4,10 @@
 //! not build, or fails in another way, says nothing: the search goes around it.
 
 use super::{Outcome, Session};
-use crate::checkout::{self, Built, Checkout, git};
-use crate::exit::Exit;
-use crate::units;
 use clap::Args;
+use scenario::exit::Exit;
+use scenario::units;
+use search::checkout::{self, Built, Checkout, git};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;

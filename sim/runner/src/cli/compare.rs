@@ -2,18 +2,19 @@
 
 use super::real_run::{self, Ready, RealArgs};
 use super::{Outcome, Session};
-use crate::compare::{Measured, PAGE, percentile};
-use crate::draw::{self, Drawn};
-use crate::engine::Engine;
-use crate::exit::Exit;
-use crate::explain::difference::rounded;
-use crate::explain::page::tables;
-use crate::units::show_span;
-use crate::verdict::Verdict;
-use crate::{run, show};
+use crate::show;
 use clap::Args;
 use contract::{Duration, Time};
+use explain::difference::rounded;
+use explain::page::tables;
 use kernel::{Span, World};
+use scenario::draw::Drawn;
+use scenario::engine::Engine;
+use scenario::exit::Exit;
+use scenario::run;
+use scenario::units::show_span;
+use scenario::verdict::Verdict;
+use search::compare::{Measured, PAGE, percentile};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -122,7 +123,8 @@ fn calibrate(drawn: &mut Drawn, times: &BTreeMap<String, Vec<u64>>) -> String {
     ];
     let [latency, read, write, sync] = spans.map(|(name, span)| {
         if let Some(times) = times.get(name) {
-            let [least, most] = [25, 75].map(|percent| Duration::from_nanos(draw::rounded(percentile(times, percent))));
+            let [least, most] =
+                [25, 75].map(|percent| Duration::from_nanos(scenario::units::rounded(percentile(times, percent))));
             *span = Span { least, most };
         }
         format!("{name} = \"{}\"", show_span(*span))

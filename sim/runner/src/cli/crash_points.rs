@@ -1,12 +1,12 @@
 //! `stormproof crash-points`: certifies that a run recovers from every crash, or reports the first failure.
 
 use super::{Outcome, Pace, Session};
-use crate::crash_points::{Background, Base, CrashPoint, Options, Subject, certify, replay};
-use crate::determinism;
-use crate::run::Keep;
 use crate::show;
 use clap::{Args, ValueEnum};
+use explain::determinism;
 use kernel::TraceLine;
+use scenario::run::Keep;
+use search::crash_points::{Background, Base, CrashPoint, Options, Subject, certify, replay};
 
 mod report;
 

@@ -1,8 +1,8 @@
 //! `stormproof debug`: steps through a run, on a terminal or by a script.
 
 use super::{ChosenRun, Outcome, Session};
-use crate::debug::Debugger;
 use clap::Args;
+use explain::debug::Debugger;
 use input::{Line, Text};
 use std::path::PathBuf;
 
@@ -79,8 +79,8 @@ fn on_terminal(session: &mut Session<'_, '_>, _: Debugger) -> Outcome {
 
 #[cfg(feature = "terminal")]
 fn on_terminal(session: &mut Session<'_, '_>, debugger: Debugger) -> Outcome {
-    use crate::debug::{run_in_terminal, screen::Screen};
-    use crate::exit::Exit;
+    use explain::debug::{run_in_terminal, screen::Screen};
+    use scenario::exit::Exit;
     use std::io::IsTerminal;
     if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal()) {
         return Err(session.refused(

@@ -4,15 +4,17 @@
 
 use super::{Outcome, Session};
 use crate::console::Tone;
-use crate::diagnostic::listed;
-use crate::draw::{Draws, below};
-use crate::exit::Exit;
-use crate::registry::{DefectInfo, Registry};
-use crate::scenario::{Scenario, Strategy};
-use crate::sweep::{Options, recipe::Recipe};
-use crate::verdict::{Verdict, seconds};
-use crate::{parallel, shrink, units};
 use clap::Args;
+use scenario::diagnostic::listed;
+use scenario::draw::{Draws, below};
+use scenario::exit::Exit;
+use scenario::file::{Scenario, Strategy};
+use scenario::parallel;
+use scenario::registry::{DefectInfo, Registry};
+use scenario::units;
+use scenario::verdict::{Verdict, seconds};
+use search::shrink;
+use search::sweep::{Options, recipe::Recipe};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Where commands write: files are checked before the work starts, and errors of standard output are remembered.
 
 use super::Session;
-use crate::exit::Exit;
-use crate::explain::twin;
-use crate::scenario::Scenario;
 use clap::ArgMatches;
+use explain::twin;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 

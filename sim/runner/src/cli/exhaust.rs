@@ -2,10 +2,10 @@
 
 use super::{Outcome, Pace, Session};
 use crate::console::{Console, Tone};
-use crate::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
-use crate::exit::Exit;
 use clap::Args;
 use kernel::Profile;
+use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
+use scenario::exit::Exit;
 use serde_json::{Value, json};
 use std::sync::Arc;
 

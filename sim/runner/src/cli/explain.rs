@@ -4,12 +4,12 @@
 
 use super::{ChosenRun, Outcome, Session};
 use crate::console::Tone;
-use crate::draw;
-use crate::exit::Exit;
-use crate::explain::{Report, Twin, page, perfetto, story, summary, twin};
-use crate::run::Keep;
 use crate::show;
 use clap::Args;
+use explain::{Report, Twin, page, perfetto, story, summary, twin};
+use scenario::draw;
+use scenario::exit::Exit;
+use scenario::run::Keep;
 use std::path::{Path, PathBuf};
 
 /// The page's default file.

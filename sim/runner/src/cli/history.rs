@@ -1,12 +1,12 @@
 //! `stormproof history`: writes the marks of a run as a log, or its client operations for Jepsen's checkers.
 
 use super::{ChosenRun, Outcome, Session};
-use crate::draw;
-use crate::exit::Exit;
-use crate::run::{self, Finished, Keep};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
+use scenario::draw;
+use scenario::exit::Exit;
+use scenario::run::{self, Finished, Keep};
 use std::path::PathBuf;
 
 #[derive(Args)]

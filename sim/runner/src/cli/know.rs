@@ -2,15 +2,16 @@
 
 use super::{Outcome, Session};
 use crate::console::Tone;
-use crate::exit::Exit;
-use crate::registry::{DefectInfo, Registry};
-use crate::scenario::action::Action;
-use crate::scenario::knob;
-use crate::{outputs, schema};
+use crate::outputs;
 use contract::knobs::{Knob, Unit};
 use contract::plan::{Role, RoleKind};
 use kernel::FaultKind;
 use oracles::OracleKind;
+use scenario::exit::Exit;
+use scenario::file::action::Action;
+use scenario::file::knob;
+use scenario::registry::{DefectInfo, Registry};
+use scenario::schema;
 use serde_json::{Value, json};
 
 /// Validates scenario files.

@@ -3,8 +3,8 @@
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
 use super::{Outcome, Session};
-use crate::exit::Exit;
 use clap::Args;
+use scenario::exit::Exit;
 use std::path::{Path, PathBuf};
 
 /// The project's files: paths and contents.

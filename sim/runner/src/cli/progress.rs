@@ -2,9 +2,9 @@
 
 use super::Pace;
 use crate::console::Console;
-use crate::scenario::Scenario;
-use crate::sweep::Watcher;
-use crate::verdict::Verdict;
+use scenario::file::Scenario;
+use scenario::verdict::Verdict;
+use search::sweep::Watcher;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 

@@ -3,18 +3,20 @@
 //! That one seed passes says little: almost any change moves a run's timing, and so does not meet the defect any more.
 
 use super::{Outcome, Pace, Session};
-use crate::checkout::{self, Checkout, git};
-use crate::crash_points::{self, Background, Base, Subject};
-use crate::exit::Exit;
-use crate::explore::lessons;
-use crate::run::{self, Keep};
-use crate::scenario::write::{Comments, write};
-use crate::scenario::{Fork, Scenario, Strategy};
-use crate::verdict::Verdict;
-use crate::{parallel, program, show};
+use crate::show;
 use clap::Args;
 use contract::Time;
 use contract::plan::PlanError;
+use scenario::exit::Exit;
+use scenario::explore::lessons;
+use scenario::file::write::{Comments, write};
+use scenario::file::{Fork, Scenario, Strategy};
+use scenario::parallel;
+use scenario::program;
+use scenario::run::{self, Keep};
+use scenario::verdict::Verdict;
+use search::checkout::{self, Checkout, git};
+use search::crash_points::{self, Background, Base, Subject};
 use serde::Serialize;
 use serde_json::json;
 use std::borrow::Cow;

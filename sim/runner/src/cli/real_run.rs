@@ -2,19 +2,19 @@
 //! of them without faults.
 
 use super::{Outcome, Session};
-use crate::diagnostic::listed;
-use crate::draw::{self, Drawn};
-use crate::engine::End;
-use crate::exit::Exit;
-use crate::judge::Judge;
-use crate::panics::Caught;
 use crate::real::{Engine, RealJob, RealReport, RealWorld};
-use crate::scenario::Scenario;
 use crate::show;
-use crate::verdict::Verdict;
 use clap::Args;
 use contract::ProcessId;
 use contract::time::nanos;
+use scenario::diagnostic::listed;
+use scenario::draw::{self, Drawn};
+use scenario::engine::End;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::judge::Judge;
+use scenario::panics::Caught;
+use scenario::verdict::Verdict;
 use std::path::Path;
 
 /// What to run.

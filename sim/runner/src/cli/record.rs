@@ -3,13 +3,13 @@
 #![allow(clippy::disallowed_methods, reason = "recordings are files of whoever asks for them")]
 
 use super::Session;
-use crate::exit::Exit;
-use crate::explore::again;
-use crate::recording::Recording;
-use crate::scenario::write::Comments;
-use crate::scenario::{self, Scenario, Strategy};
-use crate::shrink::Shrunk;
-use crate::verdict::Verdict;
+use explain::recording::Recording;
+use scenario::exit::Exit;
+use scenario::explore::again;
+use scenario::file::write::Comments;
+use scenario::file::{Scenario, Strategy};
+use scenario::verdict::Verdict;
+use search::shrink::Shrunk;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -28,7 +28,7 @@ pub fn failure(session: &mut Session<'_, '_>, file: &Path, scenario: &Scenario, 
     // The file alone does not describe this run, so the recording holds the scenario as the strategy changed it.
     let explored = again(scenario, session.registry, verdict.seed, by, aim, forks);
     let explored = explored.map_err(|error| session.refused(error))?;
-    let text = scenario::write::write(&explored, &Comments::default());
+    let text = scenario::file::write::write(&explored, &Comments::default());
     write(session, file, &explored, &text, verdict.seed, expected)
 }
 

@@ -4,15 +4,15 @@
 
 use super::{Outcome, Session, run};
 use crate::console::Tone;
-use crate::exit::Exit;
-use crate::program;
 use crate::real::Inputs;
-use crate::recording::{self, Recording};
-use crate::run::Keep;
-use crate::scenario::Scenario;
-use crate::token::{Token, quoted_for_shell};
-use crate::verdict::{Verdict, hex};
 use clap::Args;
+use explain::recording::{self, Recording};
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::program;
+use scenario::run::Keep;
+use scenario::token::{Token, quoted_for_shell};
+use scenario::verdict::{Verdict, hex};
 use serde_json::json;
 use std::io::Read;
 use xxhash_rust::xxh3::xxh3_64;

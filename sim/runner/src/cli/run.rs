@@ -1,16 +1,16 @@
 //! `stormproof run` in the simulator.
 
 use super::{Outcome, Session, real_run, record};
-use crate::determinism;
-use crate::draw;
-use crate::engine::Phase;
-use crate::exit::Exit;
-use crate::run::{self, Finished, Keep};
-use crate::scenario::Scenario;
 use crate::show;
-use crate::verdict::Verdict;
 use clap::Args;
 use contract::Time;
+use explain::determinism;
+use scenario::draw;
+use scenario::engine::Phase;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::run::{self, Finished, Keep};
+use scenario::verdict::Verdict;
 use std::path::PathBuf;
 
 /// Slices of virtual time between two lines of progress.

@@ -4,15 +4,15 @@
 
 use super::{ChosenRun, Outcome, Session, destinations, record};
 use crate::console::{Console, Tone};
-use crate::exit::Exit;
-use crate::parallel;
-use crate::scenario::Scenario;
-use crate::shrink::{self, Annotated, Options, Progress, Shrunk};
-use crate::sweep::interrupt::Interrupt;
-use crate::token::quoted_for_shell;
-use crate::units;
 use clap::Args;
 use contract::Time;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::parallel;
+use scenario::token::quoted_for_shell;
+use scenario::units;
+use search::shrink::{self, Annotated, Options, Progress, Shrunk};
+use search::sweep::interrupt::Interrupt;
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -1,13 +1,13 @@
 //! `stormproof worker`: runs ranges of seeds that sweeps post to a queue.
 
 use super::{Outcome, Pace, Session};
-use crate::exit::Exit;
-use crate::parallel;
-use crate::sweep::journal;
-use crate::sweep::queue::serve::{News, Trouble, Worker};
-use crate::units;
 use clap::Args;
 use contract::time::Duration;
+use scenario::exit::Exit;
+use scenario::parallel;
+use scenario::units;
+use search::sweep::journal;
+use search::sweep::queue::serve::{News, Trouble, Worker};
 
 #[derive(Args)]
 pub struct WorkerArgs {

@@ -1,7 +1,7 @@
 //! Limits which nodes may lose durable data in a run: per role, at most as many as the scenario's budget allows.
 
 use super::Draws;
-use crate::scenario::Scenario;
+use crate::file::Scenario;
 use contract::NodeId;
 use kernel::FaultSpec;
 use rand_core::Rng;

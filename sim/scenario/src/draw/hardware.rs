@@ -1,7 +1,7 @@
 //! Draws the properties of machines, disks and links that the scenario file leaves open.
 
 use super::{Draws, below, between, scaled, stretched};
-use crate::scenario::{Hardware, Scenario};
+use crate::file::{Hardware, Scenario};
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 

@@ -7,7 +7,6 @@ use super::parse_fault::{check_alternatives, read_every, read_nodes};
 use super::reader::Section;
 use super::{FaultAsk, Group, Scenario, knob};
 use crate::diagnostic::unknown;
-use crate::draw;
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::knobs::Knob;
@@ -97,22 +96,26 @@ impl Setting {
 
 impl FaultAsk {
     /// The action, if this slot is the operator's.
-    pub(crate) fn action(&self) -> Option<Action> {
+    #[doc(hidden)]
+    pub fn action(&self) -> Option<Action> {
         Action::named(self.after.as_deref()?.strip_prefix(FaultSpec::ACTION)?.split(' ').next()?)
     }
 
     /// The name of its action or of its kind.
-    pub(crate) fn name(&self) -> &'static str {
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
         self.action().map_or(self.kind.name(), Action::name)
     }
 
     /// The kind of mark that it waits for.
-    pub(crate) fn awaited(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn awaited(&self) -> Option<&str> {
         self.after.as_deref().filter(|_| self.action().is_none())
     }
 
     /// The knobs that its action may change.
-    pub(crate) fn settings(&self) -> Vec<Setting> {
+    #[doc(hidden)]
+    pub fn settings(&self) -> Vec<Setting> {
         let setting = |word: &str| {
             let numbers: Vec<u64> = word.split(',').flat_map(str::parse).collect();
             let &[group, knob, least, most] = &numbers[..] else { return None };
@@ -121,7 +124,8 @@ impl FaultAsk {
         self.after.iter().flat_map(|text| text.split(' ').skip(1)).filter_map(setting).collect()
     }
 
-    pub(crate) fn set_action(&mut self, action: Action, settings: &[Setting]) {
+    #[doc(hidden)]
+    pub fn set_action(&mut self, action: Action, settings: &[Setting]) {
         let word = |it: &Setting| format!(" {},{},{},{}", it.group, it.knob, it.values.least, it.values.most);
         let settings: String = settings.iter().map(word).collect();
         self.after = Some(format!("{}{}{settings}", FaultSpec::ACTION, action.name()));
@@ -207,7 +211,7 @@ fn read_settings(section: &Section<'_>, scenario: &Scenario, targets: &[NodeId])
 
 fn open_knobs(index: usize, group: &Group) -> impl Iterator<Item = Setting> {
     group.role.knobs.iter().enumerate().filter_map(move |(knob, declared)| {
-        let values = group.set.get(declared.name).copied().or((!declared.steady).then(|| draw::reach(declared)))?;
+        let values = group.set.get(declared.name).copied().or((!declared.steady).then(|| knob::reach(declared)))?;
         (values.least < values.most).then_some(Setting { group: index, knob, values })
     })
 }

@@ -1,10 +1,10 @@
 //! Declares the keys of a scenario file. The reader, the writer, error messages and the JSON Schema all use these
 //! tables.
 
+use crate::file::Scenario;
+use crate::file::action::Action;
+use crate::file::value::Field;
 use crate::registry::Registry;
-use crate::scenario::Scenario;
-use crate::scenario::action::Action;
-use crate::scenario::value::Field;
 use contract::plan::RoleKind;
 use contract::time::Duration;
 use kernel::{FaultKind, Profile, Scope, Settings, Span};

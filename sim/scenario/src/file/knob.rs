@@ -2,8 +2,8 @@
 //! values, each seed draws one.
 
 use crate::diagnostic::{Diagnostic, Sink, unknown};
-use crate::scenario::reader::{self, Place, Placed};
-use crate::scenario::value::{float, integer};
+use crate::file::reader::{self, Place, Placed};
+use crate::file::value::{float, integer};
 use crate::units::{self, Bounds, show_bounds};
 use contract::knobs::{Knob, Unit};
 use contract::plan::Role;
@@ -85,4 +85,15 @@ fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Option<String>> {
         Unit::Time | Unit::Flag => return Err(None),
     };
     Ok(Bounds::exactly(number))
+}
+
+/// The least and the most that a seed can make of a knob that the file leaves open.
+pub fn reach(knob: &Knob) -> Bounds {
+    Bounds { least: legal(knob, knob.default / 8), most: legal(knob, knob.default.max(1).saturating_mul(8)) }
+}
+
+/// The nearest value that the knob allows and that is easy to read.
+pub(crate) fn legal(knob: &Knob, value: u64) -> u64 {
+    let value = if matches!(knob.unit, Unit::Time | Unit::Rate) { units::rounded(value) } else { value };
+    value.clamp(knob.least, knob.most)
 }

@@ -4,10 +4,10 @@
 //! that.
 
 use crate::diagnostic::{FileErrors, Sink, listed};
+use crate::file::keys::{self, BESIDE_LIKE};
+use crate::file::reader::{Place, Section};
+use crate::file::{Expect, Scenario, parse};
 use crate::registry::Registry;
-use crate::scenario::keys::{self, BESIDE_LIKE};
-use crate::scenario::reader::{Place, Section};
-use crate::scenario::{Expect, Scenario, parse};
 use std::path::Path;
 use toml::de::DeTable;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

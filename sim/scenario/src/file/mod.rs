@@ -1,14 +1,20 @@
 //! A parsed and checked scenario file: everything that defines a run except its seed.
 
-pub(crate) mod action;
-pub(crate) mod fork;
-pub(crate) mod keys;
-pub(crate) mod knob;
+#[doc(hidden)]
+pub mod action;
+#[doc(hidden)]
+pub mod fork;
+#[doc(hidden)]
+pub mod keys;
+#[doc(hidden)]
+pub mod knob;
 mod like;
 mod parse;
-pub(crate) mod parse_fault;
+#[doc(hidden)]
+pub mod parse_fault;
 mod reader;
-pub(crate) mod reserved;
+#[doc(hidden)]
+pub mod reserved;
 mod value;
 pub mod write;
 
@@ -159,7 +165,8 @@ pub struct FaultAsk {
 
 impl FaultAsk {
     /// Whether `limit = 0` switches it off.
-    pub(crate) fn is_disabled(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_disabled(&self) -> bool {
         self.limit == Some(0)
     }
 
@@ -265,13 +272,15 @@ impl Scenario {
     }
 
     /// A copy with only the limits, hardware, swarm and budget, which is cheap to change and to compare.
-    pub(crate) fn settings(&self) -> Scenario {
+    #[doc(hidden)]
+    pub fn settings(&self) -> Scenario {
         let (hardware, budget) = (self.hardware.clone(), self.budget.clone());
         Scenario { limits: self.limits, hardware, swarm: self.swarm, budget, ..Scenario::default() }
     }
 
     /// The same scenario for fresh seeds. Shrinking makes latencies exact, and then all seeds may be the same run.
-    pub(crate) fn loosened(&self) -> Scenario {
+    #[doc(hidden)]
+    pub fn loosened(&self) -> Scenario {
         let mut loose = Scenario { forks: Vec::new(), ..self.clone() };
         let Hardware { network, disk, .. } = &mut loose.hardware;
         for span in [&mut network.latency, &mut network.local, &mut disk.read, &mut disk.write, &mut disk.sync] {

@@ -1,12 +1,12 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
 use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
+use crate::file::fork::{self, Fork};
+use crate::file::keys::{self, NODES_MAX};
+use crate::file::reader::{Place, Section};
+use crate::file::{Budget, Expect, FaultAsk, Group, Hardware, Limits, Scenario, Strategy, Swarm};
+use crate::file::{action, knob, like, parse_fault, reserved};
 use crate::registry::Registry;
-use crate::scenario::fork::{self, Fork};
-use crate::scenario::keys::{self, NODES_MAX};
-use crate::scenario::reader::{Place, Section};
-use crate::scenario::{Budget, Expect, FaultAsk, Group, Hardware, Limits, Scenario, Strategy, Swarm};
-use crate::scenario::{action, knob, like, parse_fault, reserved};
 use crate::units::Bounds;
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;

@@ -1,8 +1,8 @@
 //! Parses one `[[fault]]`: which keys its kind takes, and which nodes it strikes.
 
 use crate::diagnostic::{listed, nearest, unknown};
-use crate::scenario::reader::{Place, Section};
-use crate::scenario::{FaultAsk, Scenario};
+use crate::file::reader::{Place, Section};
+use crate::file::{FaultAsk, Scenario};
 use contract::NodeId;
 use contract::time::nanos;
 use kernel::{Family, FaultKind, Span};

@@ -1,10 +1,10 @@
 //! Reads one table of a scenario file by its declared keys. Errors go to the sink, and reading continues.
 
 use crate::diagnostic::{Diagnostic, Sink, listed, nearest, unknown};
+use crate::file::Scenario;
+use crate::file::keys::{Form, Key, Vocabulary};
+use crate::file::value::{Bad, Value, integer};
 use crate::registry::Registry;
-use crate::scenario::Scenario;
-use crate::scenario::keys::{Form, Key, Vocabulary};
-use crate::scenario::value::{Bad, Value, integer};
 use std::ops::{Range, RangeInclusive};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

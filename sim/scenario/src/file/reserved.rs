@@ -18,7 +18,8 @@ pub fn is_knob(name: &str) -> bool {
 
 impl Group {
     /// Whether its nodes start only when the operator runs them.
-    pub(crate) fn is_command(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_command(&self) -> bool {
         self.set.contains_key(COMMAND)
     }
 
@@ -29,16 +30,19 @@ impl Group {
 
 impl Scenario {
     /// The nodes that start only when the operator runs them.
-    pub(crate) fn commands(&self) -> Vec<NodeId> {
+    #[doc(hidden)]
+    pub fn commands(&self) -> Vec<NodeId> {
         self.nodes_where(|group, _| group.is_command())
     }
 
     /// One of [`HOST`], if the file lowers it.
-    pub(crate) fn host_limit(&self, name: &str) -> Option<Bounds> {
+    #[doc(hidden)]
+    pub fn host_limit(&self, name: &str) -> Option<Bounds> {
         self.groups.first()?.set.get(name).copied()
     }
 
-    pub(crate) fn set_host_limit(&mut self, name: &'static str, limit: Bounds) {
+    #[doc(hidden)]
+    pub fn set_host_limit(&mut self, name: &'static str, limit: Bounds) {
         if let Some(group) = self.groups.first_mut() {
             group.set.insert(name, limit);
         }

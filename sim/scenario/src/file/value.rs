@@ -1,7 +1,7 @@
 //! Reads and writes the values of a scenario file according to the forms of their keys.
 
-use crate::scenario::action::Action;
-use crate::scenario::keys::{Form, Key};
+use crate::file::action::Action;
+use crate::file::keys::{Form, Key};
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Profile, Scope, Span};

@@ -2,10 +2,10 @@
 //!
 //! Defaults are omitted, except those that determine the length of a run. Comments come from the caller.
 
-use crate::scenario::action::{Action, Setting};
-use crate::scenario::keys::{self, Key};
-use crate::scenario::value::{Value, names, quoted};
-use crate::scenario::{FaultAsk, Group, Scenario, Swarm, fork, knob, reserved};
+use crate::file::action::{Action, Setting};
+use crate::file::keys::{self, Key};
+use crate::file::value::{Value, names, quoted};
+use crate::file::{FaultAsk, Group, Scenario, Swarm, fork, knob, reserved};
 use contract::NodeId;
 use contract::plan::RoleKind;
 use kernel::Scope;
@@ -101,7 +101,8 @@ fn knobs(group: &Group) -> impl Iterator<Item = Row> + '_ {
 }
 
 /// The keys of a fault or action, its name first.
-pub(crate) fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
+#[doc(hidden)]
+pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     fn row<T: Value>(name: &'static str, value: Option<&T>) -> Row {
         (name, shown(keys::FAULT, name, value))
     }

@@ -6,8 +6,8 @@ mod settings;
 mod step;
 
 use crate::draw::Drawn;
-use crate::scenario::Scenario;
-use crate::scenario::action::Action;
+use crate::file::Scenario;
+use crate::file::action::Action;
 use contract::plan::Plan;
 use contract::{Mark, NodeId, ProcessId, mark};
 use kernel::World;

@@ -3,7 +3,7 @@
 use super::step::{Step, outage};
 use super::{Job, Operator};
 use crate::draw::{Drawn, Draws, below, between};
-use crate::scenario::action::Setting;
+use crate::file::action::Setting;
 use contract::knobs::Knobs;
 use contract::mark;
 use contract::plan::{Plan, PlanError};

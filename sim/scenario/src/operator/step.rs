@@ -1,7 +1,7 @@
 //! The steps of each procedure.
 
 use super::{Job, Operator};
-use crate::scenario::action::Action;
+use crate::file::action::Action;
 use contract::plan::Plan;
 use contract::{NodeId, Time, Wall, mark};
 use kernel::World;

@@ -1,8 +1,8 @@
 //! What clients see of a run, computed from its marks alone, so that it means the same in the simulator and for real.
 
-use crate::explain::difference::rounded;
 use contract::history::{COMPLETE, INVOKE};
 use contract::{Observed, Time};
+use explain::difference::rounded;
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -1,17 +1,17 @@
 //! The base run without extra crashes: the faults that stay enabled in it, its boundaries, and copies of it at these.
 
 use super::boundary::{Boundaries, Boundary};
-use crate::draw::{self, Drawn};
-use crate::engine::{Engine, Phase};
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run::{self, Finished, Keep};
-use crate::scenario::Scenario;
-use crate::verdict::Verdict;
 use clap::ValueEnum;
 use contract::Time;
 use contract::plan::PlanError;
 use kernel::FaultKind;
+use scenario::draw::{self, Drawn};
+use scenario::engine::{Engine, Phase};
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::{self, Finished, Keep};
+use scenario::verdict::Verdict;
 use serde::Serialize;
 
 /// Which of the scenario's faults stay enabled.

@@ -10,12 +10,12 @@ use super::base::Base;
 use super::boundary::{Boundary, CrashKind, CrashPoint};
 use super::sample::{self, Pick, Recovery, Second};
 use super::tally::Tally;
-use crate::engine::Engine;
-use crate::parallel;
-use crate::units;
-use crate::verdict::Verdict;
 use clap::Args;
 use contract::time::Duration;
+use scenario::engine::Engine;
+use scenario::parallel;
+use scenario::units;
+use scenario::verdict::Verdict;
 use std::time::Instant;
 
 /// How thorough the certificate is.

@@ -2,11 +2,11 @@
 
 use super::base::{Base, Subject};
 use super::boundary::{Boundaries, Boundary, CrashKind, CrashPoint};
-use crate::engine::Engine;
-use crate::run::{self, Finished, Keep};
 use contract::Time;
 use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
+use scenario::engine::Engine;
+use scenario::run::{self, Finished, Keep};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A recovery is over when its processes have had no effect for this long.

@@ -2,11 +2,11 @@
 
 use super::Shrunk;
 use super::failure::PATIENCE;
-use crate::run::Finished;
-use crate::scenario::Scenario;
-use crate::scenario::write::Comments;
 use contract::time::nanos;
 use kernel::Decision;
+use scenario::file::Scenario;
+use scenario::file::write::Comments;
+use scenario::run::Finished;
 
 /// Comments are wrapped at this width.
 const WIDTH: usize = 116;

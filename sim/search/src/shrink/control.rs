@@ -4,11 +4,11 @@
 //! one request shows the bug today and never converges once it is fixed. The bug cannot be switched off to find that
 //! out, but the faults can. Where no run without faults passes, there is no evidence and the work stays.
 
-use crate::draw;
-use crate::engine::{End, Engine};
-use crate::registry::Registry;
-use crate::scenario::Scenario;
 use contract::time::Duration;
+use scenario::draw;
+use scenario::engine::{End, Engine};
+use scenario::file::Scenario;
+use scenario::registry::Registry;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 

@@ -1,12 +1,12 @@
 //! The dimensions along which a scenario can be reduced, and how to remove items from each.
 
-use crate::scenario::action::Action;
-use crate::scenario::reserved::is_knob;
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
+use scenario::file::action::Action;
+use scenario::file::reserved::is_knob;
+use scenario::file::{FaultAsk, Group, Hardware, Scenario};
 use std::collections::BTreeSet;
 use std::ops::Range;
 

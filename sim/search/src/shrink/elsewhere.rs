@@ -7,13 +7,13 @@ use super::envelope::Envelope;
 use super::knobs::is_few;
 use super::redraw::{hasten, worlds};
 use super::search::Search;
-use crate::draw::{Draws, below};
-use crate::scenario::{FaultAsk, Scenario};
-use crate::units::Bounds;
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{Scope, Span};
 use rand_chacha::ChaCha8Rng;
+use scenario::draw::{Draws, below};
+use scenario::file::{FaultAsk, Scenario};
+use scenario::units::Bounds;
 
 /// Runs tried in one restart ...
 const RUNS: u64 = 4_000;

@@ -5,15 +5,16 @@
 //! of the search made it.
 
 use super::trial::Strike;
-use crate::draw::{self, Drawn};
-use crate::liveness;
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario};
-use crate::units::Bounds;
 use contract::NodeId;
 use contract::knobs::Knob;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
+use scenario::draw::{self, Drawn};
+use scenario::file::knob::reach;
+use scenario::file::{FaultAsk, Group, Hardware, Scenario};
+use scenario::liveness;
+use scenario::units::Bounds;
 
 /// What the original scenario allows.
 #[derive(Clone, Copy)]
@@ -65,7 +66,7 @@ impl Envelope<'_> {
         match group.set.get(knob.name) {
             Some(set) => *set,
             None if knob.steady => Bounds { least: knob.least, most: knob.most },
-            None if self.0.swarm.knobs && group.role.kind == RoleKind::System => draw::reach(knob),
+            None if self.0.swarm.knobs && group.role.kind == RoleKind::System => reach(knob),
             None => Bounds::exactly(knob.default),
         }
     }

@@ -1,10 +1,10 @@
 //! Writes out what a seed drew, so that nothing is left to draw and parts can be removed one by one.
 
-use crate::draw::{self, Drawn};
-use crate::scenario::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, reserved};
-use crate::units::Bounds;
 use contract::time::Duration;
 use kernel::Span;
+use scenario::draw::{self, Drawn};
+use scenario::file::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, reserved};
+use scenario::units::Bounds;
 
 /// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
 pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
@@ -59,7 +59,7 @@ fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
 }
 
 /// The knobs that are not at their default.
-fn turned(group: &Group, knobs: &contract::knobs::Knobs) -> crate::scenario::knob::Set {
+fn turned(group: &Group, knobs: &contract::knobs::Knobs) -> scenario::file::knob::Set {
     let value = |knob: &contract::knobs::Knob| (knob.name, Bounds::exactly(knobs.get(knob.name)));
     let off_default = group.role.knobs.iter().filter(|knob| knobs.get(knob.name) != knob.default);
     let reserved = group.set.clone().into_iter().filter(|(name, _)| !reserved::is_knob(name));

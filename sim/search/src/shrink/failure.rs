@@ -4,14 +4,14 @@ use super::control::Controls;
 use super::envelope::Envelope;
 use super::stall::Stall;
 use super::trial::{Failing, Strike};
-use crate::draw::{self, Drawn};
-use crate::engine::{End, Phase};
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run::{self, Finished, Keep};
-use crate::scenario::Scenario;
-use crate::verdict::Verdict;
 use contract::NodeId;
+use scenario::draw::{self, Drawn};
+use scenario::engine::{End, Phase};
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::{self, Finished, Keep};
+use scenario::verdict::Verdict;
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.

@@ -5,11 +5,11 @@
 
 use super::envelope::Floor;
 use super::search::Search;
-use crate::scenario::{FaultAsk, Scenario};
-use crate::units::Bounds;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
+use scenario::file::{FaultAsk, Scenario};
+use scenario::units::Bounds;
 
 /// How many events one fault, operation, node, knob or departure of timing is worth.
 pub const PRICE: u64 = 4;

@@ -34,16 +34,16 @@ pub use dimension::{DIMENSIONS, Dimension, Shape};
 pub use explicit::explicit;
 pub use size::Size;
 
-use crate::draw;
-use crate::exit::Exit;
-use crate::registry::Registry;
-use crate::run::{self, Keep};
-use crate::scenario::Scenario;
-use crate::scenario::write::write;
-use crate::verdict::Verdict;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use failure::Failure;
+use scenario::draw;
+use scenario::exit::Exit;
+use scenario::file::Scenario;
+use scenario::file::write::write;
+use scenario::registry::Registry;
+use scenario::run::{self, Keep};
+use scenario::verdict::Verdict;
 use search::Search;
 use std::sync::atomic::AtomicBool;
 use trial::Bench;
@@ -123,13 +123,15 @@ pub fn shrink(
 }
 
 /// A result, with what its file says about a stall.
-pub(crate) struct Annotated {
+#[doc(hidden)]
+pub struct Annotated {
     pub shrunk: Shrunk,
     pub stall: Option<String>,
 }
 
 /// Like [`shrink`], but ends with the smallest scenario so far when `stop` is set.
-pub(crate) fn until(
+#[doc(hidden)]
+pub fn until(
     stop: &AtomicBool,
     scenario: &Scenario,
     registry: &Registry,

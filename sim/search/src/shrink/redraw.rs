@@ -6,10 +6,10 @@
 use super::dimension::{Dimension, KNOBS, NODES, TIMING};
 use super::envelope::{Envelope, Floor};
 use super::search::Search;
-use crate::scenario::write::{Comments, write};
-use crate::scenario::{FaultAsk, Scenario};
 use contract::time::Duration;
 use kernel::Span;
+use scenario::file::write::{Comments, write};
+use scenario::file::{FaultAsk, Scenario};
 
 /// Storms tried for each amount of work.
 const DRAWS: u32 = 160;

@@ -2,9 +2,9 @@
 
 use super::search::Search;
 use super::trial::Strike;
-use crate::scenario::{FaultAsk, Scenario};
 use contract::time::{Duration, nanos};
 use kernel::{Decision, Scope, Span};
+use scenario::file::{FaultAsk, Scenario};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;

@@ -4,10 +4,10 @@ use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Bench, Failing, Found, Strike};
 use super::{Progress, elsewhere, knobs, redraw, script};
-use crate::scenario::parse_fault::meets_messages;
-use crate::scenario::{FaultAsk, Scenario};
 use contract::time::Duration;
 use kernel::Decision;
+use scenario::file::parse_fault::meets_messages;
+use scenario::file::{FaultAsk, Scenario};
 use std::collections::BTreeSet;
 
 /// Dimensions searched before the storm is fixed: only those that make runs cheaper.

@@ -1,10 +1,10 @@
 //! Measures the size of a failing run.
 
-use crate::draw::Drawn;
-use crate::run::Finished;
-use crate::scenario::Scenario;
-use crate::scenario::parse_fault::meets_messages;
-use crate::verdict::seconds;
+use scenario::draw::Drawn;
+use scenario::file::Scenario;
+use scenario::file::parse_fault::meets_messages;
+use scenario::run::Finished;
+use scenario::verdict::seconds;
 use serde::Serialize;
 
 /// The size of one run, up to its end.

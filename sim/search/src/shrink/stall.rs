@@ -3,12 +3,12 @@
 //! A signature says little more than "a client waits", which is true of almost any stall. Processes are compared by
 //! role, so that the same stall may move to another node.
 
-use crate::panics::{self, without_numbers};
-use crate::run::Finished;
-use crate::scenario::Scenario;
-use crate::stalls;
 use contract::plan::RoleKind;
 use contract::{NodeId, ProcessId};
+use scenario::file::Scenario;
+use scenario::panics::{self, without_numbers};
+use scenario::run::Finished;
+use scenario::stalls;
 use std::collections::BTreeSet;
 
 /// The waits of a run that did not converge.

@@ -8,12 +8,12 @@
 
 use super::Options;
 use super::failure::{Failure, Outcome};
-use crate::parallel;
-use crate::scenario::Scenario;
-use crate::scenario::write::{Comments, write};
 use contract::Time;
 use contract::time::Duration;
 use kernel::Decision;
+use scenario::file::Scenario;
+use scenario::file::write::{Comments, write};
+use scenario::parallel;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;

@@ -7,7 +7,7 @@
 #![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
 
 use super::reach::{self, Reach};
-use crate::scenario::Scenario;
+use scenario::file::Scenario;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fs;

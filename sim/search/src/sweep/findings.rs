@@ -3,18 +3,18 @@
 
 #![allow(clippy::disallowed_methods, reason = "the folders belong to whoever starts the sweep")]
 
-use crate::draw;
-use crate::exit::Exit;
-use crate::explain::{Report, Twin, page, story};
-use crate::explore;
-use crate::registry::Registry;
-use crate::run::Keep;
-use crate::scenario::Scenario;
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
-use crate::token::Token;
-use crate::verdict::Verdict;
 use contract::time::Duration;
+use explain::{Report, Twin, page, story};
+use scenario::draw;
+use scenario::exit::Exit;
+use scenario::explore;
+use scenario::file::Scenario;
+use scenario::registry::Registry;
+use scenario::run::Keep;
+use scenario::token::Token;
+use scenario::verdict::Verdict;
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -23,7 +23,8 @@ use std::path::{Path, PathBuf};
 /// The most signatures of a sweep that are shrunk and explained: each may take the whole `--shrink-time`.
 pub const FINDINGS_MAX: usize = 20;
 
-pub(crate) const MINIMAL: &str = "minimal.toml";
+#[doc(hidden)]
+pub const MINIMAL: &str = "minimal.toml";
 pub(super) const TOKEN: &str = "token";
 pub(super) const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";

@@ -10,17 +10,19 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
-use crate::scenario::Scenario;
 use crate::sweep::Options;
-use crate::verdict::{Verdict, hex};
 use contract::time::nanos;
+use scenario::file::Scenario;
+use scenario::verdict::{Verdict, hex};
 use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
 use std::path::{Path, PathBuf};
 
-pub(crate) const RESULTS: &str = "results.jsonl";
-pub(crate) const HEADER: &str = "sweep.json";
+#[doc(hidden)]
+pub const RESULTS: &str = "results.jsonl";
+#[doc(hidden)]
+pub const HEADER: &str = "sweep.json";
 /// Written last: its presence says that the sweep has finished.
 pub const SUMMARY: &str = "summary.json";
 /// The same as a page.

@@ -7,7 +7,8 @@
 
 pub mod changed;
 pub mod findings;
-pub(crate) mod folder;
+#[doc(hidden)]
+pub mod folder;
 pub mod interrupt;
 pub mod journal;
 pub mod night;
@@ -15,7 +16,8 @@ pub mod novelty;
 pub mod options;
 pub mod queue;
 pub mod reach;
-pub(crate) mod recipe;
+#[doc(hidden)]
+pub mod recipe;
 pub mod reports;
 mod source;
 pub mod tally;
@@ -23,13 +25,13 @@ pub mod tally;
 pub use options::Options;
 pub use source::{CHUNK, Shard};
 
-use crate::parallel;
-use crate::registry::Registry;
-use crate::scenario::Scenario;
-use crate::verdict::Verdict;
 use contract::time::Duration;
 use journal::Past;
 use recipe::Recipe;
+use scenario::file::Scenario;
+use scenario::parallel;
+use scenario::registry::Registry;
+use scenario::verdict::Verdict;
 use source::Source;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;

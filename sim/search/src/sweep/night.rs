@@ -4,13 +4,14 @@
 use super::findings::Finding;
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
-use crate::explain::page::tables;
+use explain::page::tables;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 
 const PAGE: &str = include_str!("night.js");
-pub(crate) const NIGHTS: &str = "nights.jsonl";
+#[doc(hidden)]
+pub const NIGHTS: &str = "nights.jsonl";
 const NIGHTS_MAX: usize = 365;
 const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
@@ -33,7 +34,8 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
 }
 
 /// The earlier nights.
-pub(crate) fn read(file: &Path) -> Result<Vec<Value>, String> {
+#[doc(hidden)]
+pub fn read(file: &Path) -> Result<Vec<Value>, String> {
     let text = match input::Text::open(file).and_then(|text| text.bytes_max(HISTORY_BYTES_MAX).whole()) {
         Err(error) if error.is_missing() => String::new(),
         text => text.map_err(|error| format!("cannot read {error}"))?,

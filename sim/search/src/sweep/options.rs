@@ -3,11 +3,11 @@
 use super::changed::Portion;
 use super::queue::Posting;
 use super::{CHUNK, Shard};
-use crate::parallel;
-use crate::scenario::Strategy;
-use crate::units;
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
+use scenario::file::Strategy;
+use scenario::parallel;
+use scenario::units;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -67,7 +67,8 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
 }
 
 /// The file that holds what was learned about a scenario.
-pub(crate) fn file(scenario: &str) -> PathBuf {
+#[doc(hidden)]
+pub fn file(scenario: &str) -> PathBuf {
     place(scenario).0
 }
 

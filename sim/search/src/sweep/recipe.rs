@@ -3,19 +3,19 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
 use super::changed;
-use crate::determinism;
-use crate::draw;
-use crate::engine::Alarm;
-use crate::explore::bias;
-use crate::explore::states::{Seen, Watch};
-use crate::explore::{Lessons, lessons};
-use crate::registry::Registry;
-use crate::run::{self, Keep};
-use crate::scenario::{Scenario, Strategy};
 use crate::sweep::Options;
-use crate::verdict::{Explored, Verdict};
 use contract::plan::PlanError;
 use contract::time::Duration;
+use explain::determinism;
+use scenario::draw;
+use scenario::engine::Alarm;
+use scenario::explore::bias;
+use scenario::explore::states::{Seen, Watch};
+use scenario::explore::{Lessons, lessons};
+use scenario::file::{Scenario, Strategy};
+use scenario::registry::Registry;
+use scenario::run::{self, Keep};
+use scenario::verdict::{Explored, Verdict};
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Instant;

@@ -1,11 +1,11 @@
 //! Reports of a sweep for other programs: JSON, JUnit XML, and GitHub's formats.
 
-use crate::exit::Exit;
 use crate::sweep::tally::{Counts, Exploration, Tally};
-use crate::verdict::seconds;
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{FaultCount, FaultKind};
+use scenario::exit::Exit;
+use scenario::verdict::seconds;
 use serde_json::{Value, json};
 use std::fmt::Write;
 

@@ -1,18 +1,18 @@
 //! The results of a sweep for one scenario.
 
-use crate::exit::Exit;
-use crate::explore::Lessons;
-use crate::explore::lessons::RUNS;
-use crate::explore::states::Seen;
-use crate::scenario::Strategy;
-use crate::scenario::action::Action;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe};
-use crate::verdict::Verdict;
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
+use scenario::exit::Exit;
+use scenario::explore::Lessons;
+use scenario::explore::lessons::RUNS;
+use scenario::explore::states::Seen;
+use scenario::file::Strategy;
+use scenario::file::action::Action;
+use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.

@@ -3,15 +3,15 @@
 use super::{CrashPointsArgs, command};
 use crate::cli::Session;
 use crate::console::{Console, Tone};
-use crate::crash_points::{
-    Background, Base, Boundary, Certificate, Count, CrashKind, CrashPoint, Failure, Group, STRIKES, replay,
-};
-use crate::exit::Exit;
 use crate::show;
-use crate::verdict::Verdict;
 use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
+use scenario::exit::Exit;
+use scenario::verdict::Verdict;
+use search::crash_points::{
+    Background, Base, Boundary, Certificate, Count, CrashKind, CrashPoint, Failure, Group, STRIKES, replay,
+};
 use serde_json::{Value, json};
 
 /// Prints what will be tested.

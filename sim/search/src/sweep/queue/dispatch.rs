@@ -5,8 +5,8 @@
 use super::message::{Outcome, Range};
 use super::{Keep, Posted, Posting};
 use crate::sweep::{Chunk, Done, Position, Sweep};
-use crate::verdict::Verdict;
 use contract::time::Duration;
+use scenario::verdict::Verdict;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

@@ -1,8 +1,8 @@
 //! The messages in the queue: a range of seeds, and its result with its runs, both as JSON objects.
 
-use crate::scenario::Scenario;
-use crate::verdict::{Verdict, hex};
 use contract::time::Duration;
+use scenario::file::Scenario;
+use scenario::verdict::{Verdict, hex};
 use serde::{Deserialize, Serialize};
 
 /// Seeds of one scenario.

@@ -11,8 +11,8 @@ pub mod serve;
 
 pub(super) use dispatch::dispatch;
 
-use crate::verdict::hex;
 use contract::time::Duration;
+use scenario::verdict::hex;
 use serde_json::Value;
 use std::sync::Arc;
 

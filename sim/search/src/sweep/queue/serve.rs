@@ -4,13 +4,13 @@
 
 use super::message::{Outcome, Range};
 use super::{ATTEMPTS_MAX, Lease, WorkQueue};
-use crate::parallel;
-use crate::registry::Registry;
-use crate::scenario::{Scenario, Strategy};
 use crate::sweep::Options;
 use crate::sweep::recipe::Recipe;
-use crate::verdict::{Verdict, hex};
 use contract::time::{Duration, nanos};
+use scenario::file::{Scenario, Strategy};
+use scenario::parallel;
+use scenario::registry::Registry;
+use scenario::verdict::{Verdict, hex};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

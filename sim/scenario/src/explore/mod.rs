@@ -18,8 +18,8 @@ pub mod states;
 pub use lessons::Lessons;
 
 use crate::draw::Draws;
+use crate::file::{Fork, Scenario, Strategy};
 use crate::registry::Registry;
-use crate::scenario::{Fork, Scenario, Strategy};
 use contract::plan::PlanError;
 use std::borrow::Cow;
 

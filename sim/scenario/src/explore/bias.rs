@@ -7,7 +7,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::scenario::{FaultAsk, Scenario};
+use crate::file::{FaultAsk, Scenario};
 use kernel::{Family, FaultKind};
 use rand_core::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -12,7 +12,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::scenario::{FaultAsk, Scenario};
+use crate::file::{FaultAsk, Scenario};
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Scope, Span};

@@ -5,9 +5,9 @@
 use super::states::{Seen, Watch};
 use crate::draw::{self, Drawn};
 use crate::engine::Engine;
+use crate::file::Scenario;
 use crate::registry::Registry;
 use crate::run::Keep;
-use crate::scenario::Scenario;
 use contract::mark::Name;
 use contract::plan::PlanError;
 use contract::time::Duration;

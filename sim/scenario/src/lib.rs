@@ -1,0 +1,48 @@
+//! From a scenario file to a verdict.
+//!
+//! [`file`](mod@file) reads a [`Scenario`] against a [`Registry`], [`draw`] makes a seed's decisions and builds the plan,
+//! [`engine`] runs it under a [`Judge`], and [`verdict`] says how it ended. [`run`] does all of that in one call.
+//!
+//! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
+//! ([`explore`]) and the registry's file protocols ([`exhaust`]).
+//!
+//! Hidden items serve the crates `explain`, `search` and `runner`, and may change in any release.
+
+#[doc(hidden)]
+pub mod diagnostic;
+pub mod draw;
+pub mod engine;
+pub mod exhaust;
+#[doc(hidden)]
+pub mod exit;
+pub mod explore;
+pub mod file;
+#[doc(hidden)]
+pub mod judge;
+#[doc(hidden)]
+pub mod legible;
+pub mod liveness;
+mod operator;
+#[doc(hidden)]
+pub mod panics;
+#[doc(hidden)]
+pub mod parallel;
+pub mod places;
+#[doc(hidden)]
+pub mod program;
+#[doc(hidden)]
+pub mod registry;
+pub mod run;
+#[doc(hidden)]
+pub mod schema;
+#[doc(hidden)]
+pub mod stalls;
+#[doc(hidden)]
+pub mod token;
+pub mod units;
+pub mod verdict;
+
+pub use exit::Exit;
+pub use file::Scenario;
+pub use judge::Judge;
+pub use registry::{DefectInfo, Extra, Registry};

@@ -1,0 +1,14 @@
+//! Searches the runs of a scenario for failures, and for the smallest run that shows one.
+//!
+//! [`sweep`] tries many seeds, and [`shrink`] reduces a failure to a small scenario file.
+//!
+//! Hidden items serve the crate `runner`, and may change in any release.
+
+#[doc(hidden)]
+pub mod checkout;
+#[doc(hidden)]
+pub mod compare;
+#[doc(hidden)]
+pub mod crash_points;
+pub mod shrink;
+pub mod sweep;
