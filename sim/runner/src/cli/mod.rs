@@ -7,11 +7,11 @@ mod compare;
 mod crash_points;
 mod debug;
 mod defects;
+mod describe;
 mod destinations;
 mod exhaust;
 mod explain;
 mod history;
-mod know;
 mod new;
 mod overview;
 mod progress;
@@ -329,9 +329,9 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::New(args) => new::new(session, &args),
         #[cfg(feature = "terminal")]
         Command::Completions { shell } => completions(session, shell),
-        Command::Check { paths, json } => know::check(session, &paths, json),
-        Command::Schema { command } => know::schema(session, command.as_deref()),
-        Command::List { json } => know::list(session, json),
+        Command::Check { paths, json } => describe::check(session, &paths, json),
+        Command::Schema { command } => describe::schema(session, command.as_deref()),
+        Command::List { json } => describe::list(session, json),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),
     }
