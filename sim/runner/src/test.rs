@@ -47,7 +47,7 @@ const SCENARIO: &str = "STORMPROOF_SCENARIO";
 pub struct Test<'r> {
     registry: &'r Registry,
     /// Or why there is none.
-    scenario: Result<Scenario, String>,
+    scenario: Result<Scenario, LoadError>,
     seeds: Option<Range<u64>>,
     time: Option<Duration>,
     shrink_time: Duration,
@@ -56,16 +56,16 @@ pub struct Test<'r> {
 impl<'r> Test<'r> {
     /// Tests a scenario file. Cargo runs tests in the folder of their package.
     pub fn file(registry: &'r Registry, path: &str) -> Test<'r> {
-        Test::new(registry, load(path, registry))
+        Test::new(registry, Scenario::load(path, registry))
     }
 
     /// Tests a scenario given as text, in the format of scenario files.
     pub fn text(registry: &'r Registry, text: &str) -> Test<'r> {
-        Test::new(registry, Scenario::parse("scenario.toml", text, registry).map_err(|errors| errors.render(false)))
+        Test::new(registry, Scenario::parse("scenario.toml", text, registry).map_err(LoadError::from))
     }
 
-    fn new(registry: &'r Registry, scenario: Result<Scenario, String>) -> Test<'r> {
-        let other = std::env::var(SCENARIO).ok().map(|path| load(&path, registry));
+    fn new(registry: &'r Registry, scenario: Result<Scenario, LoadError>) -> Test<'r> {
+        let other = std::env::var(SCENARIO).ok().map(|path| Scenario::load(&path, registry));
         let scenario = other.unwrap_or(scenario);
         Test { registry, scenario, seeds: None, time: None, shrink_time: Duration::from_secs(20) }
     }
@@ -104,7 +104,7 @@ impl<'r> Test<'r> {
 
     fn outcome(self) -> Result<(), String> {
         let Test { registry, scenario, seeds, time, shrink_time } = self;
-        let scenario = scenario?;
+        let scenario = scenario.map_err(|error| error.to_string())?;
         let one = variable("STORMPROOF_SEED", |text| {
             text.parse().map_err(|_| format!("`{text}` is no seed: write a number, such as 17"))
         })?;
@@ -178,13 +178,6 @@ fn folder(test: &str) -> PathBuf {
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let name = name.rsplit_once('-').map_or(&*name, |(name, _)| name);
     target.join("stormproof").join(name).join(test.replace("::", "."))
-}
-
-fn load(path: &str, registry: &Registry) -> Result<Scenario, String> {
-    Scenario::load(path, registry).map_err(|error| match error {
-        LoadError::Unreadable(why) => why,
-        LoadError::Wrong(errors) => errors.render(false),
-    })
 }
 
 /// The name of the running test, as its filter.

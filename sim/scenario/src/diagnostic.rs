@@ -2,6 +2,7 @@
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use std::cell::RefCell;
+use std::fmt;
 use std::ops::Range;
 
 /// An error in a file.
@@ -20,7 +21,9 @@ pub struct Diagnostic {
 /// All errors of one file, in source order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileErrors {
+    /// The file.
     pub path: String,
+    /// Its text.
     pub source: String,
     /// Never empty.
     pub errors: Vec<Diagnostic>,
@@ -72,6 +75,14 @@ impl FileErrors {
         start..end.max(start)
     }
 }
+
+impl fmt::Display for FileErrors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.render(false).trim_end())
+    }
+}
+
+impl std::error::Error for FileErrors {}
 
 /// The known name that `wrong` is probably a misspelling of.
 pub fn nearest<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {

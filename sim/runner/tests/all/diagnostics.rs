@@ -4,6 +4,8 @@
 
 use crate::fixture::registry;
 use runner::Scenario;
+use runner::scenario::{FileErrors, LoadError};
+use std::error::Error;
 
 const CASES: &str = include_str!("diagnostics.txt");
 const SEPARATOR: &str = "\n====\n";
@@ -19,6 +21,18 @@ fn every_error_names_the_place_and_the_remedy() {
         assert!(expected == actual, "expected:\n{expected}\nactual:\n{actual}");
     }
     assert!(CASES.split(SEPARATOR).count() >= 20, "the cases are there");
+}
+
+#[test]
+fn errors_of_loading_are_typed_and_print_as_the_command_line_does() {
+    let missing = Scenario::load("no/such.toml", &registry()).err().unwrap();
+    assert!(matches!(missing, LoadError::Unreadable(_)));
+    assert!(Box::<dyn Error>::from(missing).to_string().starts_with("cannot read scenario `no/such.toml`"));
+
+    let errors: FileErrors = Scenario::parse("a.toml", "title = 1\n", &registry()).err().unwrap();
+    let shown = errors.render(false);
+    assert!(shown.contains("a.toml:1:"), "{shown}");
+    assert_eq!(Box::<dyn Error>::from(LoadError::from(errors)).to_string(), shown.trim_end());
 }
 
 /// Runs one case and returns it in the format of the file.

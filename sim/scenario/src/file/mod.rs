@@ -18,10 +18,10 @@ pub mod reserved;
 mod value;
 pub mod write;
 
+pub use crate::diagnostic::{Diagnostic, FileErrors};
 pub use fork::Fork;
 pub use keys::{Limits, Swarm};
 
-use crate::diagnostic::{Diagnostic, FileErrors};
 use crate::registry::Registry;
 use crate::units::Bounds;
 use clap::ValueEnum;
@@ -227,11 +227,28 @@ pub enum LoadError {
     Wrong(Box<FileErrors>),
 }
 
+impl std::fmt::Display for LoadError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            LoadError::Unreadable(why) => f.write_str(why),
+            LoadError::Wrong(errors) => errors.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for LoadError {}
+
+impl From<FileErrors> for LoadError {
+    fn from(errors: FileErrors) -> LoadError {
+        LoadError::Wrong(Box::new(errors))
+    }
+}
+
 impl Scenario {
     /// Reads and checks a file, including whether its plan can be built.
     pub fn load(path: &str, registry: &Registry) -> Result<Scenario, LoadError> {
         match input::source(path) {
-            Ok(source) => Scenario::parse(path, &source, registry).map_err(|errors| LoadError::Wrong(Box::new(errors))),
+            Ok(source) => Ok(Scenario::parse(path, &source, registry)?),
             Err(error) => {
                 let place =
                     std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));
