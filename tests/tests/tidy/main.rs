@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_methods, reason = "tidy reads the source tree")]
 
 mod book;
+mod cycles;
 mod house;
 mod judges;
 mod layering;
