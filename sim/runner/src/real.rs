@@ -4,13 +4,17 @@
 //! oracles. The [`RealWorld`] starts the processes, injects faults, heals them and passes on the marks. It also
 //! connects to the queue through which machines share a sweep.
 
-use crate::{Console, Exit, Registry};
-use contract::time::Duration;
+use crate::console::Console;
+use contract::time::{Duration, nanos};
 use contract::{Observed, ProcessId};
 use kernel::{FaultCount, FaultKind};
 use scenario::draw::Drawn;
+use scenario::engine::End;
 use scenario::file::Scenario;
 use scenario::judge::Judge;
+use scenario::panics::Caught;
+use scenario::verdict::Verdict;
+use scenario::{Exit, Registry};
 use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -110,4 +114,28 @@ pub trait RealWorld {
 
     /// The work queue at this URL.
     fn queue(&self, url: &str) -> Result<Arc<dyn WorkQueue>, String>;
+}
+
+/// Builds the verdict of a real run, like that of a simulated one.
+pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report: &RealReport) -> Verdict {
+    if report.converged {
+        judge.finish();
+    }
+    let end = match (judge.violation(), report.panics.first()) {
+        (Some(_), _) => End::Violated,
+        (None, Some((process, words))) => End::Panicked(Caught {
+            message: format!("{process}: {words}"),
+            place: "a real process".to_owned(),
+            caller: None,
+        }),
+        (None, None) if report.converged => End::Converged,
+        (None, None) => End::NotConverged,
+    };
+    let measured = Verdict {
+        virtual_time: nanos(report.elapsed),
+        events: judge.coverage().values().sum(),
+        faults: report.faults.clone(),
+        ..Verdict::default()
+    };
+    measured.judged(scenario, seed, &end, judge)
 }

@@ -5,10 +5,16 @@
 //! Hidden items serve the crate `runner`, and may change in any release.
 
 #[doc(hidden)]
+pub mod bisect;
+#[doc(hidden)]
 pub mod checkout;
 #[doc(hidden)]
 pub mod compare;
 #[doc(hidden)]
 pub mod crash_points;
+#[doc(hidden)]
+pub mod detection;
+#[doc(hidden)]
+pub mod prove;
 pub mod shrink;
 pub mod sweep;

@@ -111,7 +111,7 @@ const LAYERS: [Layer; 27] = [
     },
     Layer {
         folder: "sim/runner",
-        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search", "trail"],
+        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search"],
         tests_may_know: &["triage"],
         real: false,
     },

@@ -2,11 +2,11 @@
 
 use super::{Outcome, Pace, Session};
 use crate::show;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use explain::determinism;
 use kernel::TraceLine;
 use scenario::run::Keep;
-use search::crash_points::{Background, Base, CrashPoint, Options, Subject, certify, replay};
+use search::crash_points::{Background, Base, CrashPoint, Options, Subject, certify, command, replay};
 
 mod report;
 
@@ -54,20 +54,6 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
         pace.tell(session.console, || format!("{done} of {of} {what}"));
     });
     Ok(report::certificate(session, &base, &certificate, pace.started.elapsed(), args))
-}
-
-/// The command that repeats these crashes, or the whole certificate if there are none.
-pub(super) fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
-    let Subject { scenario, seed, background, .. } = base.subject;
-    let mut command = format!("crash-points {} --seed {seed}", scenario.path);
-    if background != Background::usual(scenario) {
-        let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
-        command += &format!(" --faults {word}");
-    }
-    if !points.is_empty() {
-        command += &format!(" --at {}", CrashPoint::write_all(points, &base.drawn.plan));
-    }
-    command
 }
 
 /// Repeats the crashes of a token and shows the events around them.

@@ -2,18 +2,15 @@
 //! of them without faults.
 
 use super::{Outcome, Session};
-use crate::real::{Engine, RealJob, RealReport, RealWorld};
+use crate::real::{Engine, RealJob, RealReport, RealWorld, verdict};
 use crate::show;
 use clap::Args;
 use contract::ProcessId;
-use contract::time::nanos;
 use scenario::diagnostic::listed;
 use scenario::draw::{self, Drawn};
-use scenario::engine::End;
 use scenario::exit::Exit;
 use scenario::file::Scenario;
 use scenario::judge::Judge;
-use scenario::panics::Caught;
 use scenario::verdict::Verdict;
 use std::path::Path;
 
@@ -109,28 +106,4 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let drawn = draw::draw(&scenario, seed, 0, false).map_err(|error| session.refused(error))?;
     Ok(Ready { args, scenario, drawn, real })
-}
-
-/// Builds the verdict of a real run, like that of a simulated one.
-fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report: &RealReport) -> Verdict {
-    if report.converged {
-        judge.finish();
-    }
-    let end = match (judge.violation(), report.panics.first()) {
-        (Some(_), _) => End::Violated,
-        (None, Some((process, words))) => End::Panicked(Caught {
-            message: format!("{process}: {words}"),
-            place: "a real process".to_owned(),
-            caller: None,
-        }),
-        (None, None) if report.converged => End::Converged,
-        (None, None) => End::NotConverged,
-    };
-    let measured = Verdict {
-        virtual_time: nanos(report.elapsed),
-        events: judge.coverage().values().sum(),
-        faults: report.faults.clone(),
-        ..Verdict::default()
-    };
-    measured.judged(scenario, seed, &end, judge)
 }

@@ -1,5 +1,7 @@
 //! What clients see of a run, computed from its marks alone, so that it means the same in the simulator and for real.
 
+pub mod worlds;
+
 use contract::history::{COMPLETE, INVOKE};
 use contract::{Observed, Time};
 use explain::difference::rounded;
@@ -37,7 +39,7 @@ pub struct Measured {
 }
 
 /// The value that `percent` of the sorted values do not exceed.
-pub fn percentile(sorted: &[u64], percent: usize) -> u64 {
+fn percentile(sorted: &[u64], percent: usize) -> u64 {
     sorted.get((sorted.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or(0)
 }
 

@@ -20,3 +20,19 @@ pub use boundary::{Boundary, CrashKind, CrashPoint};
 pub use certify::{Certificate, Failure, Options, certify};
 pub use crash::replay;
 pub use tally::{Count, Group, STRIKES};
+
+use clap::ValueEnum;
+
+/// The command that repeats these crashes, or the whole certificate if there are none.
+pub fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
+    let Subject { scenario, seed, background, .. } = base.subject;
+    let mut command = format!("crash-points {} --seed {seed}", scenario.path);
+    if background != Background::usual(scenario) {
+        let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
+        command += &format!(" --faults {word}");
+    }
+    if !points.is_empty() {
+        command += &format!(" --at {}", CrashPoint::write_all(points, &base.drawn.plan));
+    }
+    command
+}

@@ -1,0 +1,176 @@
+//! From a scenario that fails to the commit that made it fail.
+//!
+//! A seed may take another course at another commit, so a commit counts as good only if more seeds pass. One that does
+//! not build, or fails in another way, says nothing: the search goes around it.
+
+use crate::checkout::{self, Built, Checkout, git};
+use scenario::Scenario;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// The search gives up after this many builds in a row that told it nothing.
+const UNCLEAR_MAX: usize = 10;
+
+/// A commit on the first-parent line.
+pub struct Commit {
+    pub hash: String,
+    pub subject: String,
+}
+
+/// What a search is doing.
+pub enum Progress<'a> {
+    /// It builds a commit, with this many suspects left.
+    Building { commit: &'a Commit, left: usize },
+    /// It has tried that commit.
+    Tried(&'a Found),
+}
+
+/// What the scenario does at a commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case", tag = "result", content = "why")]
+pub enum Found {
+    Passes,
+    Fails,
+    FailsOtherwise(String),
+    DoesNotBuild(String),
+    DoesNotRun(String),
+}
+
+/// What is known of the commits, by their age: 0 is the bad one.
+pub struct Search {
+    pub found: BTreeMap<usize, Found>,
+    pub builds: u32,
+    commits: usize,
+    /// Whether the oldest commit is said to be good. That is only checked if no younger one passes.
+    is_bounded: bool,
+}
+
+impl Search {
+    /// A search among this many commits, of which nothing is known yet.
+    pub fn new(commits: usize, is_bounded: bool) -> Search {
+        Search { found: BTreeMap::new(), builds: 0, commits, is_bounded }
+    }
+
+    /// Builds and tries commits until the first that fails is known, or cannot be told. Fails if git does.
+    pub fn run(
+        &mut self,
+        commits: &[Commit],
+        checkout: &Checkout,
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        tell: &mut dyn FnMut(Progress<'_>),
+    ) -> Result<(), String> {
+        let seeds: Vec<_> = scenario.seed.map(|seed| seed..seed + 1).into_iter().chain([seeds]).collect();
+        let (mut signature, mut unclear) = (scenario.expect.signature.clone(), 0);
+        while let Some(age) = self.next().filter(|_| unclear < UNCLEAR_MAX) {
+            let (commit, left) = (&commits[age], self.suspects());
+            tell(Progress::Building { commit, left: left.len() });
+            checkout.switch(&commit.hash)?;
+            let built = checkout.build();
+            let found = built
+                .as_ref()
+                .map_or_else(|why| Found::DoesNotBuild(why.clone()), |it| test(it, &seeds, &mut signature));
+            tell(Progress::Tried(&found));
+            // Neighbours that differ only in files that the build did not read need no build of their own.
+            let inputs = built.ok().map(|built| built.inputs());
+            let is_same = |other: &usize| {
+                let changed =
+                    git(&["diff", "--name-only", "--no-renames", "--no-relative", &commit.hash, &commits[*other].hash])
+                        .ok();
+                changed
+                    .zip(inputs.as_ref())
+                    .is_some_and(|(changed, inputs)| !changed.iter().any(|file| inputs.has(file)))
+            };
+            let same = (left.start..age).rev().take_while(is_same).chain((age + 1..left.end).take_while(is_same));
+            self.found.extend(same.chain([age]).map(|age| (age, found.clone())));
+            self.builds += 1;
+            unclear = if matches!(found, Found::Passes | Found::Fails) { 0 } else { unclear + 1 };
+        }
+        Ok(())
+    }
+
+    /// The commits that may be the first to fail: from the oldest that fails to just before the next that passes.
+    pub fn suspects(&self) -> Range<usize> {
+        let good = self.found.iter().find(|(_, found)| **found == Found::Passes).map_or(self.commits, |(age, _)| *age);
+        self.found.range(..good).rfind(|(_, found)| **found == Found::Fails).map_or(0, |(age, _)| *age)..good
+    }
+
+    fn next(&self) -> Option<usize> {
+        let Some(first) = self.found.get(&0) else { return Some(0) };
+        let Range { start, end } = self.suspects();
+        let mut known: Vec<usize> = self.found.range(start..end).map(|(age, _)| *age).collect();
+        let oldest = *known.last().filter(|_| *first == Found::Fails)?;
+        if end == self.commits && !self.is_bounded && oldest + 1 < end {
+            return Some((2 * oldest + 1).min(end - 1));
+        }
+        known.push(end);
+        // Broken commits come in a row, so the middle of the widest gap is the best guess.
+        let gap = known.windows(2).max_by_key(|gap| gap[1] - gap[0])?;
+        (gap[1] - gap[0] > 1).then(|| gap[0].midpoint(gap[1]))
+    }
+}
+
+impl Found {
+    pub fn words(&self) -> String {
+        match self {
+            Found::Passes => "passes".to_owned(),
+            Found::Fails => "fails".to_owned(),
+            Found::FailsOtherwise(why) => format!("fails otherwise ({why})"),
+            Found::DoesNotBuild(why) => format!("does not build ({why})"),
+            Found::DoesNotRun(why) => format!("cannot run the file ({why})"),
+        }
+    }
+}
+
+/// The commits from `bad` back to `good`, youngest first. A merge stands for its branch.
+pub fn commits(bad: &str, good: Option<&str>) -> Result<Vec<Commit>, String> {
+    let lines = git(&["log", "--first-parent", "--no-show-signature", "--format=%H %s", &checkout::commit(bad)?])?;
+    let pairs = lines.iter().filter_map(|line| line.split_once(' '));
+    let mut commits: Vec<_> =
+        pairs.map(|(hash, subject)| Commit { hash: hash.into(), subject: subject.into() }).collect();
+    if let Some(name) = good {
+        let good = checkout::commit(name)?;
+        let elsewhere = || format!("{name} is not in `git log --first-parent {bad}`; name a commit that is");
+        commits.truncate(commits.iter().position(|it| it.hash == good).ok_or_else(elsewhere)? + 1);
+    }
+    Ok(commits)
+}
+
+/// Looks for the failure. If the file does not name its signature, the first one found is meant.
+fn test(built: &Built, seeds: &[Range<u64>], signature: &mut Option<String>) -> Found {
+    let mut other = None;
+    for seeds in seeds {
+        match built.failures(seeds) {
+            Ok(failures) if failures.keys().any(|it| it == signature.get_or_insert_with(|| it.clone())) => {
+                return Found::Fails;
+            }
+            Ok(failures) => other = other.or(failures.into_keys().next()),
+            Err(why) => return Found::DoesNotRun(why),
+        }
+    }
+    other.map_or(Found::Passes, Found::FailsOtherwise)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn the_culprit_is_found_unless_broken_commits_hide_it(
+            culprit in 0..99_usize, from in 1..99_usize, length in 0..8_usize, is_bounded: bool,
+        ) {
+            let broken = from..from + length;
+            let mut search = Search::new(100, is_bounded);
+            while let Some(age) = search.next() {
+                let found = if age <= culprit { Found::Fails } else { Found::Passes };
+                let found = if broken.contains(&age) { Found::DoesNotBuild(String::new()) } else { found };
+                assert_eq!(search.found.insert(age, found), None, "nothing is built twice");
+            }
+            assert!(search.suspects().contains(&culprit));
+            assert!(search.suspects().skip(1).all(|age| broken.contains(&age)));
+            assert!(length > 0 || search.found.len() <= if is_bounded { 8 } else { 14 });
+        }
+    }
+}

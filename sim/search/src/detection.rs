@@ -1,0 +1,178 @@
+//! Measures how soon a planted defect is found, in several disjoint ranges of seeds.
+
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
+
+use crate::shrink;
+use crate::sweep::{Options, recipe::Recipe};
+use scenario::draw::{Draws, below};
+use scenario::file::Strategy;
+use scenario::verdict::{Verdict, seconds};
+use scenario::{DefectInfo, Exit, Registry, Scenario, parallel};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// A defect, and a scenario that plants it.
+pub type Case = (DefectInfo, Scenario);
+
+/// What is searched for, and how.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Search {
+    pub defect: String,
+    pub partner: Option<String>,
+    pub strategy: String,
+    pub scenario: String,
+    pub caught_by: String,
+    pub ranges: u64,
+    pub budget: u64,
+}
+
+/// How one planted defect was found. The runner's `outputs.txt` describes its keys, which are part of the stable interface.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Detection {
+    #[serde(flatten)]
+    pub search: Search,
+    pub missed: u64,
+    pub first_by: BTreeMap<String, u64>,
+    /// Runs in which the system panicked before any oracle found the defect. They say nothing about the oracle: the
+    /// search goes on after them.
+    pub asserted: u64,
+    pub seeds_median: Option<u64>,
+    pub seeds_p90: Option<u64>,
+    pub seeds_max: Option<u64>,
+    pub processor_median: Option<f64>,
+    pub processor_p90: Option<f64>,
+    pub chance_max: Option<f64>,
+    pub shrunk_events: Option<u64>,
+    pub shrunk_faults: Option<u64>,
+    pub shrunk_nodes: Option<u64>,
+    pub shrunk_minimal: Option<bool>,
+    pub shrink_seconds: Option<f64>,
+    pub time_median: Option<f64>,
+    pub time_max: Option<f64>,
+    pub replay: Option<String>,
+}
+
+/// The first failure of a range, and what it took to find it.
+struct Hit {
+    verdict: Verdict,
+    seeds: u64,
+    processor_time: Duration,
+}
+
+impl Search {
+    /// A search for the defect that `scenario` plants, in so many ranges of `budget` seeds.
+    pub fn new(scenario: &Scenario, strategy: Strategy, ranges: u64, budget: u64) -> Search {
+        Search {
+            defect: scenario.expect.defect.unwrap_or_default().to_owned(),
+            partner: scenario.expect.partner.map(str::to_owned),
+            strategy: strategy.name().to_owned(),
+            scenario: scenario.path.clone(),
+            caught_by: scenario.expect.caught_by.unwrap_or_default().to_owned(),
+            ranges,
+            budget,
+        }
+    }
+}
+
+impl Detection {
+    /// Whether the stated oracle caught it in every range. Of a pair, either defect may be caught first.
+    pub fn is_as_stated(&self) -> bool {
+        self.missed == 0
+            && (self.search.partner.is_some() || self.first_by.keys().all(|by| *by == self.search.caught_by))
+    }
+}
+
+/// Up to `count` random cases with a second defect of the same roles, which could hide the first.
+pub fn pairs(cases: &[Case], count: usize) -> Vec<Case> {
+    let mut pairs = Vec::new();
+    for (defect, scenario) in cases {
+        let has = |role: &str| scenario.groups.iter().any(|group| group.role.name == role);
+        let fits = |other: &Scenario| other.groups.iter().all(|group| has(group.role.name));
+        let partners = cases.iter().filter(|(partner, other)| partner.id != defect.id && fits(other));
+        pairs.extend(partners.map(|(partner, _)| (defect, scenario, partner.id)));
+    }
+    let (mut rng, count) = (Draws { seed: 0 }.stream("pairs"), count.min(pairs.len()));
+    let draw = |_| {
+        let (defect, scenario, partner) = pairs.swap_remove(below(&mut rng, pairs.len() as u64) as usize);
+        let mut both = scenario.clone();
+        both.expect.partner = Some(partner);
+        (*defect, both)
+    };
+    (0..count).map(draw).collect()
+}
+
+/// Searches on `jobs` threads. With `shrink`, also shrinks the first failure of uniform seeds for at most that long.
+pub fn detect(
+    search: Search,
+    scenario: &Scenario,
+    strategy: Strategy,
+    registry: &Registry,
+    shrink: Option<Duration>,
+    jobs: usize,
+) -> Result<Detection, String> {
+    let strategy = Some(strategy).filter(|it| *it != Strategy::Uniform);
+    let options = Options { strategy, recheck: 0, run_limit: Duration::ZERO, ..Options::default() };
+    let recipe = Recipe::new(scenario.clone(), registry, &options)?;
+    let mut searched = Vec::new();
+    let range = |range| first_failure(&recipe, range * search.budget, search.budget);
+    parallel::in_order(jobs, 0..search.ranges, range, |found| {
+        searched.push(found);
+        true
+    });
+    let (hits, asserted): (Vec<_>, Vec<u64>) = searched.into_iter().collect::<Result<_, _>>()?;
+    let hits: Vec<Hit> = hits.into_iter().flatten().collect();
+    let quantile = |percent: usize, value: fn(&Hit) -> u64| {
+        let mut values: Vec<u64> = hits.iter().map(value).collect();
+        values.sort_unstable();
+        values.get(values.len() * percent / 100).or(values.last()).copied()
+    };
+    let processor = |percent| quantile(percent, |hit| hit.processor_time.as_nanos() as u64).map(seconds::of);
+    let mut found = Detection {
+        missed: search.ranges - hits.len() as u64,
+        asserted: asserted.iter().sum(),
+        seeds_median: quantile(50, |hit| hit.seeds),
+        seeds_p90: quantile(90, |hit| hit.seeds),
+        seeds_max: quantile(100, |hit| hit.seeds),
+        processor_median: processor(50),
+        processor_p90: processor(90),
+        // The rule of three.
+        chance_max: hits.is_empty().then(|| (3.0 / (search.ranges * search.budget) as f64).min(1.0)),
+        time_median: quantile(50, |hit| hit.verdict.virtual_time).map(seconds::of),
+        time_max: quantile(100, |hit| hit.verdict.virtual_time).map(seconds::of),
+        // A token cannot name a partner.
+        replay: hits.first().filter(|_| search.partner.is_none()).map(|hit| hit.verdict.replay()),
+        search,
+        ..Detection::default()
+    };
+    for Hit { verdict, .. } in &hits {
+        *found.first_by.entry(verdict.oracle.clone().unwrap_or_else(|| verdict.exit.word().to_owned())).or_default() +=
+            1;
+    }
+    if let (Some(hit), Some(_), None) = (hits.first(), shrink, strategy) {
+        let (begun, options) = (Instant::now(), shrink::Options::new(shrink, jobs));
+        let shrunk =
+            shrink::shrink(scenario, registry, hit.verdict.seed, &options, &mut |_| {}).map_err(|it| it.why)?;
+        (found.shrunk_events, found.shrunk_faults) = (Some(shrunk.after.events), Some(shrunk.after.occurrences));
+        (found.shrunk_nodes, found.shrunk_minimal) = (Some(shrunk.after.nodes), Some(shrunk.minimal));
+        found.shrink_seconds = Some(begun.elapsed().as_secs_f64());
+    }
+    Ok(found)
+}
+
+/// Searches a range of seeds. Also returns how many runs panicked before the first failure.
+fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<(Option<Hit>, u64), String> {
+    let (begun, worked, mut asserted) = (Instant::now(), trail::processor_time(), 0);
+    for seeds in 1..=budget {
+        let verdict = recipe.run(start + seeds - 1)?;
+        if verdict.exit == Exit::Panicked {
+            asserted += 1;
+        } else if verdict.failed() {
+            // Where the system does not tell a thread's time, the clock stands in.
+            let processor_time = Some(trail::processor_time() - worked).filter(|it| !it.is_zero());
+            let processor_time = processor_time.unwrap_or_else(|| begun.elapsed());
+            return Ok((Some(Hit { verdict, seeds, processor_time }), asserted));
+        }
+    }
+    Ok((None, asserted))
+}

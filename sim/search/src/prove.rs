@@ -1,0 +1,231 @@
+//! Checks that a fix is one, and says how far the evidence goes.
+//!
+//! That one seed passes says little: almost any change moves a run's timing, and so does not meet the defect any more.
+
+use crate::checkout::{Checkout, git};
+use crate::crash_points::{self, Background, Base, Subject};
+use contract::Time;
+use contract::plan::PlanError;
+use scenario::explore::lessons;
+use scenario::file::{Fork, Strategy};
+use scenario::run::{self, Keep};
+use scenario::verdict::Verdict;
+use scenario::{Exit, Registry, Scenario, parallel, program};
+use serde::Serialize;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// A failure that is said to be fixed, and how thoroughly to check that.
+pub struct Claim<'a> {
+    pub registry: &'a Registry,
+    /// The scenario that failed.
+    pub scenario: Scenario,
+    /// The same with timing that varies, for fresh seeds.
+    pub loose: Scenario,
+    /// Today's result of the run that used to fail.
+    pub own: Verdict,
+    /// The hash of the commit before the fix, and what the user calls it.
+    pub before: String,
+    pub before_name: &'a str,
+    /// How many other schedules, fresh seeds and biased seeds to run, each.
+    pub runs: u64,
+    /// Changed oracles and scenarios that the user knows to be no weaker.
+    pub reviewed: &'a [String],
+    pub crashes: &'a crash_points::Options,
+    /// Arguments for `cargo build`.
+    pub cargo: &'a [String],
+}
+
+/// The checks that a claim has undergone so far.
+#[derive(Default)]
+pub struct Proof {
+    pub checks: Vec<Check>,
+    /// The gravest of their verdicts.
+    pub exit: Exit,
+    /// How many of the fresh seeds showed the failure before the fix.
+    failed_before: u64,
+}
+
+/// One part of the proof.
+#[derive(Serialize)]
+pub struct Check {
+    pub check: &'static str,
+    pub verdict: Exit,
+    pub says: String,
+}
+
+/// What a check is doing.
+pub enum Progress<'a> {
+    /// It has done some of its runs.
+    Running { what: &'a str, done: u64, of: u64 },
+    /// It builds the commit before the fix.
+    Building,
+}
+
+type Tell<'a> = &'a mut dyn FnMut(Progress<'_>);
+/// How a check ended, and why.
+type Checked = Result<(Exit, String), String>;
+
+impl Proof {
+    /// Runs the next check, cheapest first; `None` once all are done or one has found a failure.
+    pub fn advance(&mut self, claim: &Claim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
+        let (check, (verdict, says)) = match self.checks.len() {
+            _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
+            0 => ("replay", claim.replay()),
+            1 => ("judges", claim.judges()?),
+            2 => ("schedules", claim.schedules(tell)?),
+            3 => ("seeds", claim.seeds(tell, Strategy::Uniform, "fresh seeds")?),
+            4 => ("biased", claim.seeds(tell, Strategy::Biased, "seeds of the strategy `biased`")?),
+            5 => ("crashes", claim.crashes(tell)?),
+            6 => ("before", claim.before(tell, &mut self.failed_before)?),
+            _ => return Ok(None),
+        };
+        self.exit = self.exit.or_graver(verdict);
+        self.checks.push(Check { check, verdict, says });
+        Ok(self.checks.last())
+    }
+
+    /// The conclusion.
+    pub fn sentence(&self, claim: &Claim<'_>) -> String {
+        let open: Vec<&str> = self.checks.iter().filter(|it| it.verdict == self.exit).map(|it| it.check).collect();
+        let (failed, runs) = (self.failed_before, claim.runs);
+        match self.exit {
+            // The rule of three.
+            Exit::Passed => format!(
+                "Fixed: {failed} of {runs} fresh seeds failed before and none does now, so with 95 % confidence \
+                 fewer than 1 in {} runs of this scenario still fail.",
+                runs / 3
+            ),
+            Exit::Vacuous => format!("Not proven: no run fails, but see `{}`.", open.join("`, `")),
+            _ => format!("Not fixed: see `{}`.", open.join("`, `")),
+        }
+    }
+}
+
+fn failure(verdict: &Verdict, replay: &str) -> (Exit, String) {
+    (verdict.exit, format!("{}; replay: {replay}", verdict.signature.as_deref().unwrap_or_default()))
+}
+
+impl Claim<'_> {
+    fn replay(&self) -> (Exit, String) {
+        match &self.own {
+            own if own.failed() => failure(own, &own.replay()),
+            own => (Exit::Passed, format!("seed {} passes", own.seed)),
+        }
+    }
+
+    /// Whether a change makes an oracle weaker cannot be computed, so every change needs a person's word.
+    fn judges(&self) -> Checked {
+        let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", "--diff-filter=MD", &self.before])?;
+        let mut doubtful = Vec::new();
+        for file in changed.iter().filter(|file| !self.reviewed.contains(file)) {
+            let signs: &[&str] = match file.rsplit('.').next() {
+                Some("rs") => &["Judge for ", "Oracle for ", "OracleKind", "Registry"],
+                Some("toml") => &["[expect]", "[[fault]]", "[[workload]]"],
+                _ => &[],
+            };
+            let text = if signs.is_empty() { Vec::new() } else { git(&["show", &format!("{}:{file}", self.before)])? };
+            let is_named_so = ["judge", "oracle", "reach.txt"].iter().any(|word| file.contains(word));
+            if is_named_so && !file.ends_with(".md") || text.iter().any(|line| signs.iter().any(|it| line.contains(it)))
+            {
+                doubtful.push(format!("--reviewed {file}"));
+            }
+        }
+        Ok(match (doubtful.is_empty(), self.reviewed.is_empty()) {
+            (true, true) => (Exit::Passed, "no oracle or scenario has changed".to_owned()),
+            (true, false) => (Exit::Passed, format!("unchanged, apart from {}", self.reviewed.join(", "))),
+            _ => (
+                Exit::Vacuous,
+                format!("oracles or scenarios have changed; if none is weaker, add {}", doubtful.join(" ")),
+            ),
+        })
+    }
+
+    /// The run itself, with new timing from moments all over its storm.
+    fn schedules(&self, tell: Tell<'_>) -> Checked {
+        let storm = self.own.virtual_time.min(contract::time::nanos(self.scenario.limits.safety));
+        self.all(tell, "other schedules of that run", |nth| {
+            let fork = Fork { at: Time(storm / self.runs * nth), seed: nth };
+            let mut scenario = self.scenario.clone();
+            scenario.forks.retain(|earlier| earlier.at < fork.at);
+            scenario.forks.push(fork);
+            (Cow::Owned(scenario), self.own.seed)
+        })
+    }
+
+    fn seeds(&self, tell: Tell<'_>, strategy: Strategy, what: &str) -> Checked {
+        let lessons = lessons::learn(&self.loose, self.registry).map_err(|PlanError(why)| why)?;
+        self.all(tell, what, |nth| {
+            let seed = self.own.seed + 1 + nth;
+            (strategy.plan(&self.loose, seed, &lessons), seed)
+        })
+    }
+
+    /// Runs what `plan` makes of each number, until one fails.
+    fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Scenario>, u64) + Sync) -> Checked {
+        let (registry, runs) = (self.registry, self.runs);
+        let one = |nth| {
+            let (scenario, seed) = plan(nth);
+            (nth, run::run(&scenario, registry, seed, Keep::LITTLE).map(|finished| finished.verdict))
+        };
+        let (mut end, mut struck, mut distinct) = (None, false, BTreeSet::new());
+        parallel::in_order(parallel::threads(self.crashes.jobs), 0..runs, one, |(nth, verdict)| {
+            tell(Progress::Running { what, done: nth, of: runs });
+            match verdict {
+                Ok(it) if it.failed() => end = Some(Ok(failure(&it, &it.replay()))),
+                Ok(it) => {
+                    struck |= it.faults.iter().any(|(_, count)| count.fired > 0);
+                    distinct.insert(it.fingerprint);
+                }
+                Err(PlanError(why)) => end = Some(Err(why)),
+            }
+            end.is_none()
+        });
+        end.unwrap_or(Ok(match struck || self.scenario.faults.is_empty() {
+            true => (Exit::Passed, format!("{runs} {what} pass ({} distinct)", distinct.len())),
+            false => (Exit::Vacuous, format!("{runs} {what} pass, but no fault fires any more")),
+        }))
+    }
+
+    fn crashes(&self, tell: Tell<'_>) -> Checked {
+        let (scenario, registry, seed) = (&self.scenario, self.registry, self.own.seed);
+        let subject = Subject { scenario, registry, seed, background: Background::Drawn };
+        let base = Base::new(subject, Keep::LITTLE).map_err(|PlanError(why)| why)?;
+        let replay = |points: &[_]| program::command(&crash_points::command(points, &base));
+        if base.verdict.failed() {
+            return Ok(failure(&base.verdict, &replay(&[])));
+        }
+        let certificate = crash_points::certify(&base, self.crashes, &mut |what, done, of| {
+            tell(Progress::Running { what, done, of });
+        });
+        let (first, second) = (certificate.struck, certificate.second.0);
+        Ok(match certificate.failure {
+            Some(it) => {
+                failure(&it.verdict, &replay(&it.struck.into_iter().map(|(_, point)| point).collect::<Vec<_>>()))
+            }
+            None if certificate.cut_short => (Exit::Vacuous, format!("time was up after {first} crash points")),
+            None => {
+                (Exit::Passed, format!("it recovers at all {first} crash points, and from {second} second crashes"))
+            }
+        })
+    }
+
+    fn before(&self, tell: Tell<'_>, failed: &mut u64) -> Checked {
+        let (name, seed, runs) = (self.before_name, self.own.seed, self.runs);
+        tell(Progress::Building);
+        let checkout = Checkout::open(&self.loose, self.cargo)?;
+        checkout.switch(&self.before)?;
+        let built = checkout.build().map_err(|why| format!("{name} does not build: {why}"))?;
+        let signature = self.scenario.expect.signature.as_deref().unwrap_or_default();
+        *failed = built.failures(&(seed + 1..seed + 1 + runs))?.get(signature).copied().unwrap_or(0);
+        Ok(match *failed {
+            0 => (
+                Exit::Vacuous,
+                format!("no fresh seed fails this way at {name} either; check --before, or raise --runs"),
+            ),
+            // If nothing had changed, each failure would be as likely after as before: five in a row have 1 in 32.
+            few @ 1..5 => (Exit::Vacuous, format!("only {few} of the fresh seeds fail at {name}; raise --runs")),
+            many => (Exit::Passed, format!("{many} of the {runs} fresh seeds fail at {name}")),
+        })
+    }
+}
