@@ -7,10 +7,8 @@
 use crate::nearest::quiet;
 use scenario::draw::Drawn;
 use scenario::engine::{End, Engine, Phase};
-use scenario::file::Scenario;
 use scenario::liveness::Check;
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Registry, Scenario, run};
 
 /// How many events are kept after a stall has set in, to show what repeats.
 const TAIL: u64 = 500;

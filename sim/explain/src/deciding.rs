@@ -13,11 +13,8 @@ use contract::Time;
 use kernel::What;
 use scenario::draw::Drawn;
 use scenario::engine::{End, Engine, Phase};
-use scenario::file::Scenario;
 use scenario::liveness::Check;
-use scenario::parallel;
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Registry, Scenario, parallel, run};
 use std::mem::{Discriminant, discriminant};
 
 /// Events that all forks together should handle. After a tenth of them, only the deciding event is narrowed down.

@@ -7,13 +7,11 @@ use crate::{difference, record};
 use contract::Time;
 use contract::plan::PlanError;
 use kernel::{TraceLine, World};
-use scenario::draw;
 use scenario::engine::{Engine, Phase};
-use scenario::file::Scenario;
 use scenario::places::Symbols;
-use scenario::registry::Registry;
 use scenario::run::{self, Keep};
 use scenario::verdict::hex;
+use scenario::{Registry, Scenario, draw};
 
 /// Describes the first difference between two runs of one seed, one sentence per line; `None` if there is none.
 pub fn difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Option<Vec<String>>, PlanError> {

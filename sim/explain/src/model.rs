@@ -3,7 +3,7 @@
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
 use kernel::{FaultKind, What};
-use scenario::exit::Exit;
+use scenario::Exit;
 use scenario::file::action::Action;
 use scenario::verdict::Verdict;
 

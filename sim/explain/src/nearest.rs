@@ -6,9 +6,8 @@ use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
 use scenario::draw::{self, Drawn};
-use scenario::file::Scenario;
-use scenario::registry::Registry;
 use scenario::run::{self, Keep};
+use scenario::{Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -7,10 +7,7 @@ use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
 use scenario::draw::Drawn;
-use scenario::file::Scenario;
-use scenario::legible;
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Registry, Scenario, legible, run};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.

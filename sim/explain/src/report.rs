@@ -13,10 +13,7 @@ use crate::spots::{self, Search, Spot};
 use crate::twin::Twin;
 use contract::Time;
 use scenario::draw::Drawn;
-use scenario::exit::Exit;
-use scenario::file::Scenario;
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Exit, Registry, Scenario, run};
 
 /// An explained run.
 pub struct Report {

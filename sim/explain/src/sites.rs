@@ -12,11 +12,8 @@ use contract::ProcessId;
 use kernel::What;
 use scenario::draw::Drawn;
 use scenario::engine::Engine;
-use scenario::file::Scenario;
-use scenario::legible;
 use scenario::places::{Place, Symbols};
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Registry, Scenario, legible, run};
 use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.

@@ -5,9 +5,7 @@ use crate::course::Course;
 use crate::model::{Deed, Run};
 use kernel::{FaultKind, What, World};
 use scenario::draw::Drawn;
-use scenario::file::Scenario;
-use scenario::registry::Registry;
-use scenario::run;
+use scenario::{Registry, Scenario, run};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 

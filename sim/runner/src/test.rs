@@ -22,15 +22,11 @@
 
 use contract::time::Duration;
 use explain::{Twin, twin};
-use scenario::draw;
-use scenario::exit::Exit;
 use scenario::file::{LoadError, Scenario};
-use scenario::program;
-use scenario::registry::Registry;
 use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
-use scenario::units;
 use scenario::verdict::Verdict;
+use scenario::{Exit, Registry, draw, program, units};
 use search::shrink;
 use search::sweep::findings::{self, Finding};
 use search::sweep::tally::Tally;

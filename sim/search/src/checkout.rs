@@ -5,7 +5,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
-use scenario::file::Scenario;
+use scenario::Scenario;
 use scenario::file::write::{Comments, write};
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -19,13 +19,9 @@ pub use timeline::{Moment, Target, Timeline};
 
 use command::{count, target};
 use contract::plan::PlanError;
-use scenario::draw;
 use scenario::engine::Phase;
-use scenario::exit::Exit;
-use scenario::file::Scenario;
-use scenario::registry::Registry;
-use scenario::run;
 use scenario::verdict::Verdict;
+use scenario::{Exit, Registry, Scenario, draw, run};
 
 /// Maximum number of events that can be listed. To see earlier ones, go back.
 const LISTED: usize = 512;

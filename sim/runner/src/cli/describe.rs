@@ -7,11 +7,9 @@ use contract::knobs::{Knob, Unit};
 use contract::plan::{Role, RoleKind};
 use kernel::FaultKind;
 use oracles::OracleKind;
-use scenario::exit::Exit;
 use scenario::file::action::Action;
 use scenario::file::knob;
-use scenario::registry::{DefectInfo, Registry};
-use scenario::schema;
+use scenario::{DefectInfo, Exit, Registry, schema};
 use serde_json::{Value, json};
 
 /// Validates scenario files.

@@ -3,8 +3,7 @@
 use super::Session;
 use clap::ArgMatches;
 use explain::twin;
-use scenario::exit::Exit;
-use scenario::file::Scenario;
+use scenario::{Exit, Scenario};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 

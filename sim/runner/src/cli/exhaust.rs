@@ -4,8 +4,8 @@ use super::{Outcome, Pace, Session};
 use crate::console::{Console, Tone};
 use clap::Args;
 use kernel::Profile;
+use scenario::Exit;
 use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
-use scenario::exit::Exit;
 use serde_json::{Value, json};
 use std::sync::Arc;
 

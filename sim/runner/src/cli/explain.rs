@@ -7,9 +7,8 @@ use crate::console::Tone;
 use crate::show;
 use clap::Args;
 use explain::{Report, Twin, page, perfetto, story, summary, twin};
-use scenario::draw;
-use scenario::exit::Exit;
 use scenario::run::Keep;
+use scenario::{Exit, draw};
 use std::path::{Path, PathBuf};
 
 /// The page's default file.

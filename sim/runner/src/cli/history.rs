@@ -4,9 +4,8 @@ use super::{ChosenRun, Outcome, Session};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
-use scenario::draw;
-use scenario::exit::Exit;
 use scenario::run::{self, Finished, Keep};
+use scenario::{Exit, draw};
 use std::path::PathBuf;
 
 #[derive(Args)]

@@ -2,7 +2,7 @@
 
 use super::Pace;
 use crate::console::Console;
-use scenario::file::Scenario;
+use scenario::Scenario;
 use scenario::verdict::Verdict;
 use search::sweep::Watcher;
 use std::io::{self, Write};

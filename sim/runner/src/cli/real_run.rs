@@ -8,10 +8,8 @@ use clap::Args;
 use contract::ProcessId;
 use scenario::diagnostic::listed;
 use scenario::draw::{self, Drawn};
-use scenario::exit::Exit;
-use scenario::file::Scenario;
-use scenario::judge::Judge;
 use scenario::verdict::Verdict;
+use scenario::{Exit, Judge, Scenario};
 use std::path::Path;
 
 /// What to run.

@@ -4,7 +4,7 @@
 
 use super::Session;
 use explain::recording::Recording;
-use scenario::exit::Exit;
+use scenario::Exit;
 use scenario::explore::again;
 use scenario::file::write::Comments;
 use scenario::file::{Scenario, Strategy};

@@ -5,12 +5,10 @@ use crate::show;
 use clap::Args;
 use contract::Time;
 use explain::determinism;
-use scenario::draw;
 use scenario::engine::Phase;
-use scenario::exit::Exit;
-use scenario::file::Scenario;
 use scenario::run::{self, Finished, Keep};
 use scenario::verdict::Verdict;
+use scenario::{Exit, Scenario, draw};
 use std::path::PathBuf;
 
 /// Slices of virtual time between two lines of progress.

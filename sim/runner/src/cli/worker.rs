@@ -3,9 +3,7 @@
 use super::{Outcome, Pace, Session};
 use clap::Args;
 use contract::time::Duration;
-use scenario::exit::Exit;
-use scenario::parallel;
-use scenario::units;
+use scenario::{Exit, parallel, units};
 use search::sweep::journal;
 use search::sweep::queue::serve::{News, Trouble, Worker};
 

@@ -7,11 +7,9 @@ use contract::plan::PlanError;
 use kernel::FaultKind;
 use scenario::draw::{self, Drawn};
 use scenario::engine::{Engine, Phase};
-use scenario::exit::Exit;
-use scenario::file::Scenario;
-use scenario::registry::Registry;
 use scenario::run::{self, Finished, Keep};
 use scenario::verdict::Verdict;
+use scenario::{Exit, Registry, Scenario};
 use serde::Serialize;
 
 /// Which of the scenario's faults stay enabled.

@@ -13,9 +13,8 @@ use super::tally::Tally;
 use clap::Args;
 use contract::time::Duration;
 use scenario::engine::Engine;
-use scenario::parallel;
-use scenario::units;
 use scenario::verdict::Verdict;
+use scenario::{parallel, units};
 use std::time::Instant;
 
 /// How thorough the certificate is.

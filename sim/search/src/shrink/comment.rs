@@ -4,7 +4,7 @@ use super::Shrunk;
 use super::failure::PATIENCE;
 use contract::time::nanos;
 use kernel::Decision;
-use scenario::file::Scenario;
+use scenario::Scenario;
 use scenario::file::write::Comments;
 use scenario::run::Finished;
 

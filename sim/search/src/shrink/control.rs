@@ -5,10 +5,8 @@
 //! out, but the faults can. Where no run without faults passes, there is no evidence and the work stays.
 
 use contract::time::Duration;
-use scenario::draw;
 use scenario::engine::{End, Engine};
-use scenario::file::Scenario;
-use scenario::registry::Registry;
+use scenario::{Registry, Scenario, draw};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 

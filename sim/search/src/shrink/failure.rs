@@ -7,11 +7,9 @@ use super::trial::{Failing, Strike};
 use contract::NodeId;
 use scenario::draw::{self, Drawn};
 use scenario::engine::{End, Phase};
-use scenario::exit::Exit;
-use scenario::file::Scenario;
-use scenario::registry::Registry;
 use scenario::run::{self, Finished, Keep};
 use scenario::verdict::Verdict;
+use scenario::{Exit, Registry, Scenario};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.

@@ -1,7 +1,7 @@
 //! Measures the size of a failing run.
 
+use scenario::Scenario;
 use scenario::draw::Drawn;
-use scenario::file::Scenario;
 use scenario::file::parse_fault::meets_messages;
 use scenario::run::Finished;
 use scenario::verdict::seconds;

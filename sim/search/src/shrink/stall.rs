@@ -5,10 +5,9 @@
 
 use contract::plan::RoleKind;
 use contract::{NodeId, ProcessId};
-use scenario::file::Scenario;
 use scenario::panics::{self, without_numbers};
 use scenario::run::Finished;
-use scenario::stalls;
+use scenario::{Scenario, stalls};
 use std::collections::BTreeSet;
 
 /// The waits of a run that did not converge.

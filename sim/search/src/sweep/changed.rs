@@ -7,7 +7,7 @@
 #![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
 
 use super::reach::{self, Reach};
-use scenario::file::Scenario;
+use scenario::Scenario;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fs;

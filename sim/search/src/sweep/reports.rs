@@ -4,7 +4,7 @@ use crate::sweep::tally::{Counts, Exploration, Tally};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{FaultCount, FaultKind};
-use scenario::exit::Exit;
+use scenario::Exit;
 use scenario::verdict::seconds;
 use serde_json::{Value, json};
 use std::fmt::Write;

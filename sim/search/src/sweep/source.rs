@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a sweep may be limited by the machine's time")]
 
 use crate::sweep::{Options, changed};
-use scenario::file::Scenario;
+use scenario::Scenario;
 use std::ops::Range;
 use std::time::Instant;
 

@@ -6,7 +6,7 @@ use crate::sweep::{Options, Recipe};
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
-use scenario::exit::Exit;
+use scenario::Exit;
 use scenario::explore::Lessons;
 use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;

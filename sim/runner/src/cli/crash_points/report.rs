@@ -7,7 +7,7 @@ use crate::show;
 use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
-use scenario::exit::Exit;
+use scenario::Exit;
 use scenario::verdict::Verdict;
 use search::crash_points::{
     Background, Base, Boundary, Certificate, Count, CrashKind, CrashPoint, Failure, Group, STRIKES, replay,

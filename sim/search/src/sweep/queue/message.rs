@@ -1,7 +1,7 @@
 //! The messages in the queue: a range of seeds, and its result with its runs, both as JSON objects.
 
 use contract::time::Duration;
-use scenario::file::Scenario;
+use scenario::Scenario;
 use scenario::verdict::{Verdict, hex};
 use serde::{Deserialize, Serialize};
 
