@@ -14,11 +14,6 @@ import time
 from pathlib import Path
 
 SIZES = ("events", "occurrences", "nodes")
-# Where a defect acts whose switch is read in another function.
-HANDED_ON = {
-    "P28": ("actors/rls/src/log/recovery.rs", "if trusts_one"),
-    "P48": ("actors/territory/src/host/mod.rs", "self.decides_anew()"),
-}
 
 
 def call(program, root, *arguments):
@@ -52,9 +47,6 @@ def planted():
             for number, line in enumerate(text.splitlines(), 1):
                 for name in re.findall(r"^(?!\s*//).*?has\(Defect::(\w+)\)", line):
                     found.setdefault(ids.get(name, name), set()).add((str(file), number))
-    for defect, (file, code) in HANDED_ON.items():
-        numbered = enumerate(Path(file).read_text().splitlines(), 1)
-        found[defect].add((file, next(number for number, line in numbered if code in line)))
     return found
 
 

@@ -61,7 +61,8 @@ impl Service for Resource {
         let Write { lock, token, traced } = question;
         let taken = match token {
             Some(token) => self.admits(&lock, token, ctx)?,
-            None => self.config.planted.has(Defect::P32),
+            None if self.config.planted.has(Defect::UnfencedHolder) => true,
+            None => false,
         };
         if taken {
             // Each lock protects a resource of its own.

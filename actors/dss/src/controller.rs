@@ -195,10 +195,13 @@ impl Controller {
                 let (_, since) = *self.seen.entry(id).or_insert(known.copied().unwrap_or((found.modified, now)));
                 let age = now.since(since);
                 let is_due = match found.record.state {
-                    State::Uploading | State::Verifying => age >= self.config.stale && !planted.has(Defect::P16),
-                    State::Superseded => retired_at(found, records).is_some_and(|retired| {
-                        planted.has(Defect::P17) || (retired < first_reader && age >= self.config.grace)
-                    }),
+                    State::Uploading | State::Verifying if planted.has(Defect::KeepsAbandonedUploads) => false,
+                    State::Uploading | State::Verifying => age >= self.config.stale,
+                    State::Superseded if planted.has(Defect::CollectsUnderReaders) => {
+                        retired_at(found, records).is_some()
+                    }
+                    State::Superseded => retired_at(found, records)
+                        .is_some_and(|retired| retired < first_reader && age >= self.config.grace),
                     State::Committed => false,
                 };
                 due.extend(is_due.then(|| found.clone()));

@@ -85,7 +85,7 @@ impl<Q: Question> Message for Commit<Q> {
 /// An answer that waits for its commit.
 type Withheld<Q> = (Addr<Answered<Q>>, Answered<Q>);
 
-component::defects! { P76 = "a named actor trusts its lease and commits without the fence" }
+component::defects! { P76 UnfencedCommit = "a named actor trusts its lease and commits without the fence" }
 
 component::roles! {
     system "team": "a node for named teams, each a supervised tree of actors" core contract::plan::Core::AtLeast(1), {

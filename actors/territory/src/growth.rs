@@ -164,9 +164,10 @@ impl Growing {
                         count => assert!(count == Some(1), "what is held is counted"),
                     }
                 }
-                if !planted.has(Defect::P46) {
-                    self.settle(growth, version, window);
+                if planted.has(Defect::ReservesAfterCancel) {
+                    return;
                 }
+                self.settle(growth, version, window);
             }
         }
     }

@@ -1,23 +1,44 @@
 //! Planted defects, one switch each, to prove that the simulator finds them.
 
+use crate::manager::view::{Record, Write};
+use crate::state::State;
+use consensus::rcs::schema::{Found, Invalid, Migration, keys, migration, replace};
+
 component::defects! {
-    P21 = "the snapshot after a recovery has the log entry from before the decay, but its weights from after it",
-    P22 = "a host that recovers lets the weights decay by itself, without a log entry",
-    P23 = "a repeated entry about an outage lets the weights decay again",
-    P24 = "the log is replayed from the second entry after the snapshot on",
-    P25 = "a host serves its territory before it has replayed the log",
-    P36 = "a manager takes itself for the elected one without asking",
-    P37 = "the route changes without a look at what is there",
-    P38 = "the source frees its log without asking what the destination still needs",
-    P39 = "a migration that fails takes back what the source has accepted meanwhile",
-    P40 = "a migration that fails after the change of the route begins again from the source's old copy",
-    P41 = "what the log has is published once: nobody sends it again after an error",
-    P42 = "the log may forget what the stream has not confirmed yet",
-    P43 = "several batches are on their way to the stream at once, and the last one that arrives says how far it is",
-    P44 = "a vertex that a proxy has fetched replaces what the stream has told meanwhile",
-    P45 = "a growth that has taken too long ends, and the synapse stays",
-    P46 = "a reservation that arrives after its cancellation holds a synapse",
-    P47 = "a host takes over every policy that it hears, older ones too",
-    P48 = "a host that reads the log decides by the newest policy, and not by the one in the log",
-    P49 = "what a shadow tries is taken back, but not its id among the changes that are remembered",
+    P21 BackdatedSnapshot = "the snapshot after a recovery has the log entry from before the decay, but its weights from after it",
+    P22 UnloggedDecay = "a host that recovers lets the weights decay by itself, without a log entry",
+    P23 DecaysTwice = "a repeated entry about an outage lets the weights decay again",
+    P24 ReplaySkipsEntry = "the log is replayed from the second entry after the snapshot on",
+    P25 ServesBeforeReplay = "a host serves its territory before it has replayed the log",
+    P36 AssumesElection = "a manager takes itself for the elected one without asking",
+    P37 BlindRouteFlip = "the route changes without a look at what is there",
+    P38 FreesLogEarly = "the source frees its log without asking what the destination still needs",
+    P39 RollbackLosesWrites = "a migration that fails takes back what the source has accepted meanwhile",
+    P40 RestartsFromOldCopy = "a migration that fails after the change of the route begins again from the source's old copy",
+    P41 PublishesOnce = "what the log has is published once: nobody sends it again after an error",
+    P42 ReleasesUnpublished = "the log may forget what the stream has not confirmed yet",
+    P43 OverlappingBatches = "several batches are on their way to the stream at once, and the last one that arrives says how far it is",
+    P44 FetchIgnoresNews = "a vertex that a proxy has fetched replaces what the stream has told meanwhile",
+    P45 TimeoutKeepsSynapse = "a growth that has taken too long ends, and the synapse stays",
+    P46 ReservesAfterCancel = "a reservation that arrives after its cancellation holds a synapse",
+    P47 AdoptsOlderPolicy = "a host takes over every policy that it hears, older ones too",
+    P48 ReplaysWithNewestPolicy = "a host that reads the log decides by the newest policy, and not by the one in the log",
+    P49 ShadowLeaksId = "what a shadow tries is taken back, but not its id among the changes that are remembered",
+}
+
+/// Takes a step that the states of a migration do not allow.
+pub(crate) fn force(subgraph: u32, found: &Found<Migration>, state: migration::State) -> Result<Write, Invalid> {
+    let record = Migration { state, ..found.record.clone() };
+    let transaction = replace(keys::migration(&subgraph.to_string())?, found, &record);
+    Ok((Record::Migration(subgraph, record), transaction))
+}
+
+/// Remembers the id of a write that was taken back, in place of the oldest one.
+pub(crate) fn leak_id(state: &mut State, subgraph: u32, id: u64) {
+    if let Some(found) = state.subgraphs.get_mut(&subgraph)
+        && !found.head.recent.contains(&id)
+        && found.head.recent.pop_front().is_some()
+    {
+        found.head.recent.push_back(id);
+    }
 }

@@ -66,7 +66,7 @@ impl Policies {
         }
     }
 
-    /// Puts a policy into force whatever its number. Only P47 does that.
+    /// Puts a policy into force whatever its number. Only the planted defect `AdoptsOlderPolicy` does that.
     pub fn replace(&mut self, epoch: u64, rules: Rules) {
         self.0.retain(|other, _| *other < epoch);
         self.0.insert(epoch, rules);

@@ -18,7 +18,7 @@
 //! The file is one [sealed] line: `{"version":3,"data":...,"crc":"89abcdef"}`.
 
 use crate::lock::{self, Locker};
-use crate::planted::Defect;
+use crate::planted::{self, Defect};
 use crate::{Error, Step, Turn, sealed};
 use contract::mark;
 use serde::Deserialize;
@@ -118,7 +118,10 @@ fn under<T>(turn: &mut Turn<'_>, locker: &Locker, name: &str, work: impl FnOnce(
 fn insist(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
     let states = &locker.paths.states;
     lock::persist(turn, &locker.limits, |turn| {
-        if turn.planted.has(Defect::P62) { turn.sync_names(states) } else { turn.keep_names(states) }
+        if turn.planted.has(Defect::TrustsRepeatedSync) {
+            return turn.sync_names(states);
+        }
+        turn.keep_names(states)
     })
 }
 
@@ -165,8 +168,11 @@ fn replace(turn: &mut Turn<'_>, path: &str, draft: &str, data: &Value) -> Step<(
         let version = current(turn, path)?.map_or(0, |loaded| loaded.version) + 1;
         let data = data.to_string();
         let line = sealed::seal(&format!("{{\"version\":{version},\"data\":{data}"));
-        let safe = !turn.planted.has(Defect::P13);
-        turn.create(draft, &line, safe)?;
+        if turn.planted.has(Defect::RenameBeforeSync) {
+            planted::create_unsynced(turn, draft, &line)?;
+        } else {
+            turn.create(draft, &line, true)?;
+        }
         Step::Ok((version, sum(&data)))
     })?;
     let boot = turn.identity()?.boot;
@@ -179,12 +185,12 @@ fn replace(turn: &mut Turn<'_>, path: &str, draft: &str, data: &Value) -> Step<(
 
 /// Makes the file's new name durable.
 fn name_safe(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
-    if turn.planted.has(Defect::P14) {
+    if turn.planted.has(Defect::NoDirectorySync) {
         return Ok(Durability::Full);
     }
     match turn.sync_names(&locker.paths.states).tried()? {
         Ok(durability) => Ok(durability),
-        Err(_) if turn.planted.has(Defect::P15) => Ok(Durability::Full),
+        Err(_) if turn.planted.has(Defect::IgnoresSyncError) => Ok(Durability::Full),
         Err(_) => insist(turn, locker),
     }
 }

@@ -1,6 +1,7 @@
 //! The operations of a program, each from its first call to its outcome.
 
 mod ledger;
+mod planted;
 
 use crate::atomic::{self, Durability, Saved};
 use crate::lock::{self, Locker};

@@ -4,10 +4,11 @@ use super::durable::Durable;
 use super::effect::{Effect, Io, Tuning};
 use super::leading::Leadership;
 use super::log::Log;
+use super::planted::OldAnswers;
 use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
 use crate::planted::Planted;
 use contract::{Blob, Duration, Time, mark};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// One member's Raft state machine: plain data, driven by calls.
 #[derive(Clone, Debug)]
@@ -30,8 +31,8 @@ pub struct Raft {
     /// When to stand for election if no leader is heard before.
     pub(super) election_at: Time,
     pub(super) following: Following,
-    /// Used only by defect P68: the highest round that each other member has ever answered.
-    pub(super) answered: BTreeMap<MemberId, u64>,
+    /// Only for a planted defect.
+    pub(super) old_answers: OldAnswers,
 }
 
 /// A member's role in its term.
@@ -114,7 +115,7 @@ impl Raft {
             heard: io.now,
             election_at: Time::MAX,
             following: Following::default(),
-            answered: BTreeMap::new(),
+            old_answers: OldAnswers::default(),
         };
         if !core.log.snapshot.pages.is_empty() {
             io.effects.push(Effect::Install(core.log.snapshot.clone()));

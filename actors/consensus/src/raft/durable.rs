@@ -140,8 +140,10 @@ impl Raft {
     /// Sends a message as soon as this member's term and vote are durable.
     pub(super) fn say(&mut self, to: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
         assert!(to != self.me, "a member sends itself nothing");
-        let is_early_vote = self.planted.has(Defect::P67) && matches!(body, Body::VoteReply { .. });
-        if self.hard_is_durable() || is_early_vote {
+        if self.planted.has(Defect::VoteBeforeSync) && matches!(body, Body::VoteReply { .. }) {
+            return io.effects.push(Effect::Send { to, term, body });
+        }
+        if self.hard_is_durable() {
             io.effects.push(Effect::Send { to, term, body });
         } else {
             let durable = &mut self.durable;

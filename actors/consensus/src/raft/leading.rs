@@ -2,6 +2,7 @@
 
 use super::core::{NotTaken, Raft, Role};
 use super::effect::Io;
+use super::planted;
 use super::reads::PendingRead;
 use super::types::{Appended, Body, Entry, MemberId, Payload, Position, Snapshot};
 use crate::planted::Defect;
@@ -400,7 +401,10 @@ impl Raft {
         let mut copies: Vec<u64> = configuration.voters.iter().map(have).collect();
         copies.sort_unstable_by(|a, b| b.cmp(a));
         let Some(&index) = copies.get(configuration.majority() - 1) else { return };
-        let of_this_term = index >= leadership.start || self.planted.has(Defect::P31);
+        if self.planted.has(Defect::CommitsEarlierTerm) {
+            return planted::commit_any_term(self, index, io);
+        }
+        let of_this_term = index >= leadership.start;
         if index > self.commit && of_this_term {
             self.commit_to(index, io);
             self.replicate_all(io);

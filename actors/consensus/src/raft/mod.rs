@@ -20,6 +20,7 @@ mod following;
 mod leading;
 mod log;
 mod membership;
+mod planted;
 mod reads;
 mod tail;
 mod types;

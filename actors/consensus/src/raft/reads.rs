@@ -2,6 +2,7 @@
 
 use super::core::{Raft, Role};
 use super::effect::{Effect, Io};
+use super::planted;
 use super::types::{Body, MemberId};
 use crate::planted::Defect;
 use contract::time::nanos;
@@ -23,9 +24,8 @@ impl Raft {
     /// after a restart: a late answer to another read must not be taken for this one's. Ends with [`Effect::ReadAt`],
     /// [`Effect::ReadLost`] or [`Raft::forget_read`].
     pub fn read(&mut self, context: u64, io: &mut Io<'_>) {
-        if self.planted.has(Defect::P34) {
-            io.effects.push(Effect::ReadAt { context, index: 0 });
-            return;
+        if self.planted.has(Defect::UnconfirmedReads) {
+            return planted::read_at_once(context, io);
         }
         match (&self.role, self.leader) {
             (Role::Leader(_), _) => self.queue_read(context, None, io),
@@ -89,8 +89,10 @@ impl Raft {
         while let Some(read) = leadership.reads.front().copied() {
             let Some(round) = read.round else { break };
             let heard = |member: &&MemberId| {
-                let now = leadership.progress.get(member).map_or(0, |progress| progress.round);
-                **member == me || now.max(self.answered.get(member).copied().unwrap_or(0)) >= round
+                if self.planted.has(Defect::OldAnswersConfirmReads) && self.old_answers.confirm(**member, round) {
+                    return true;
+                }
+                **member == me || leadership.progress.get(member).map_or(0, |progress| progress.round) >= round
             };
             if configuration.voters.iter().filter(heard).count() < configuration.majority() {
                 break;
@@ -130,11 +132,8 @@ impl Raft {
     /// Drops the reads that wait for confirmation, because leadership is lost.
     pub(super) fn lose_reads(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        if self.planted.has(Defect::P68) {
-            for (member, progress) in &leadership.progress {
-                let answered = self.answered.entry(*member).or_default();
-                *answered = progress.round.max(*answered);
-            }
+        if self.planted.has(Defect::OldAnswersConfirmReads) {
+            self.old_answers.keep(leadership);
         }
         for read in leadership.reads.drain(..).filter(|read| read.asker.is_none()) {
             io.effects.push(Effect::ReadLost { context: read.context });

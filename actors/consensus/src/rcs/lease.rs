@@ -12,7 +12,7 @@
 //! A holder can still be paused between checking the clock and acting. So every write to the protected resource carries
 //! the [`Lease::token`], and the resource refuses a token lower than one it has seen (Kleppmann, 2016).
 
-use crate::planted::{Defect, Planted};
+use crate::planted::{Defect, Planted, WallClockEnd};
 use contract::time::nanos;
 use contract::{Duration, Time, Wall};
 
@@ -28,8 +28,8 @@ pub struct Lease {
     token: u64,
     /// When the last answered request was sent.
     sent: Time,
-    /// The end by the wall clock, used only by defect P32.
-    ends: Wall,
+    /// Only for a planted defect.
+    wall_end: WallClockEnd,
 }
 
 impl Lease {
@@ -37,14 +37,14 @@ impl Lease {
     /// `drift_ppm` bounds by how much two clocks differ in rate, in millionths.
     pub fn granted(number: u64, ttl_ms: u64, sent: Time, wall: Wall, drift_ppm: u64, planted: Planted) -> Self {
         let ttl = Duration::from_millis(ttl_ms);
-        Lease { number, ttl, drift_ppm, planted, token: 0, sent, ends: later(wall, ttl) }
+        Lease { number, ttl, drift_ppm, planted, token: 0, sent, wall_end: WallClockEnd::after(wall, ttl) }
     }
 
     /// Notes the answer to a renewal that was first sent at `sent`.
     pub fn renewed(&mut self, sent: Time, wall: Wall) {
         // Answers may arrive out of order: a renewal that was sent earlier proves less.
         self.sent = self.sent.max(sent);
-        self.ends = self.ends.max(later(wall, self.ttl));
+        self.wall_end = self.wall_end.max(WallClockEnd::after(wall, self.ttl));
     }
 
     /// Sets the fencing token: the revision that created the lock.
@@ -54,12 +54,18 @@ impl Lease {
 
     /// The fencing token that every write to the protected resource must carry.
     pub fn token(&self) -> Option<u64> {
-        (self.token > 0 && !self.planted.has(Defect::P32)).then_some(self.token)
+        if self.planted.has(Defect::UnfencedHolder) {
+            return None;
+        }
+        (self.token > 0).then_some(self.token)
     }
 
     /// Whether the lease certainly runs, by the holder's clocks. Check right before acting, not after a wait.
     pub fn is_held(&self, now: Time, wall: Wall) -> bool {
-        if self.planted.has(Defect::P32) { wall < self.ends } else { now < self.until() }
+        if self.planted.has(Defect::UnfencedHolder) {
+            return self.wall_end.is_after(wall);
+        }
+        now < self.until()
     }
 
     /// Until when the lease can be trusted: its time to live from when the request was sent, less the drift.
@@ -74,10 +80,6 @@ impl Lease {
     pub fn renew_at(&self) -> Time {
         self.sent + self.ttl / 3
     }
-}
-
-fn later(wall: Wall, span: Duration) -> Wall {
-    Wall(wall.0.saturating_add(i64::try_from(nanos(span)).unwrap_or(i64::MAX)))
 }
 
 #[cfg(test)]
@@ -109,7 +111,7 @@ mod tests {
 
     #[test]
     fn p32_believes_the_wall_clock_and_writes_without_a_token() {
-        let planted = lease(100_000, &[Defect::P32]);
+        let planted = lease(100_000, &[Defect::UnfencedHolder]);
         let compiled = cfg!(feature = "planted");
         assert_eq!(planted.is_held(Time(9 * S), Wall(S as i64 - 1)), compiled, "long after its end, by a slow date");
         assert_eq!(planted.token().is_none(), compiled);

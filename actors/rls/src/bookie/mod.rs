@@ -78,11 +78,13 @@ impl Service for Bookie {
             }
             BookieRequest::Hello { start, .. } => self.on_hello(call, start, ctx),
             BookieRequest::Add { ledger, disk, first, records, confirmed, copy } => {
-                let fenced = self.store.is_sealed(ledger) && !copy && !self.config.planted.has(Defect::P27);
+                let fenced = self.store.is_sealed(ledger) && !copy;
                 if first.max(confirmed) > LSN_MAX {
                     ctx.mark(mark!("rls.invalid"));
                 } else if disk != self.store.disk() {
                     call.answer(BookieReply::Stranger, ctx);
+                } else if self.config.planted.has(Defect::AcceptsAfterSeal) && self.store.is_needed(ledger) {
+                    self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;
                 } else if fenced || !self.store.is_needed(ledger) {
                     ctx.mark(mark!("rls.add_fenced"));
                     call.answer(BookieReply::Fenced, ctx);
@@ -91,7 +93,13 @@ impl Service for Bookie {
                 }
                 Ok(())
             }
-            BookieRequest::Seal { ledger, disk, epoch, from } => self.on_seal(call, (ledger, from), disk, epoch, ctx),
+            BookieRequest::Seal { ledger, disk, epoch, from } => {
+                if self.config.planted.has(Defect::SealsBeforeFlush) {
+                    return self.seal(call, (ledger, from), disk, epoch, ctx);
+                }
+                self.flush(ctx)?;
+                self.seal(call, (ledger, from), disk, epoch, ctx)
+            }
             BookieRequest::Fetch { ledger, from, until } => {
                 let bytes = self.config.page_bytes.min(record_bytes_max(ctx.message_bytes_max()));
                 let records = self.store.read(Stretch { ledger, from, until }, bytes, &mut ctx.disk())?;
@@ -205,7 +213,8 @@ impl Bookie {
     }
 
     /// Seals the ledgers of former owners for good, also those that are not in the list yet, and tells what it has.
-    fn on_seal(
+    /// Accepted records must have been written first.
+    fn seal(
         &mut self,
         call: Call<BookieRequest>,
         (ledger, from): (LedgerId, u64),
@@ -213,9 +222,6 @@ impl Bookie {
         epoch: u64,
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
-        if !self.config.planted.has(Defect::P30) {
-            self.flush(ctx)?;
-        }
         // A ledger on a disk that is gone accepts nothing anyway.
         let sure = disk == self.store.disk();
         let last = LedgerId { epoch: epoch.saturating_sub(1), roll: u64::MAX, ..ledger }.max(ledger);

@@ -22,7 +22,10 @@ impl TerritoryLog {
         let is_own = |open: &&mut Open| open.record.producer == batch.producer;
         let (open, known) = (writer.open.iter_mut().rev().find(is_own), self.producers.last(batch.producer));
         let last = open.map(|open| open.record.number).or(known.map(|last| last.number)).unwrap_or_default();
-        if last >= batch.first && !self.config.planted.has(Defect::P29) {
+        if self.config.planted.has(Defect::AppendsRetryAgain) {
+            return self.accept(call, last, batch, ctx);
+        }
+        if last >= batch.first {
             ctx.mark(mark!("rls.sent_again"));
             let waits = writer.open.iter_mut().rev().filter(is_own).find(|open| open.record.number <= end);
             return match (waits, known) {
@@ -31,6 +34,12 @@ impl TerritoryLog {
                 (None, None) => unreachable!("a number is known from a record"),
             };
         }
+        self.accept(call, last, batch, ctx);
+    }
+
+    /// Sends a batch to the bookies if it follows `last`, its producer's last number, and there is room.
+    fn accept(&mut self, call: Call<Request>, last: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {
+        let Phase::Writing(writer) = &mut self.phase else { unreachable!("only an open log accepts records") };
         // Only new records are refused: `record_bytes` may have been lowered since the others were appended.
         let most = self.config.record_bytes.min(record_bytes_max(ctx.message_bytes_max()));
         if batch.payloads.iter().any(|payload| payload.len() > most) {

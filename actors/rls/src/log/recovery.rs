@@ -37,16 +37,20 @@ impl Recovered {
         Recovered { end: 1, tail: Vec::new(), producers: Producers::default() }
     }
 
-    /// Reads the answers of the bookies that have sealed the ledger; `None` if there are too few. `trusts_one` is a
-    /// planted defect.
-    pub fn from(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>, trusts_one: bool) -> Option<Self> {
+    /// Reads the answers of the bookies that have sealed the ledger; `None` if there are too few.
+    pub fn from(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>) -> Option<Self> {
         let last = ledger.last();
         assert!(last.ensemble.len() >= ledger.quorum, "a quorum of the ensemble can hold a record");
-        let enough = if trusts_one { 1 } else { last.ensemble.len() + 1 - ledger.quorum };
-        if answers.values().filter(|sealed| !sealed.more && (sealed.sure || trusts_one)).count() < enough {
+        let enough = last.ensemble.len() + 1 - ledger.quorum;
+        if answers.values().filter(|sealed| !sealed.more && sealed.sure).count() < enough {
             return None;
         }
-        let end = answers.values().map(|sealed| sealed.confirmed).fold(last.first, u64::max);
+        Some(Recovered::gather(ledger, answers))
+    }
+
+    /// Puts the answers together, however few they are.
+    pub(super) fn gather(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>) -> Self {
+        let end = answers.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
         let mut producers = Producers::default();
         for sealed in answers.values() {
             producers.merge(&sealed.producers);
@@ -63,7 +67,7 @@ impl Recovered {
         while let Some((_, record)) = find(end + tail.len() as u64) {
             tail.push(record.clone());
         }
-        Some(Recovered { end, tail, producers })
+        Recovered { end, tail, producers }
     }
 }
 
@@ -89,7 +93,7 @@ mod tests {
             Sealed { confirmed, tail, producers: Producers::default(), sure, more: false }
         };
         let answers = (0..).zip(answers).filter_map(|(slot, answer)| Some((member(slot), sealed(answer?)))).collect();
-        let found = Recovered::from(&ledger, &answers, false)?;
+        let found = Recovered::from(&ledger, &answers)?;
         let last = found.producers.last(7).map(|last| last.lsn);
         Some((found.end, found.tail.iter().map(|record| record.number).collect(), last))
     }

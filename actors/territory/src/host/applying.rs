@@ -1,14 +1,13 @@
 //! Applies the log's entries, and replies to the clients that wait for them.
 
 use super::moving::Pull;
-use super::{Host, Phase, Seat};
+use super::{Host, Seat, planted};
 use crate::entry::Entry;
 use crate::event::{Change, Event};
 use crate::fact::Fact;
 use crate::growth::Step;
 use crate::message::Reply;
 use crate::planted::Defect;
-use crate::policy::Rules;
 use crate::state::Made;
 use component::Ctx;
 
@@ -58,9 +57,8 @@ impl Seat {
 
     /// Applies a change, and tells whoever waits for it what came of it.
     fn change(&mut self, lsn: u64, subgraph: u32, mut change: Change, ctx: &mut Ctx<'_, Host>) {
-        if let (Some((_, Step::Reserve { most, .. })), true) = (&mut change.step, self.decides_anew()) {
-            let newest = self.duty.policies.iter().rev().find_map(|(_, text)| Rules::read(text).ok());
-            *most = newest.map_or(*most, |rules| rules.synapses);
+        if self.config.planted.has(Defect::ReplaysWithNewestPolicy) {
+            planted::decide_anew(self, &mut change);
         }
         let (id, step) = (change.id, change.step);
         let before = self.state.subgraphs.get(&subgraph).map(|it| it.head.version);
@@ -88,11 +86,6 @@ impl Seat {
             Made::TooLate(version) => call.answer(Reply::TooLate(version), ctx),
             Made::Elsewhere => call.answer(Reply::Elsewhere, ctx),
         }
-    }
-
-    /// Whether defect P48 decides an old reservation by the newest policy.
-    fn decides_anew(&self) -> bool {
-        self.config.planted.has(Defect::P48) && matches!(self.phase, Phase::Replaying(_))
     }
 
     pub(super) fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {

@@ -70,11 +70,11 @@ impl Seat {
                 continue;
             }
             self.talks.insert(id, Talk { question: None, since: ctx.now() });
-            if self.config.planted.has(Defect::P45) && growth.ended == Some(Err(Reason::Timeout)) {
+            if self.config.planted.has(Defect::TimeoutKeepsSynapse) && growth.ended == Some(Err(Reason::Timeout)) {
                 self.write_step(subgraph, id, Step::End, ctx);
-            } else {
-                self.talk(id, &growth, None, ctx);
+                continue;
             }
+            self.talk(id, &growth, None, ctx);
         }
     }
 

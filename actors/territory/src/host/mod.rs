@@ -11,11 +11,12 @@ mod applying;
 mod auditing;
 mod growing;
 mod moving;
+mod planted;
 mod reading;
 mod storing;
 
 use crate::entry::Entry;
-use crate::event::{Event, Outage};
+use crate::event::Event;
 use crate::fact::Fact;
 use crate::hubs::message::Barrier;
 use crate::limits::Limits;
@@ -293,8 +294,8 @@ impl Host {
 
     fn obey(&mut self, Order { token, number, duty }: Order, ctx: &mut Ctx<'_, Self>) {
         if (token, number) < self.heard {
-            if let (Some(seat), Some(duty), true) = (&mut self.seat, &duty, self.config.planted.has(Defect::P47)) {
-                seat.rule(&duty.policies, ctx);
+            if self.config.planted.has(Defect::AdoptsOlderPolicy) {
+                planted::heed_old_order(self, duty.as_ref(), ctx);
             }
             return ctx.mark(mark!("territory.old_order"));
         }
@@ -414,10 +415,12 @@ impl Seat {
 
     /// Takes over the newest policy that it can read.
     fn rule(&mut self, policies: &[(u64, String)], ctx: &mut Ctx<'_, Host>) {
-        let planted = self.config.planted.has(Defect::P47);
         let readable = policies.iter().rev().find_map(|(epoch, text)| Some((*epoch, Rules::read(text).ok()?)));
+        if self.config.planted.has(Defect::AdoptsOlderPolicy) {
+            return planted::adopt_any(self, readable, ctx);
+        }
         let known = self.ruled.max(self.state.policies.epoch());
-        if let Some((epoch, rules)) = readable.filter(|(epoch, _)| *epoch > known || planted && *epoch != self.ruled) {
+        if let Some((epoch, rules)) = readable.filter(|(epoch, _)| *epoch > known) {
             self.ruled = epoch;
             self.append(&Event::Ruled(epoch, rules), ctx);
         }
@@ -480,20 +483,24 @@ impl Seat {
                     let Duty { territory, epoch, .. } = self.duty;
                     ctx.state(Fact::Opened { territory, epoch, next });
                     self.steps.push(ctx.now());
-                    if self.config.planted.has(Defect::P25) {
+                    if self.config.planted.has(Defect::ServesBeforeReplay) {
                         self.rise(ctx);
                     }
                     self.phase = Phase::Loading(None);
                     self.load(ctx);
                 }
-                client::Event::Record { lsn, .. } if self.skips(lsn) => self.state.lsn = lsn,
+                client::Event::Record { lsn, .. }
+                    if self.config.planted.has(Defect::ReplaySkipsEntry) && planted::is_first_replayed(self, lsn) =>
+                {
+                    self.state.lsn = lsn;
+                }
                 client::Event::Record { lsn, payload } => self.apply(lsn, Entry::decode(lsn, &payload)?, ctx),
                 client::Event::Ready => {
                     if let Phase::Replaying(mut loading) = std::mem::replace(&mut self.phase, Phase::Complete) {
                         loading.release(&mut self.access, ctx);
                     }
-                    if self.config.planted.has(Defect::P22) {
-                        self.state.decay(&Outage { epoch: 0, lost_ms: 0, back_ms: 5_000 });
+                    if self.config.planted.has(Defect::UnloggedDecay) {
+                        planted::decay_unlogged(self);
                     }
                     self.rise(ctx);
                     self.obey(ctx);
@@ -521,11 +528,6 @@ impl Seat {
         };
         call.ok_or_else(|| too_long(entry.len()))?.answer(Reply::TooLong, ctx);
         Ok(())
-    }
-
-    /// Whether defect P24 leaves this entry out.
-    fn skips(&self, lsn: u64) -> bool {
-        self.config.planted.has(Defect::P24) && matches!(self.phase, Phase::Replaying(_)) && lsn == self.covered[1] + 1
     }
 
     /// From here on it serves clients.

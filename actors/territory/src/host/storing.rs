@@ -1,6 +1,6 @@
 //! Snapshots: the one that a host starts from, and those that it takes.
 
-use super::{Host, Phase, Seat};
+use super::{Host, Phase, Seat, planted};
 use crate::limits::Limits;
 use crate::loading::{Loaded, Loading};
 use crate::planted::Defect;
@@ -117,9 +117,9 @@ impl Seat {
     pub(super) fn release(&mut self, fallback: u64, ctx: &mut Ctx<'_, Host>) {
         let mine = self.duty.moves.iter().filter(|it| it.from == self.duty.territory);
         let copies = self.copies.values().map(|copy| copy.lsn);
-        let others = mine.map(|it| it.acknowledged).chain(copies).min();
-        let others = others.filter(|_| !self.config.planted.has(Defect::P38)).unwrap_or(u64::MAX);
-        let needed = others.min(self.covered[0]).min(fallback);
+        let others = mine.map(|it| it.acknowledged).chain(copies).min().unwrap_or(u64::MAX);
+        let own = self.covered[0].min(fallback);
+        let needed = if self.config.planted.has(Defect::FreesLogEarly) { own } else { own.min(others) };
         ctx.mark(mark!("territory.log_released", territory = name(self.duty.territory), lsn = needed));
         let egress = if self.config.published { &[][..] } else { &[Holder::Egress] };
         let holders = [&[Holder::Snapshot, Holder::Proxies], egress].concat();
@@ -148,8 +148,8 @@ impl Seat {
         }
         self.saved = self.state.lsn;
         let mut state = self.state.clone();
-        if is_first && self.config.planted.has(Defect::P21) {
-            (state.lsn, state.outage) = self.began;
+        if self.config.planted.has(Defect::BackdatedSnapshot) && is_first {
+            planted::backdate(self, &mut state);
         }
         let part_pieces = self.config.part_pieces.min(state.pieces_within(Limits::of(ctx).payload_bytes()));
         let locations = state.locations().collect();

@@ -8,6 +8,8 @@
 //! The stream itself says how far it is: its last record names the entry. If the egress is lost, the next one reads the newest
 //! snapshot and goes on after that entry. If the snapshot is newer, the readers are told which versions they have missed.
 
+mod planted;
+
 use crate::decay::Rounding;
 use crate::entry::Entry;
 use crate::event::Event;
@@ -209,31 +211,34 @@ impl Egress {
     /// Sends the next batch, if none is on its way: if two were, and the first one was lost with this egress, the next one
     /// would go on after the second.
     fn publish(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let planted = self.config.planted;
-        let is_blind = planted.has(Defect::P41) || planted.has(Defect::P43);
-        while !self.queue.is_empty() && (self.sending.is_empty() || planted.has(Defect::P43) && self.sending.len() < 4)
-        {
-            let (mut records, mut bytes, mut last) = (Vec::new(), 0, 0);
-            let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|(_, record)| record.len()));
-            while records.len() < fitting
-                && bytes < BATCH_BYTES
-                && let Some((lsn, record)) = self.queue.pop_front()
-            {
-                (bytes, last) = (bytes + record.len(), lsn);
-                records.push(record);
-            }
-            let retry = match planted.has(Defect::P41) {
-                true => once(self.config.retry.first),
-                false => Retry { deadline: None, ..self.config.retry },
-            };
-            self.next += records.len() as u64;
-            let first = Some(self.next - records.len() as u64).filter(|_| !is_blind);
-            let question = Publish { partition: self.config.territory, first, records };
-            self.sending.insert(ctx.ask(self.config.stream, question, retry), last);
-            if planted.has(Defect::P42) {
-                self.release(last, ctx);
-            }
+        if self.config.planted.has(Defect::PublishesOnce) || self.config.planted.has(Defect::OverlappingBatches) {
+            return planted::publish_unnumbered(self, ctx);
         }
+        if self.queue.is_empty() || !self.sending.is_empty() {
+            return;
+        }
+        let (batch, last) = self.take_batch(ctx);
+        let retry = Retry { deadline: None, ..self.config.retry };
+        self.sending.insert(ctx.ask(self.config.stream, batch, retry), last);
+        if self.config.planted.has(Defect::ReleasesUnpublished) {
+            self.release(last, ctx);
+        }
+    }
+
+    /// Takes the next batch from the queue, with the entry of its last record.
+    fn take_batch(&mut self, ctx: &mut Ctx<'_, Self>) -> (Publish, u64) {
+        let (mut records, mut bytes, mut last) = (Vec::new(), 0, 0);
+        let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|(_, record)| record.len()));
+        while records.len() < fitting
+            && bytes < BATCH_BYTES
+            && let Some((lsn, record)) = self.queue.pop_front()
+        {
+            (bytes, last) = (bytes + record.len(), lsn);
+            records.push(record);
+        }
+        let first = Some(self.next);
+        self.next += records.len() as u64;
+        (Publish { partition: self.config.territory, first, records }, last)
     }
 
     fn on_published(

@@ -254,12 +254,18 @@ impl Manager {
 
     fn on_ended(&mut self, Ended { ticket, outcome, .. }: Ended, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let answer = if let Outcome::Answered(answer) = outcome { Some(answer) } else { None };
-        let is_lost = matches!(answer, Some(message::Answer::Refused(message::Refusal::NoLease)));
-        if is_lost && !self.config.planted.has(Defect::P36) {
+        if self.config.planted.has(Defect::AssumesElection) {
+            return self.on_answer(ticket, answer, ctx);
+        }
+        if matches!(answer, Some(message::Answer::Refused(message::Refusal::NoLease))) {
             (self.lease, self.phase) = (0, Phase::Standing(0));
             ctx.set_timer_about(Timer::Next, self.config.tell_every);
             return Ok(());
         }
+        self.on_answer(ticket, answer, ctx)
+    }
+
+    fn on_answer(&mut self, ticket: u64, answer: Option<message::Answer>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (&mut self.phase, answer) {
             (Phase::Standing(open), answer) if *open == ticket => match answer {
                 Some(message::Answer::Done { done: Done::Granted { lease, .. }, .. }) => {
@@ -416,11 +422,13 @@ impl Manager {
             self.governors.remove(&id).into_iter().for_each(|call| call.answer(Some(epoch), ctx));
         }
         let next = self.view.next(&self.now(ctx)).map_err(|why| Halt::new(why.to_string()))?;
-        let Some((record, mut transaction)) = next else { return Ok(()) };
-        if !self.config.planted.has(Defect::P36) {
-            transaction = sound(Guard::new(ELECTION, token)).over(transaction);
-        }
-        if self.config.planted.has(Defect::P37) && matches!(record, Record::Flip(..)) {
+        let Some((record, transaction)) = next else { return Ok(()) };
+        let mut transaction = if self.config.planted.has(Defect::AssumesElection) {
+            transaction
+        } else {
+            sound(Guard::new(ELECTION, token)).over(transaction)
+        };
+        if self.config.planted.has(Defect::BlindRouteFlip) && matches!(record, Record::Flip(..)) {
             transaction.compare.clear();
         }
         let ticket = self.service.write(Operation::Transact(transaction), 0, ctx);

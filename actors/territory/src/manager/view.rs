@@ -6,12 +6,12 @@
 
 use crate::host::name;
 use crate::message::{Duty, Move, Report, Stage};
-use crate::planted::{Defect, Planted};
+use crate::planted::{self, Defect, Planted};
 use component::date;
 use consensus::rcs::message::{self, Row, Transaction};
 use consensus::rcs::schema;
 use consensus::rcs::schema::migration::{self, State, Step};
-use consensus::rcs::schema::{Found, Invalid, Migration, Policy, Post, Route, keys, policy, post, replace, route};
+use consensus::rcs::schema::{Found, Invalid, Migration, Policy, Post, Route, keys, policy, post, route};
 use contract::{Duration, Time, Wall};
 use dss::records::Listing;
 use std::collections::BTreeMap;
@@ -331,16 +331,20 @@ impl View {
             | (State::Pending, _, Some(Stage::Follows(snapshot_lsn))) => Step::Stream { snapshot_lsn },
             (State::SnapshotStreaming, _, Some(Stage::Follows(_))) => {
                 let Some(route) = self.routes.get(&subgraph) else { return Ok(None) };
-                if now.planted.has(Defect::P40) && number(&route.record.primary_territory_id) == Some(to) {
-                    return self.force(subgraph, found, State::RouteFlipped).map(Some);
+                if now.planted.has(Defect::RestartsFromOldCopy)
+                    && number(&route.record.primary_territory_id) == Some(to)
+                {
+                    return planted::force(subgraph, found, State::RouteFlipped).map(Some);
                 }
                 let transaction = migration::flip(found, route, &date())?;
                 let [migration, route] = [0, 1].map(|step| transaction.then.get(step).cloned());
                 let record = Record::Flip(subgraph, read(migration)?, read(route)?);
                 return Ok(Some((record, transaction)));
             }
-            (State::RouteFlipped | State::CatchupStreaming, ..) if !are_up && now.planted.has(Defect::P40) => {
-                return self.force(subgraph, found, State::Failed).map(Some);
+            (State::RouteFlipped | State::CatchupStreaming, ..)
+                if now.planted.has(Defect::RestartsFromOldCopy) && !are_up =>
+            {
+                return planted::force(subgraph, found, State::Failed).map(Some);
             }
             (State::RouteFlipped, Some(Stage::Left), _) => Step::CatchUp,
             (State::CatchupStreaming, _, Some(Stage::Joined)) => Step::Synced,
@@ -355,13 +359,6 @@ impl View {
         };
         let transaction = migration::advance(found, step, &date())?;
         Ok(Some((Record::Migration(subgraph, written(&transaction)?), transaction)))
-    }
-
-    /// Takes a step that the states do not allow. Only P40 does that.
-    fn force(&self, subgraph: u32, found: &Found<Migration>, state: State) -> Result<Write, Invalid> {
-        let record = Migration { state, ..found.record.clone() };
-        let transaction = replace(keys::migration(&subgraph.to_string())?, found, &record);
-        Ok((Record::Migration(subgraph, record), transaction))
     }
 
     /// Notes that a record was written in that revision.

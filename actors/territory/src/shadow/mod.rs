@@ -17,7 +17,7 @@ use crate::event::{Change, Event};
 use crate::fact::Fact;
 use crate::follower::{self, Follower};
 use crate::loading::Loaded;
-use crate::planted::{Defect, Planted};
+use crate::planted::{self, Defect, Planted};
 use crate::state::Subgraph;
 use component::{Answer, Ask, Ctx, Service, To, once};
 use contract::calls::Retry;
@@ -309,8 +309,8 @@ impl Shadow {
     fn end(&mut self, trial: Trial, ctx: &mut Ctx<'_, Self>) {
         let Trial { began, subgraph, mut fork, change, kind } = trial;
         fork.change(&change, self.config.planted);
-        if self.config.planted.has(Defect::P49) {
-            self.leak(subgraph, change.id);
+        if self.config.planted.has(Defect::ShadowLeaksId) {
+            planted::leak_id(&mut self.follower.state, subgraph, change.id);
         }
         let (took, most) = (ctx.now().since(began), self.config.writes);
         match kind {
@@ -319,16 +319,6 @@ impl Shadow {
             Kind::Crowd => self.figures.crowd.1.add(took, most),
         }
         self.tell_state(subgraph, ctx);
-    }
-
-    /// The planted defect P49: a write is taken back, but its id is still remembered, in place of the oldest one.
-    fn leak(&mut self, subgraph: u32, id: u64) {
-        if let Some(found) = self.follower.state.subgraphs.get_mut(&subgraph)
-            && !found.head.recent.contains(&id)
-            && found.head.recent.pop_front().is_some()
-        {
-            found.head.recent.push_back(id);
-        }
     }
 
     fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {

@@ -1,7 +1,7 @@
 //! Appending: one write, one sync, then the watermark; and what a writer does when a step fails.
 
 use super::watermark::{self, Watermark};
-use super::{NewEvent, Tail, batch, catch_up, forget};
+use super::{NewEvent, Tail, batch, catch_up, forget, planted};
 use crate::lock::Held;
 use crate::paths::Paths;
 use crate::planted::Defect;
@@ -34,11 +34,11 @@ pub fn append<E: Borrow<NewEvent>>(
     known: Option<Tail>,
     events: &[E],
 ) -> Step<Appended> {
-    let known_last = known.as_ref().map(|known| known.last);
-    let mut tail = catch_up(turn, paths, known)?;
-    if turn.planted.has(Defect::P10) {
-        tail.last = known_last.unwrap_or(tail.last);
-    }
+    let tail = if turn.planted.has(Defect::NumberBeforeLock) {
+        planted::catch_up_with_old_number(turn, paths, known)?
+    } else {
+        catch_up(turn, paths, known)?
+    };
     let appended = settle(turn, &tail, events).tried()?;
     match &appended {
         Ok(Appended { first, sums, .. }) => {
@@ -59,10 +59,11 @@ fn settle<E: Borrow<NewEvent>>(turn: &mut Turn<'_>, tail: &Tail, events: &[E]) -
         Ok(Arc::new(batch::write(events, tail.last + 1, at).map_err(Error::Unfit)?))
     })?;
     let (lines, sums) = &*batch;
-    let mut written = turn.append(&tail.file, lines).tried()?;
-    if written.is_ok() && !turn.planted.has(Defect::P09) {
-        written = turn.sync(&tail.file).tried()?;
-    }
+    let written = match turn.append(&tail.file, lines).tried()? {
+        Ok(()) if turn.planted.has(Defect::AckBeforeSync) => Ok(()),
+        Ok(()) => turn.sync(&tail.file).tried()?,
+        Err(refused) => Err(refused),
+    };
     if let Err(refused) = written {
         let error = Error::Disk(refused);
         return Err(if take_back(turn, tail)? { error } else { Error::Unsettled(Box::new(error)) }.into());

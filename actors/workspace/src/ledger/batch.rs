@@ -117,7 +117,7 @@ pub fn end(bytes: &[u8], before: Option<u64>) -> Seen {
     last.map_or(Seen::Short, Seen::End)
 }
 
-/// Finds the end by the last valid line alone, ignoring everything before it, as planted defect P12 does.
+/// Finds the end by the last valid line alone, ignoring everything before it, as the planted defect `TrustsLastLine` does.
 pub fn end_by_last_line(bytes: &[u8]) -> Option<End> {
     let (mut at, mut last) = (0, None);
     while let Some(next) = next_line(bytes, at) {

@@ -26,6 +26,7 @@
 mod append;
 pub mod batch;
 pub mod line;
+mod planted;
 mod read;
 mod settle;
 pub mod watermark;

@@ -103,7 +103,7 @@ fn find_end(turn: &mut Turn<'_>, file: &Opened, len: u64) -> Step<(u64, u64)> {
     loop {
         let from = len.saturating_sub(window);
         let bytes = turn.read(file, from, (len - from) as usize)?;
-        if turn.planted.has(Defect::P12)
+        if turn.planted.has(Defect::TrustsLastLine)
             && let Some(End { end, last }) = batch::end_by_last_line(&bytes)
         {
             return Ok((from + end as u64, last));
@@ -126,7 +126,7 @@ fn cut(turn: &mut Turn<'_>, paths: &Paths, tail: Tail, len: u64) -> Step<Tail> {
     if len == tail.end {
         return Ok(tail);
     }
-    if turn.planted.has(Defect::P08) {
+    if turn.planted.has(Defect::AppendAfterFragment) {
         return Ok(Tail { end: len, ..tail });
     }
     let bytes = len - tail.end;

@@ -1,7 +1,7 @@
 //! Residue: what dead processes and failed operations of this one have left in `tmp` and `locks` (A4).
 
 use super::token::Token;
-use super::{Locker, obtain, release};
+use super::{Locker, obtain, planted, release};
 use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
@@ -29,10 +29,8 @@ pub fn sweep(turn: &mut Turn<'_>, locker: &Locker) -> Step<u64> {
 
 /// Whether the file is residue. One without a token in its name is unknown to this version and left alone.
 fn is_residue(turn: &mut Turn<'_>, locker: &Locker, name: &str) -> Result<bool, Over> {
-    let owner = match name.rsplit_once('.') {
-        Some((stem, _)) if turn.planted.has(Defect::P69) => Token::read(stem),
-        _ => Token::of_file(name),
-    };
+    let owner =
+        if turn.planted.has(Defect::SweepMissesDrafts) { planted::owner_by_stem(name) } else { Token::of_file(name) };
     match owner {
         // Earlier attempts of this process to make a ticket used other tokens, so only the owner is compared.
         Some(token) if locker.alone && token.owner == locker.ticket.token.owner => Ok(true),

@@ -9,7 +9,7 @@
 //! takes one more death in the middle of a takeover; there are at most [`DEPTH_MAX`].
 
 use super::ticket::Found;
-use super::{Locker, look, obtain, publish, release};
+use super::{Locker, look, obtain, planted, release};
 use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::telemetry::tell;
@@ -30,8 +30,8 @@ pub fn replace(
     deadline: Time,
     depth: usize,
 ) -> Step<bool> {
-    if turn.planted.has(Defect::P07) {
-        return remove_and_publish(turn, locker, path, judged);
+    if turn.planted.has(Defect::UnguardedTakeover) {
+        return planted::remove_and_publish(turn, locker, path, judged);
     }
     let guard = guard(path, judged);
     if depth == DEPTH_MAX {
@@ -61,17 +61,7 @@ fn swap(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Step
     Ok(true)
 }
 
-/// Planted defect P07: between the look and the unlink the lock may have passed to another holder.
-fn remove_and_publish(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Step<bool> {
-    turn.unlink(path)?;
-    let published = publish(turn, locker, path)?.is_some();
-    if published {
-        tell_of(turn, locker, path, judged)?;
-    }
-    Ok(published)
-}
-
-fn tell_of(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Result<(), Over> {
+pub(super) fn tell_of(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Result<(), Over> {
     let (of, by) = (whom(judged).1, locker.ticket.name.as_str());
     turn.mark(mark!("lock.broken", lock = path, of = of.as_str(), by = by))?;
     tell(turn, &locker.paths, "STALE_LOCK_RECOVERY", json!({ "lock": path, "of": of, "by": by }))

@@ -53,7 +53,8 @@ impl Token {
         Ok(match turn.liveness(self.owner.pid)? {
             // The pid may have been reused by another process since.
             Liveness::Alive { started } => started != self.owner.started,
-            Liveness::NotPermitted => turn.planted.has(Defect::P65),
+            Liveness::NotPermitted if turn.planted.has(Defect::UnknownHolderIsDead) => true,
+            Liveness::NotPermitted => false,
             Liveness::Dead => true,
         })
     }

@@ -1,6 +1,6 @@
 //! What a program does with the ledger: repair its end, append the events of several editors as one batch, read.
 
-use super::{Outcome, Request};
+use super::{Outcome, Request, planted};
 use crate::ledger::{self, Cursor, DOMAIN, NewEvent, Page, Tail, Wanted};
 use crate::lock::{self, Held, Locker};
 use crate::message::{Answer, Ask};
@@ -31,15 +31,12 @@ const PAGES_MAX: usize = 32;
 /// Repairs the end of the ledger if necessary. An error does not keep the program from
 /// starting: the next append tries again.
 pub fn open(turn: &mut Turn<'_>, locker: &Locker) -> Step<Outcome> {
-    let catch_up = |turn: &mut Turn<'_>| ledger::catch_up(turn, &locker.paths, None);
-    let tail = if turn.planted.has(Defect::P11) {
-        catch_up(turn).tried()?
-    } else {
-        let held = lock::acquire(turn, locker, DOMAIN)?;
-        let tail = catch_up(turn).tried()?;
-        lock::release(turn, locker, &held)?;
-        tail
-    };
+    if turn.planted.has(Defect::RepairWithoutLock) {
+        return planted::open_unlocked(turn, locker);
+    }
+    let held = lock::acquire(turn, locker, DOMAIN)?;
+    let tail = ledger::catch_up(turn, &locker.paths, None).tried()?;
+    lock::release(turn, locker, &held)?;
     Ok(Outcome::Done(Memory { tail: tail.ok(), ..Memory::default() }, Vec::new()))
 }
 
@@ -72,7 +69,11 @@ pub fn append(
         lock::release(turn, locker, &held)?;
     }
     let tail = appended.as_ref().map(|appended| appended.tail.clone());
-    let answers = appended.map_or(Vec::new(), |it| numbered(requests, it.first, turn.planted.has(Defect::P70)));
+    let answers = match appended {
+        Some(it) if turn.planted.has(Defect::OneNumberPerRequest) => planted::one_number_each(requests, it.first),
+        Some(it) => numbered(requests, it.first),
+        None => Vec::new(),
+    };
     let after =
         Memory { tail, held: keep.then(|| held.into_owned()), cursor: memory.cursor, pages: Arc::clone(&memory.pages) };
     Ok(Outcome::Done(after, answers))
@@ -108,12 +109,12 @@ pub fn wanted(ask: &Ask) -> &[NewEvent] {
     if let Ask::Append { events } = ask { events } else { &[] }
 }
 
-/// Gives each request the numbers of its own events. Planted defect P70 counts every request as one event.
-fn numbered(requests: &[Request], first: u64, alone: bool) -> Vec<Answer> {
+/// Gives each request the numbers of its own events.
+fn numbered(requests: &[Request], first: u64) -> Vec<Answer> {
     let mut next = first;
     let answers = requests.iter().map(|request| {
         let first = next;
-        next += if alone { 1 } else { wanted(&request.question).len() as u64 };
+        next += wanted(&request.question).len() as u64;
         Answer::Appended { first }
     });
     answers.collect()

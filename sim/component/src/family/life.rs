@@ -32,7 +32,7 @@ impl Tree {
                 host.mark(Fact::Told { path: ended.path.clone(), watcher: node.path.to_string() }.into_mark());
                 return self.hear(id, host.me(), Mail::Value(ended), host);
             }
-            (Task::Stop, State::Paused) if self.planted.has(Defect::P77) => node.is_dismissed = false,
+            (Task::Stop, State::Paused) if self.planted.has(Defect::LostStop) => node.is_dismissed = false,
             (Task::Stop, State::Starting | State::Paused) => self.end(id, &Why::Stopped, false, host),
             (Task::Stop, State::Running) => self.stop(id, host),
             (Task::Close, State::Stopping) if node.blueprint.accepts(Stopping::PROTOCOL) => {
@@ -57,7 +57,7 @@ impl Tree {
                     self.node(child).state = State::Starting;
                     self.queue(child, Task::Boot);
                 }
-                if self.planted.has(Defect::P78) {
+                if self.planted.has(Defect::RestartResetsCount) {
                     self.supervisor(id).restarts.clear();
                 }
             }
@@ -188,23 +188,26 @@ impl Tree {
     /// Ends a member now, after its descendants. Its mailbox and its watchers stay if it `restarts`.
     fn end(&mut self, id: u64, why: &Why, restarts: bool, host: &mut dyn Host) {
         assert!(id != ROOT, "the root ends with its process");
-        if !(restarts && self.planted.has(Defect::P79)) {
-            for child in self.children(id).collect::<Vec<_>>() {
-                self.end(child, &Why::Parent, false, host);
-            }
+        let mut children: Vec<u64> = self.children(id).collect();
+        if self.planted.has(Defect::OrphansKeepRunning) && restarts {
+            children.clear();
+        }
+        for child in children {
+            self.end(child, &Why::Parent, false, host);
         }
         let node = self.node(id);
         node.state = State::Paused;
         node.supervisor.iter_mut().for_each(|supervisor| supervisor.restarts.clear());
-        let (life, watchers, parent, born) = (take(&mut node.life), node.watchers.clone(), node.parent, node.born);
+        let (life, mut watchers, parent, born) = (take(&mut node.life), node.watchers.clone(), node.parent, node.born);
         let ended = Ended { path: node.path.to_string(), why: why.clone(), restarts };
         life.files.into_iter().for_each(|file| host.storage().close(file));
         life.slots.into_iter().flatten().for_each(|slot| _ = self.alarms.remove(slot.into()));
         host.mark(Fact::Ended { path: ended.path.clone(), why: why.to_string(), restarts }.into_mark());
-        if !(*why == Why::Sibling && self.planted.has(Defect::P80)) {
-            for (watcher, life) in watchers {
-                self.queue(watcher, Task::Tell(life, Box::new(ended.clone())));
-            }
+        if self.planted.has(Defect::SiblingEndUntold) && *why == Why::Sibling {
+            watchers.clear();
+        }
+        for (watcher, life) in watchers {
+            self.queue(watcher, Task::Tell(life, Box::new(ended.clone())));
         }
         if restarts {
             self.supervisor(parent).paused.insert(born, id);

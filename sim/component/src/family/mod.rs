@@ -211,10 +211,10 @@ pub fn parent_of(path: &str) -> &str {
 }
 
 crate::defects! {
-    P77 = "a stop is lost if the child waits for its restart",
-    P78 = "a successful restart resets the supervisor's count",
-    P79 = "the children of a failed actor keep running",
-    P80 = "watchers are not told of an actor that ends with its sibling",
+    P77 LostStop = "a stop is lost if the child waits for its restart",
+    P78 RestartResetsCount = "a successful restart resets the supervisor's count",
+    P79 OrphansKeepRunning = "the children of a failed actor keep running",
+    P80 SiblingEndUntold = "watchers are not told of an actor that ends with its sibling",
 }
 
 /// Refers to a service of this process by its path, so it stays valid across restarts. Its addresses may be sent anywhere.

@@ -241,8 +241,11 @@ impl Store {
 
     /// Ends a lease, unless it was renewed since that was decided (etcd#15247).
     fn expire(&mut self, lease: u64, renewals: u64, applied: &mut Applied) {
-        let as_decided = self.leases.get(&lease).is_some_and(|it| it.renewals == renewals);
-        if as_decided || self.planted.has(Defect::P35) {
+        if self.planted.has(Defect::ExpiresRenewedLease) {
+            self.end_lease(lease, applied);
+            return;
+        }
+        if self.leases.get(&lease).is_some_and(|it| it.renewals == renewals) {
             self.end_lease(lease, applied);
         }
     }

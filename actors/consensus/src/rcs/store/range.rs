@@ -49,7 +49,7 @@ impl Store {
         }
         let (changes, cut) = self.page(watch);
         let complete = match cut {
-            Some(_) if self.planted.has(Defect::P33) => self.revision,
+            Some(_) if self.planted.has(Defect::EarlyProgress) => self.revision,
             Some(next) => next - 1,
             None => self.revision,
         };

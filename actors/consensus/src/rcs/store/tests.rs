@@ -35,14 +35,14 @@ fn until(store: &Store) -> u64 {
 #[test]
 fn p33_claims_the_stores_revision_for_a_page_that_was_cut() {
     assert_eq!(until(&store(&[])), 2);
-    assert_eq!(until(&store(&[Defect::P33])), if cfg!(feature = "planted") { 3 } else { 2 });
+    assert_eq!(until(&store(&[Defect::EarlyProgress])), if cfg!(feature = "planted") { 3 } else { 2 });
 }
 
 #[test]
 fn p35_ends_a_lease_that_was_renewed_since() {
     let late = Command::Expire { lease: 2, renewals: 0 };
     assert_eq!(store(&[]).apply(9, &late), Applied::default());
-    assert_eq!(store(&[Defect::P35]).apply(9, &late) != Applied::default(), cfg!(feature = "planted"));
+    assert_eq!(store(&[Defect::ExpiresRenewedLease]).apply(9, &late) != Applied::default(), cfg!(feature = "planted"));
 }
 
 #[test]
