@@ -114,9 +114,11 @@ fn crowd() {
     let (before, began) = (resident_bytes(), Instant::now());
     let mut world = kernel::World::new(Arc::new(plan), &kernel::Settings::default(), 0);
     world.run_until(Time::ZERO + Duration::from_secs(1));
-    world.take_marks(&mut Vec::new());
+    let mut marks = Vec::new();
+    world.take_marks(&mut marks);
+    let booted = marks.into_iter().filter(|seen| seen.mark.kind == "actor.started").count();
     let (started, bytes) = (began.elapsed(), (resident_bytes() - before) / u64::from(CROWD));
-    assert!(world.events() > CROWD.into(), "all have booted");
+    assert!(booted > CROWD as usize, "all have booted");
     let began = Instant::now();
     (0..100).for_each(|_| drop(std::hint::black_box(world.clone())));
     println!(

@@ -6,6 +6,7 @@ use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, Halt, NodeId, Open, ProcessId, Time, mark};
 use kernel::{Settings, World};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Commands, separated by commas. `a: spawn x` tells the child `a` to spawn `x`.
@@ -35,6 +36,10 @@ impl Puppet {
                     .map_err(|it| say(format!("{it:?}"), ctx));
             }
             ("stop", Some(child)) => ctx.stop(&child),
+            ("spin", _) => {
+                let me = ctx.myself().addr();
+                ctx.send(me, Do("spin".to_owned()));
+            }
             ("watch", Some(child)) => ctx.watch(&child),
             ("fail", _) => return Err(Halt::new("told to")),
             ("panic", _) => panic!("{rest}"),
@@ -88,8 +93,7 @@ impl Service for Puppet {
     }
 }
 
-/// What happens after the first step, until the process ends. A copy of the world must do the same.
-fn run(rules: Supervision, script: &'static str) -> String {
+fn world(rules: Supervision, script: &'static str, seed: u64) -> World {
     let mut plan = Plan::default();
     plan.nodes.push(NodePlan { name: "n".to_owned(), role: "n", kind: RoleKind::System });
     for steps in [script.rsplit("; ").collect(), Vec::new()] {
@@ -97,7 +101,32 @@ fn run(rules: Supervision, script: &'static str) -> String {
         plan.processes.push(ProcessPlan { name: "p".to_owned(), node: NodeId(0), blueprint });
     }
     let settings = Settings { expected_panic: Some("expected".to_owned()), codec_sample: 1, ..Settings::default() };
-    let mut world = World::new(Arc::new(plan), &settings, 1);
+    World::new(Arc::new(plan), &settings, seed)
+}
+
+/// A seed for each size of the first process's batches; `None` is an event for each job.
+fn seeds() -> BTreeMap<Option<u64>, u64> {
+    let batch = |seed| {
+        let (mut world, mut marks) = (world(ONE, "", seed), Vec::new());
+        world.run_until(Time(900_000_000));
+        world.take_marks(&mut marks);
+        let batched = marks.iter().find(|seen| seen.process == ProcessId(0) && seen.mark.kind == "actor.batched");
+        batched.and_then(|seen| seen.mark.number("jobs"))
+    };
+    (0..64).map(|seed| (batch(seed), seed)).collect()
+}
+
+/// What happens after the first step, which must not depend on the batches.
+fn run(rules: Supervision, script: &'static str) -> String {
+    let mut runs = seeds().into_iter().map(|(batch, seed)| (batch, run_seed(rules, script, seed)));
+    let (_, first) = runs.next().unwrap();
+    runs.for_each(|(batch, said)| assert_eq!(said, first, "with batches of {batch:?}"));
+    first
+}
+
+/// What happens after the first step, until the process ends. A copy of the world must do the same.
+fn run_seed(rules: Supervision, script: &'static str, seed: u64) -> String {
+    let mut world = world(rules, script, seed);
     world.run_until(Time(1_900_000_000));
     world.take_marks(&mut Vec::new());
     let [marks, copied] = [world.clone(), world].map(|mut world| {
@@ -116,6 +145,28 @@ fn run(rules: Supervision, script: &'static str) -> String {
 }
 
 const ONE: Supervision = Supervision::restart(Restart::One);
+
+#[test]
+fn the_seed_chooses_between_an_event_for_each_job_and_batches() {
+    let script = format!("spawn a; {}", ["a: say x"; 600].join(", ")).leak();
+    let events = |seed| {
+        let mut world = world(ONE, script, seed);
+        world.run_until(Time(1_900_000_000));
+        let before = world.events();
+        world.run_until(Time(2_900_000_000));
+        world.events() - before
+    };
+    let events: Vec<_> = seeds().into_iter().map(|(batch, seed)| (batch, events(seed))).collect();
+    // Two events are the timers of the root and its child, and a batch follows each. Every other event does a job first.
+    assert_eq!(events, [(None, 602), (Some(1), 302), (Some(4), 121), (Some(256), 3)]);
+    assert_eq!(run(ONE, script), ["/a x"; 600].join(", "));
+}
+
+#[test]
+fn endless_mail_does_not_stop_time() {
+    let rules = Supervision { stop_within: Duration::from_millis(5), ..ONE };
+    assert_eq!(run(rules, "spawn slow; slow: spin, stop slow"), "/slow killed");
+}
 
 #[test]
 fn each_strategy_restarts_its_children_in_order() {
@@ -152,9 +203,11 @@ fn a_restart_keeps_mail_and_watchers_and_ends_timers() {
 }
 
 #[test]
-#[should_panic = "a surprise"]
 fn any_other_panic_is_a_finding() {
-    run(ONE, "spawn a; a: panic a surprise");
+    for seed in seeds().into_values() {
+        let panic = std::panic::catch_unwind(|| run_seed(ONE, "spawn a; a: panic a surprise", seed)).unwrap_err();
+        assert_eq!(panic.downcast_ref::<String>().unwrap(), "a surprise");
+    }
 }
 
 #[test]
@@ -188,9 +241,11 @@ fn an_answer_from_another_process_finds_the_child() {
 
 #[test]
 fn random_numbers_depend_on_the_path_and_the_incarnation_alone() {
-    let alone = run(ONE, "spawn a; a: draw");
-    assert_eq!(alone, run(ONE, "spawn b, b: draw, draw, spawn a; a: draw"));
-    assert!(!run(ONE, "spawn a, stop a; spawn a, a: draw").ends_with(&alone));
+    for seed in seeds().into_values() {
+        let alone = run_seed(ONE, "spawn a; a: draw", seed);
+        assert_eq!(alone, run_seed(ONE, "spawn b, b: draw, draw, spawn a; a: draw", seed));
+        assert!(!run_seed(ONE, "spawn a, stop a; spawn a, a: draw", seed).ends_with(&alone));
+    }
 }
 
 #[test]

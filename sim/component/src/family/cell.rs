@@ -1,10 +1,11 @@
 //! A family as its host sees it: one cell.
 //!
-//! Jobs are done in the order in which they were queued. Production does many in each turn. The simulator makes an event
-//! of each, so that messages, timers and faults can come between any two, and reports can show what caused it.
+//! Jobs are done in the order in which they were queued. Production does them in batches. In the simulator, the seed
+//! chooses at each start between that loop and an event for each job, which lets messages, timers and faults come
+//! between any two, and reports show what caused it.
 
 use super::Planted;
-use super::tree::{Due, Kind, Mail, NEXT_JOB, ROOT, Task, Tree, mix};
+use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, TURN, Task, Tree, mix};
 use crate::{Service, Serving, Supervision};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::message::{ForChild, Refused};
@@ -13,8 +14,6 @@ use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};
 use std::any::TypeId;
 use std::sync::Arc;
 
-/// The most jobs in a turn. Then messages from other processes and timers get theirs.
-const TURN: usize = 256;
 /// The simulated time until a job is done, and the same when the simulator chooses to be slow.
 const JOB_TIMES: [Duration; 2] = [Duration::from_micros(2), Duration::from_millis(2)];
 /// The most members whose state the debugger shows.
@@ -70,24 +69,38 @@ impl Tree {
 
     /// Makes sure that the queued jobs get done.
     fn go_on(&mut self, host: &mut dyn Host) -> Result<(), Stop> {
-        if !self.in_production {
-            let is_slow = !self.unarmed.is_empty() && host.choose("actor.slow");
-            // The kernel's queue is slow with very many events of the same moment, so the others are armed later.
-            while self.jobs.len() < self.unarmed.len() + TURN
-                && let Some(slot) = self.unarmed.pop_front()
-            {
-                host.arm(Alarm { slot, generation: 0 }, JOB_TIMES[usize::from(is_slow)]);
-            }
-            return Ok(());
+        match self.pace {
+            Pace::Batches(size) => return self.run_batch(size, host),
+            Pace::Events => self.arm_jobs(host),
         }
-        for _ in 0..TURN {
+        Ok(())
+    }
+
+    fn run_batch(&mut self, size: usize, host: &mut dyn Host) -> Result<(), Stop> {
+        for _ in 0..size {
             if self.jobs.is_empty() {
                 return Ok(());
             }
             self.next_job(host)?;
         }
-        host.arm(Alarm { slot: NEXT_JOB, generation: 0 }, Duration::ZERO);
+        let next_turn = Alarm { slot: NEXT_JOB, generation: 0 };
+        if self.in_production {
+            host.arm(next_turn, Duration::ZERO);
+        } else if !std::mem::replace(&mut self.awaits_turn, true) {
+            // Simulated handlers take no time, so children that keep each other busy would stop the clock.
+            host.arm(next_turn, JOB_TIMES[0] * size as u32);
+        }
         Ok(())
+    }
+
+    fn arm_jobs(&mut self, host: &mut dyn Host) {
+        let is_slow = !self.unarmed.is_empty() && host.choose("actor.slow");
+        // The kernel's queue is slow with very many events of the same moment, so the others are armed later.
+        while self.jobs.len() < self.unarmed.len() + TURN
+            && let Some(slot) = self.unarmed.pop_front()
+        {
+            host.arm(Alarm { slot, generation: 0 }, JOB_TIMES[usize::from(is_slow)]);
+        }
     }
 
     /// The running child that a crash with this random number strikes.
@@ -140,7 +153,10 @@ impl Cell for Tree {
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
         let done = match alarm.slot {
             Alarm::CHILD_CRASH => self.victim(alarm.generation).map(|id| self.fail(id, "child_crash".to_owned(), host)),
-            NEXT_JOB.. => Some(self.next_job(host)),
+            NEXT_JOB.. => {
+                self.awaits_turn = false;
+                Some(self.next_job(host))
+            }
             _ => self.due(alarm).map(|(id, due)| self.on_due(id, due, host)),
         };
         done.map_or(Ok(false), |done| done.and_then(|()| self.go_on(host)).map(|()| true))

@@ -7,7 +7,7 @@ use super::table::Table;
 use super::{Ended, Planted, SpawnError, Supervision, Why, is_name};
 use contract::cell::{Blueprint, Cell};
 use contract::timer::Alarm;
-use contract::{Duration, File, Host, Payload, ProcessId, Protocol, Time};
+use contract::{Duration, File, Host, Payload, ProcessId, Protocol, Time, mark};
 use std::any::TypeId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,6 +17,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub(super) const ROOT: u64 = 0;
 /// The slots of timers are below this.
 pub(super) const NEXT_JOB: u32 = Alarm::NEXT_JOB;
+/// The most jobs in a turn. Then messages from other processes and timers get theirs.
+pub(super) const TURN: usize = 256;
 /// Ending a subtree recurses, so its depth is limited.
 const DEPTH_MAX: usize = 32;
 /// The root has no supervisor to limit its mailbox.
@@ -28,7 +30,7 @@ const START_GROUPS: u64 = 1 << 16;
 pub(super) struct Tree {
     pub(super) nodes: Table<Box<Node>>,
     pub(super) jobs: VecDeque<Job>,
-    /// In the simulator, the slots of the alarms that new jobs still need.
+    /// With [`Pace::Events`], the slots of the alarms that new jobs still need.
     pub(super) unarmed: VecDeque<u32>,
     /// By the host's slot: whose timer it is, which one, and the generation that the host knows.
     pub(super) alarms: Table<(u64, Due, u32)>,
@@ -36,10 +38,36 @@ pub(super) struct Tree {
     /// Numbers members, incarnations and alarms.
     serial: u64,
     seed: u64,
+    pub(super) pace: Pace,
+    /// Whether the simulator has an alarm for the next batch. Unlike the real host, it would keep a second one too.
+    pub(super) awaits_turn: bool,
     pub(super) in_production: bool,
     /// Whether the running handler has called `exit`.
     pub(super) exits: bool,
     pub(super) planted: Planted,
+}
+
+/// How queued jobs get done.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// Each job is an event of the simulator.
+    #[default]
+    Events,
+    /// Up to so many jobs follow each event, as in production.
+    Batches(usize),
+}
+
+impl Pace {
+    /// Half of all simulated starts run batches. Few scenarios would fill a batch of [`TURN`], so some are small.
+    fn draw(seed: u64, host: &mut dyn Host) -> Pace {
+        const SIZES: [usize; 4] = [TURN, TURN, 4, 1];
+        if seed.is_multiple_of(2) {
+            return Pace::Events;
+        }
+        let size = SIZES[(seed / 2 % SIZES.len() as u64) as usize];
+        host.mark(mark!("actor.batched", jobs = size as u64));
+        Pace::Batches(size)
+    }
 }
 
 #[derive(Clone)]
@@ -186,7 +214,9 @@ impl Node {
 
 impl Tree {
     pub(super) fn new(root: Kind, rules: Supervision, planted: Planted, host: &mut dyn Host) -> Tree {
-        let mut tree = Tree { seed: host.random(), in_production: host.in_production(), planted, ..Tree::default() };
+        let (seed, in_production) = (host.random(), host.in_production());
+        let pace = if in_production { Pace::Batches(TURN) } else { Pace::draw(seed, host) };
+        let mut tree = Tree { seed, pace, in_production, planted, ..Tree::default() };
         tree.nodes.insert(ROOT, Box::new(Node { has_folder: true, ..Node::new("/".into(), root, Some(rules)) }));
         tree
     }
@@ -273,7 +303,7 @@ impl Tree {
         let Some(node) = self.nodes.get(id) else { return false };
         let Some(room) = node.room.checked_sub(u32::from(matches!(task, Task::Hear(..)))) else { return false };
         (node.room, node.jobs) = (room, node.jobs + 1);
-        if !self.in_production {
+        if self.pace == Pace::Events {
             self.unarmed.push_back(NEXT_JOB + mix(id, node.jobs) as u32 % NEXT_JOB);
         }
         self.jobs.push_back(Job { id, born: node.born, task });
