@@ -49,7 +49,7 @@ facts! {
 }
 
 defects! {
-    X01 = "a credit that comes again is booked again",
+    X01 BookedTwice = "a credit that comes again is booked again",
 }
 
 config! {
@@ -107,7 +107,7 @@ impl Service for Account {
         match heard {
             Heard::Transfer(Ask { call, question }) => self.transfer(call, &question, ctx)?,
             Heard::Credit(Ask { call, question: Credit { amount } }) => {
-                if !self.booked.contains(&call.id) || self.config.planted.has(Defect::X01) {
+                if !self.booked.contains(&call.id) || self.config.planted.has(Defect::BookedTwice) {
                     self.write(Entry::Credit { id: call.id, amount }, ctx)?;
                     ctx.state(Fact::Booked { id: call.id, balance: self.balance });
                 }
@@ -253,5 +253,9 @@ roles! {
 
 /// Everything that scenario files can name.
 pub fn registry() -> Registry {
-    Registry::of(roles(), [judge::<Money>()]).with_defect(Defect::X01, Money::NAME, "scenarios/booked_twice.toml")
+    Registry::of(roles(), [judge::<Money>()]).with_defect(
+        Defect::BookedTwice,
+        Money::NAME,
+        "scenarios/booked_twice.toml",
+    )
 }

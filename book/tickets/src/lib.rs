@@ -35,7 +35,7 @@ component::facts! {
     }
 }
 
-component::defects! { X02 = "a guest is answered before the sale is in the log" }
+component::defects! { X02 EarlyAnswer = "a guest is answered before the sale is in the log" }
 
 component::config! {
     /// Configuration of the office.
@@ -69,7 +69,7 @@ impl Service for Office {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Buy(Ask { call, question: Buy { seat } }) => {
-                if self.sold.contains_key(&seat) || self.config.planted.has(Defect::X02) {
+                if self.sold.contains_key(&seat) || self.config.planted.has(Defect::EarlyAnswer) {
                     self.answer(call, seat, ctx);
                 } else if self.waiting.insert(call.id, call).is_none() {
                     self.log.append([seat.to_le_bytes(), call.id.to_le_bytes()].concat(), ctx);
