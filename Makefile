@@ -172,9 +172,10 @@ runbook: procedures ## Also follows "A secured cluster", and checks alerts and d
 ##@ Integration tests with other software
 
 engines: engines-installed ## Runs the routing service's tests on our replicas and on etcd with leader kills, and a log on S2; installs both.
-	cargo clippy --locked -p stormproof-host -p stormproof-scenarios --features stormproof-scenarios/etcd --all-targets -- -D warnings
+	cargo clippy --locked -p stormproof-host -p stormproof-rcs -p stormproof-scenarios --features stormproof-scenarios/etcd --all-targets -- -D warnings
 	cargo test --locked -p stormproof-host --features etcd --test etcd
-	cargo test --locked -p stormproof-scenarios --features etcd --lib --test engines -- --nocapture
+	cargo test --locked -p stormproof-rcs --features etcd --lib -- --nocapture
+	cargo test --locked -p stormproof-scenarios --features etcd --test engines -- --nocapture
 	cargo clippy --locked -p stormproof-logbook -p stormproof-scenarios --features stormproof-scenarios/s2 --all-targets -- -D warnings
 	cargo test --locked -p stormproof-logbook --features s2-stand-in --test s2
 	cargo build --locked -p stormproof-scenarios --features s2
@@ -304,7 +305,7 @@ bench-outbound: ## Measures what the gateway adds to a request, beside nginx as 
 	python3 -B tests/outbound/bench.py $(TARGET)
 
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
-	cargo bench --quiet --locked --profile release -p stormproof-edge --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
+	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
 
 bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
 	cargo build --release --locked -p stormproof-archive --example reduction

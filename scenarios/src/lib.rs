@@ -129,9 +129,9 @@ fn system_commands() -> Vec<runner::Extra> {
             main: custody::cli::main,
         },
         runner::Extra {
-            name: custody::outbound::NAME,
+            name: outbound_gateway::NAME,
             about: "Outbound gateway: policy, budgets and evidence for API calls",
-            main: |args| custody::outbound::main(&services(), args),
+            main: |args| outbound_gateway::main(&services(), args),
         },
         runner::Extra {
             name: logbook::cli::NAME,

@@ -4,7 +4,7 @@ use component::metrics::{Level, Role, count, level, spread};
 use contract::{Mark, Value};
 use std::collections::BTreeMap;
 
-/// The metrics, by role.
+/// The metrics by role, including those of the outbound gateway.
 pub const METRICS: &[Role] = &[
     Role {
         role: "edge",
@@ -52,20 +52,8 @@ pub const METRICS: &[Role] = &[
             count("primary_write_errors", "writes that the disk refused", &["edge.ledger_write_failed"]),
         ],
     },
-    Role {
-        role: "boundary",
-        metrics: &[
-            count("boundary_outcomes", "transmissions whose senders were told the outcome", &["outbound.told"]),
-            count("boundary_busy", "requests that were dropped because too many were open", &["outbound.busy"]),
-            count("boundary_write_errors", "writes that the disk refused", &["outbound.write_failed"]),
-            count("boundary_backlog_full", "requests that were refused at `backlog_max`", &["outbound.backlog_full"]),
-            count("boundary_refusals_lost", "refusals that left no evidence", &["outbound.refusals_full"]),
-        ],
-    },
-    Role {
-        role: "purse",
-        metrics: &[count("purse_write_errors", "writes that the disk refused", &["purse.write_failed"])],
-    },
+    outbound::METRICS[0],
+    outbound::METRICS[1],
 ];
 
 /// The number of records in the places whose names end with `end`. A record in two places counts twice.

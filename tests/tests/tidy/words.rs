@@ -26,7 +26,7 @@ const SCENARIO: (&str, &str) =
 const FACADE: (&str, &str) = ("sim/src/", "is the command line of applications, and runs scenarios on real processes");
 const ROOT: (&str, &str) = ("scenarios/", "is the composition root: it starts processes of the real world");
 const BENCHES: (&str, &str) = ("scenarios/benches/", "measures running clusters from outside");
-const DETECTION: (&str, &str) = ("actors/edge/benches/", "scans source files, and measures how fast");
+const DETECTION: (&str, &str) = ("actors/outbound/benches/", "scans source files, and measures how fast");
 const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from outside");
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
@@ -88,8 +88,8 @@ const BANS: [Ban; 7] = [
             TESTS,
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
-            ("actors/edge/src/outbound/patterns/mod.rs", "makes its patterns once, for good"),
-            ("actors/edge/src/outbound/placeholder.rs", "builds two constant searchers once"),
+            ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),
+            ("actors/outbound/src/placeholder.rs", "builds two constant searchers once"),
         ],
     },
 ];

@@ -18,13 +18,13 @@
 pub mod blocking;
 #[cfg(feature = "cli")]
 pub mod cli;
-#[cfg(feature = "outbound")]
-pub mod outbound;
 mod probe;
 pub mod status;
 
 pub use client::{Cluster, ClusterError};
 pub use edge::message::Place;
+#[cfg(feature = "outbound")]
+pub use outbound_gateway as outbound;
 pub use status::Status;
 
 use contract::calls::Retry;

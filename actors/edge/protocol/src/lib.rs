@@ -1,0 +1,4 @@
+//! What edge custody shares with the outbound gateway. Programs use these modules through the crate `edge`.
+
+pub mod message;
+pub mod planted;

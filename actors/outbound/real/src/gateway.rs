@@ -1,0 +1,288 @@
+//! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the answer back.
+
+use super::headers::{self, ID};
+use super::now;
+use super::permits::{Permit, Permits};
+use super::vault::{Owner, Vault};
+use http_body_util::{BodyExt, Either, Full};
+use hyper::body::{Body, Bytes, Frame, Incoming};
+use hyper::header::{self, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::{Request, Response, StatusCode};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use outbound::billing::Quote;
+use outbound::message::{Outcome, Refusal};
+use outbound::placeholder::{Naming, Values};
+use outbound::policy::Policy;
+use outbound::reply::{Reply, asks_for_json};
+use outbound::request::{self, Examined, examine};
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+
+/// The longest payload.
+pub(super) const PAYLOAD_BYTES: usize = 32 << 20;
+/// The payloads of all open requests together.
+const ROOM_BYTES: usize = 512 << 20;
+/// Longer payloads are reduced outside the threads that serve connections.
+const INLINE_BYTES: usize = 256 << 10;
+/// How long a client may take to send its payload.
+const PAYLOAD_PATIENCE: Duration = Duration::from_secs(120);
+/// How long a connection to a destination may take.
+const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+/// A request on a connection that the destination is just closing has an unknown outcome, so we close idle ones first.
+const IDLE: Duration = Duration::from_secs(4);
+
+type Answer = Response<Either<Full<Bytes>, Passing>>;
+
+pub(super) struct Gateway {
+    policy: watch::Receiver<Arc<Policy>>,
+    permits: Arc<Permits>,
+    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    room: Arc<Semaphore>,
+    pub(super) vault: Vault,
+}
+
+/// How the values of one request are replaced and restored.
+struct Replacement {
+    owner: Owner,
+    naming: Naming,
+    earlier: Arc<Values>,
+    placeholders: BTreeMap<String, String>,
+    is_structured: bool,
+}
+
+/// An answer of the gateway's own.
+pub(super) struct Rejection(StatusCode, String);
+
+impl Rejection {
+    /// For a request that has not left.
+    pub(super) fn new(status: StatusCode, why: impl std::fmt::Display) -> Rejection {
+        Rejection(status, format!("nothing was sent: {why}"))
+    }
+
+    /// In the form that the clients of OpenAI and Anthropic show. They retry after 5xx, and not after 402 or 403.
+    fn answer(self) -> Answer {
+        let Rejection(status, message) = self;
+        tracing::warn!(status = status.as_u16(), "{message}");
+        let json = serde_json::json!({ "type": "error", "error": { "type": "outbound_gateway", "message": message } });
+        let mut answer = Response::new(Either::Left(Full::from(format!("{json}\n"))));
+        *answer.status_mut() = status;
+        answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        answer
+    }
+}
+
+impl From<Refusal> for Rejection {
+    fn from(why: Refusal) -> Rejection {
+        let status = match why {
+            Refusal::Policy(_) => StatusCode::FORBIDDEN,
+            Refusal::Budget(_) => StatusCode::PAYMENT_REQUIRED,
+            Refusal::Unrecorded | Refusal::Unsent => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Rejection::new(status, why)
+    }
+}
+
+impl Gateway {
+    /// Trusts the certificates that this machine trusts, or those in `SSL_CERT_FILE`.
+    pub(super) fn new(
+        policy: watch::Receiver<Arc<Policy>>,
+        permits: Arc<Permits>,
+        vault: Vault,
+    ) -> std::io::Result<Gateway> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_PATIENCE));
+        let tls =
+            HttpsConnectorBuilder::new().with_provider_and_native_roots(rustls::crypto::ring::default_provider())?;
+        let connector = tls.https_or_http().enable_http1().wrap_connector(tcp);
+        let client = Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE)
+            .build(connector);
+        Ok(Gateway { policy, permits, client, vault, room: Arc::new(Semaphore::new(ROOM_BYTES)) })
+    }
+
+    pub(super) async fn respond(&self, request: Request<Incoming>) -> Answer {
+        self.pass(request).await.unwrap_or_else(Rejection::answer)
+    }
+
+    async fn pass(&self, request: Request<Incoming>) -> Result<Answer, Rejection> {
+        let ((head, body), policy) = (request.into_parts(), Arc::clone(&self.policy.borrow()));
+        // Reading would invite the body (RFC 9110, 10.1.1). Other clients are already sending, and an early close
+        // could keep them from seeing the reply.
+        if head.headers.contains_key(header::EXPECT) {
+            screen(&head)?;
+            headers::identify(&policy, &head.headers)?;
+            if body.size_hint().lower() > PAYLOAD_BYTES as u64 {
+                return Err(too_long());
+            }
+        }
+        let late = Rejection::new(StatusCode::REQUEST_TIMEOUT, "the payload did not arrive in time");
+        let (payload, room) = tokio::time::timeout(PAYLOAD_PATIENCE, self.read(body)).await.map_err(|_| late)??;
+        let (examined, replacement) = apply(&policy, &self.vault, &head, &payload)?;
+        drop(payload);
+        let prepared = &examined.prepared;
+        let mut outgoing = Request::new(());
+        if prepared.accounts.is_ok() {
+            let unusable =
+                |error| Rejection::new(StatusCode::BAD_REQUEST, format!("the address is not valid: {error}"));
+            *outgoing.uri_mut() = prepared.declaration.url.parse().map_err(unusable)?;
+            *outgoing.headers_mut() = headers::outgoing(
+                replacement.naming.clone(),
+                &policy.destinations[&*prepared.declaration.destination],
+                &head.headers,
+            );
+            *outgoing.method_mut() = head.method;
+        }
+        let quote = examined.quote.clone().reached_at(headers::text(&head.headers, "host"));
+        let (id, permit) = self.permits.ask(examined).await;
+        let id = HeaderValue::try_from(format!("{id:016x}")).unwrap_or_else(|_| unreachable!("digits are valid"));
+        outgoing.headers_mut().insert(ID, id.clone());
+        let answer = async { self.send(outgoing, permit?, replacement, quote, room).await };
+        let mut answer = answer.await.unwrap_or_else(Rejection::answer);
+        answer.headers_mut().insert(ID, id);
+        Ok(answer)
+    }
+
+    /// Reads the whole payload, so that a secret is found however it is split into chunks.
+    async fn read(&self, mut body: Incoming) -> Result<(Vec<u8>, OwnedSemaphorePermit), Rejection> {
+        let full = |_| Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "too many large requests are open");
+        let take = |bytes: usize| Arc::clone(&self.room).try_acquire_many_owned(bytes as u32).map_err(full);
+        let (mut payload, mut room) = (Vec::new(), take(0)?);
+        while let Some(frame) = body.frame().await {
+            let bytes =
+                frame.map_err(|error| Rejection::new(StatusCode::BAD_REQUEST, error))?.into_data().unwrap_or_default();
+            if payload.len() + bytes.len() > PAYLOAD_BYTES {
+                return Err(too_long());
+            }
+            room.merge(take(bytes.len())?);
+            payload.extend_from_slice(&bytes);
+        }
+        Ok((payload, room))
+    }
+
+    async fn send(
+        &self,
+        outgoing: Request<()>,
+        mut permit: Permit,
+        replacement: Replacement,
+        quote: Quote,
+        room: OwnedSemaphorePermit,
+    ) -> Result<Answer, Rejection> {
+        let Replacement { owner, earlier, placeholders, is_structured, .. } = replacement;
+        if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
+            tracing::warn!("some values will be restored in this reply only: {error}");
+        }
+        permit.receipt.outcome = Outcome::Unknown;
+        let (mut head, body) = match self.client.request(outgoing.map(|()| Full::from(permit.payload.to_vec()))).await {
+            Ok(answer) => answer.into_parts(),
+            Err(error) if error.is_connect() => {
+                permit.receipt.outcome = Outcome::Refused(Refusal::Unsent);
+                return Err(Rejection::new(StatusCode::BAD_GATEWAY, format!("no connection: {}", cause(&error))));
+            }
+            Err(error) => {
+                let why = format!("the request may have arrived, but there is no answer: {}", cause(&error));
+                return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+            }
+        };
+        let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
+        let reply = Reply::quoted(quote, head.status.as_u16(), content_type, placeholders);
+        let reply = reply.remembering(earlier).structured(is_structured);
+        permit.receipt = reply.receipt();
+        // The client would follow it and send the unreduced payload there by itself.
+        if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {
+            let why = format!("the destination redirects to {location}: put that address into the policy");
+            return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+        }
+        headers::strip_reply(&mut head.headers);
+        if reply.restores() {
+            head.headers.remove(header::CONTENT_LENGTH);
+        }
+        head.version = Default::default();
+        Ok(Response::from_parts(head, Either::Right(Passing { body, reply, permit, has_ended: false, _room: room })))
+    }
+}
+
+fn too_long() -> Rejection {
+    Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the payload is longer than {} MiB", PAYLOAD_BYTES >> 20))
+}
+
+/// Rejects what no policy allows.
+fn screen(head: &Parts) -> Result<(), Rejection> {
+    // Any web page could otherwise use a gateway on localhost, with its keys and budgets.
+    if head.headers.contains_key(header::ORIGIN) || head.headers.contains_key("sec-fetch-site") {
+        return Err(Rejection::new(StatusCode::FORBIDDEN, "the gateway does not serve web browsers"));
+    }
+    if head.headers.get_all(header::CONTENT_ENCODING).iter().any(|encoding| encoding != "identity") {
+        let why = "a compressed payload cannot be inspected: switch off the client's compression";
+        return Err(Rejection::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
+    }
+    Ok(())
+}
+
+/// Applies the policy. The first part of the path is the destination.
+fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result<(Examined, Replacement), Rejection> {
+    screen(head)?;
+    let (sender, purpose) = &headers::identify(policy, &head.headers)?;
+    let target = head.uri.path_and_query().map_or("", |target| target.as_str()).trim_start_matches('/');
+    let (destination, path) = target.split_at(target.find(['/', '?']).unwrap_or(target.len()));
+    let request =
+        request::Request { destination, sender, purpose, method: head.method.as_str(), path, payload, at: now() };
+    let names = [destination.as_bytes(), sender.as_bytes()];
+    let owner = vault.owner(names.into_iter().chain(headers::credentials(&head.headers)));
+    let earlier = vault.recall(owner, request.at).map_err(|error| {
+        Rejection::new(StatusCode::SERVICE_UNAVAILABLE, format!("the folder `placeholders` cannot be read: {error}"))
+    })?;
+    let naming = Naming::new(&vault.key, policy.salt.as_deref(), destination, sender).remembering(Arc::clone(&earlier));
+    let prepare = || {
+        let mut examined = examine(policy, &request, naming.clone(), Default::default());
+        let placeholders = std::mem::take(&mut examined.prepared.placeholders);
+        (examined, Replacement { owner, naming, earlier, placeholders, is_structured: asks_for_json(payload) })
+    };
+    Ok(if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() })
+}
+
+fn cause<'e>(error: &'e (dyn Error + 'static)) -> &'e dyn Error {
+    error.source().map_or(error, cause)
+}
+
+/// The body of a destination's answer. The outcome is reported when it is dropped.
+pub(super) struct Passing {
+    body: Incoming,
+    reply: Reply,
+    permit: Permit,
+    has_ended: bool,
+    _room: OwnedSemaphorePermit,
+}
+
+impl Body for Passing {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        while !self.has_ended {
+            let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose()?;
+            // An answer of known length is not polled again after its last byte.
+            self.has_ended = frame.is_none() || self.body.is_end_stream();
+            let mut bytes = self.reply.push(&frame.and_then(|frame| frame.into_data().ok()).unwrap_or_default());
+            if self.has_ended {
+                bytes.extend(self.reply.finish());
+            }
+            self.permit.receipt = self.reply.receipt();
+            if !bytes.is_empty() {
+                return Poll::Ready(Some(Ok(Frame::data(bytes.into()))));
+            }
+        }
+        Poll::Ready(None)
+    }
+}

@@ -1,0 +1,117 @@
+//! The gateway's line to its boundary, which runs in the same OS process. The gateway is both sender and carrier.
+//!
+//! The bytes that leave come out of a [`Permit`], which only the boundary's `Carry` creates. Dropping the permit
+//! reports the outcome, so it is also reported when a client hangs up and its task is cancelled.
+
+use component::{Answered, Asked};
+use contract::plan::Directory;
+use contract::{Blob, Duration, Payload};
+use host::Door;
+use outbound::evidence::TRANSMISSIONS;
+use outbound::message::{Carry, Declare, Outcome, Receipt, Refusal, Transmit};
+use outbound::request::Examined;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::oneshot;
+
+/// How long a request waits for its permit.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Asks the boundary for permits.
+#[derive(Default)]
+pub(super) struct Permits(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    door: Door,
+    /// The last transmission; `None` if a session has to begin.
+    last: Option<u64>,
+    waiting: BTreeMap<u64, oneshot::Sender<Result<Permit, Refusal>>>,
+}
+
+/// The right to send a payload once.
+pub(super) struct Permit {
+    pub(super) payload: Blob,
+    /// What the boundary is told when this is dropped.
+    pub(super) receipt: Receipt,
+    door: Door,
+    question: u64,
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        // If this is lost, the boundary records the outcome as unknown.
+        self.door.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
+    }
+}
+
+/// Withdraws a request when it is dropped. A permit that comes later is returned unused.
+struct Waiting<'p>(&'p Permits, u64);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.lock().waiting.remove(&self.1);
+    }
+}
+
+impl Permits {
+    /// The door for another start of the boundary.
+    pub(super) fn door(self: &Arc<Self>) -> Door {
+        let permits = Arc::downgrade(self);
+        let door = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
+        self.lock().door = door.clone();
+        door
+    }
+
+    /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
+    pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, Refusal>) {
+        let (question, (tell, told)) = (examined.declare(Directory::known(Door::OUTSIDE)), oneshot::channel());
+        let waiting = {
+            let mut state = self.lock();
+            let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
+            state.last = Some(id);
+            if state.door.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
+                state.waiting.insert(id, tell);
+            } else {
+                return (id, Err(Refusal::Unrecorded));
+            }
+            Waiting(self, id)
+        };
+        let told = tokio::time::timeout(PATIENCE, told).await.ok().and_then(Result::ok);
+        (waiting.1, told.unwrap_or(Err(Refusal::Unrecorded)))
+    }
+
+    fn hear(&self, message: Box<dyn Payload>) {
+        let mut state = self.lock();
+        let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
+            Ok(asked) => {
+                let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
+                let (receipt, door) = (Outcome::Refused(Refusal::Unsent).into(), state.door.clone());
+                (transmission, Ok(Permit { payload, receipt, door, question }))
+            }
+            Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {
+                Ok(Answered { id, answer: Outcome::Refused(why) }) => (id, Err(why)),
+                // An outcome without a permit: another session has used this id.
+                Ok(Answered { id, .. }) if state.waiting.contains_key(&id) => {
+                    state.last = None;
+                    (id, Err(Refusal::Unrecorded))
+                }
+                _ => return,
+            },
+        };
+        if let Some(tell) = state.waiting.remove(&transmission) {
+            let _ = tell.send(told);
+        }
+    }
+
+    /// No change of the state can stop half-way.
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The first id of a new session. If two sessions draw the same one, the purse grants each id to only one of them.
+fn session() -> u64 {
+    let seed = format!("{} {}", super::now().0, std::process::id());
+    (outbound::short(blake3::hash(seed.as_bytes()).as_bytes()) << 32) % TRANSMISSIONS
+}

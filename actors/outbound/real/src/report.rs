@@ -1,0 +1,256 @@
+//! `stormproof outbound report`: the evidence as a table, as CSV, as JSON or as a page.
+
+use super::summary::{self, Sum, Transmission, currency, money, size};
+use super::{Ledger, now, page, within, write};
+use client::cli::{Common, Failure};
+use client::{Client, Cluster};
+use contract::{Duration, Wall};
+use edge_protocol::message::Locate;
+use outbound::cost::{Account, Amount};
+use outbound::message::{Backlog, Balances};
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// How long nodes other than the primary are asked. The report does not need them.
+const BRIEFLY: Duration = Duration::from_secs(1);
+/// The columns for people.
+pub(super) const HEADINGS: [&str; 11] = [
+    "answered",
+    "unknown",
+    "refused",
+    "sent",
+    "new",
+    "uninspected",
+    "secrets",
+    "fields",
+    "addresses",
+    "tokens",
+    "cost",
+];
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// What a row stands for.
+    #[arg(long, value_enum, default_value = "destination")]
+    by: By,
+    /// How far to look back, such as 30m, 12h or 7d; by default, to the beginning.
+    #[arg(long, value_name = "TIME", value_parser = since)]
+    since: Option<Wall>,
+    /// Prints CSV, with exact numbers.
+    #[arg(long, conflicts_with = "json")]
+    csv: bool,
+    /// Also writes a self-contained HTML page with charts.
+    #[arg(long, value_name = "FILE")]
+    page: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) common: Common,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(super) enum By {
+    Destination,
+    Purpose,
+    Sender,
+    Model,
+    Day,
+    Id,
+}
+
+impl By {
+    pub(super) fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
+    pub(super) fn key(self, it: &Transmission) -> String {
+        match self {
+            By::Destination => it.declaration.destination.clone(),
+            By::Purpose => it.declaration.purpose.clone(),
+            By::Sender => it.declaration.sender.clone(),
+            By::Model => it.declaration.model.clone(),
+            By::Day => format!("{:.10}", component::date::iso(it.declaration.at)),
+            By::Id => format!("{:016x}", it.id),
+        }
+    }
+}
+
+fn since(text: &str) -> Result<Wall, &'static str> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
+    let seconds =
+        units.iter().find_map(|(unit, each)| Some(i64::from(text.strip_suffix(*unit)?.parse::<u32>().ok()?) * each));
+    let seconds = seconds.ok_or("write a whole number and s, m, h or d, such as 7d")?;
+    Ok(Wall(now().0.saturating_sub(seconds.saturating_mul(1_000_000_000))))
+}
+
+/// Everything that a report says.
+pub(super) struct Report {
+    pub(super) transmissions: Vec<Transmission>,
+    pub(super) budgets: Vec<(Account, Amount)>,
+    /// Where the evidence is.
+    pub(super) source: String,
+    /// What the report may lack.
+    pub(super) gaps: Vec<String>,
+}
+
+pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
+    args.page.iter().try_for_each(|page| args.common.check_output(page))?;
+    let cluster = args.common.read_cluster()?;
+    let ledger = Ledger::new(&cluster, &args.common)?;
+    let mut gaps = gaps(&cluster).await?;
+    let mut transmissions = summary::read(&ledger).await?;
+    transmissions.retain(|it| args.since.is_none_or(|since| since <= it.declaration.at));
+    let budgets = Client::new(&cluster.role("purse")?).ask(Balances, within(BRIEFLY)).await;
+    let budgets = budgets.inspect_err(|_| gaps.push("the purse did not answer, so budgets are missing".to_owned()));
+    let records: usize = transmissions.iter().map(|it| it.entries.len()).sum();
+    let source = format!("{records} records in {}", ledger.place());
+    let report = Report { transmissions, budgets: budgets.unwrap_or_default(), source, gaps };
+    if let Some(path) = &args.page {
+        write(path, &page::render(&report))?;
+    }
+    let rows: Vec<(String, Sum)> = Sum::by(&report.transmissions, |it| args.by.key(it)).into_iter().collect();
+    let text = if args.csv { csv(args.by, &rows) } else { table(args.by, &rows, &report) };
+    let _ = args.common.print(text.as_bytes(), &object(args.by, &rows, &report));
+    report.gaps.iter().filter(|_| !args.common.is_json()).for_each(|gap| eprintln!("note: {gap}"));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Evidence that is not in the ledger yet. Nodes are asked in the order in which it passes them, so none is missed.
+async fn gaps(cluster: &Cluster) -> Result<Vec<String>, Failure> {
+    let boundaries = Client::new(&cluster.role("boundary")?);
+    let mut held = boundaries.each(|node| async move { node.ask(Backlog, within(BRIEFLY)).await }).await;
+    let count = |node: Client| async move {
+        Ok(node.ask(Locate(Vec::new()), within(BRIEFLY)).await?.held.iter().map(|(_, count)| count).sum())
+    };
+    held.extend(Client::new(&cluster.role("edge")?).each(count).await);
+    let gaps = held.into_iter().filter_map(|(node, held)| match held {
+        Ok(0) => None,
+        Ok(count) => Some(format!("{count} records at {} are still on their way to the ledger", node.name)),
+        Err(_) => Some(format!("{} did not answer, and may hold more evidence", node.name)),
+    });
+    Ok(gaps.collect())
+}
+
+/// The cells under [`HEADINGS`].
+pub(super) fn cells(sum: &Sum) -> Vec<String> {
+    let counts = |counts: [u64; 3]| counts.map(|count| count.to_string()).to_vec();
+    let cost = [
+        format!("{}{}", sum.token_accuracy.sign(), sum.cost.tokens),
+        format!("{}{}", sum.accuracy.sign(), money(sum.cost.money)),
+    ];
+    let removed = counts([sum.removed.secrets, sum.removed.fields, sum.removed.people]);
+    [
+        counts([sum.answered, sum.unknown, sum.refused]),
+        vec![size(sum.cost.bytes), sum.novelty(), size(sum.uninspected.bytes)],
+        removed,
+        cost.to_vec(),
+    ]
+    .concat()
+}
+
+/// For each limit of each budget: its name, the share that is used, and that in words.
+pub(super) fn budgets(report: &Report) -> Vec<(&str, f64, String)> {
+    let mut all = Vec::new();
+    for (Account { name, limit }, spent) in &report.budgets {
+        let units = [
+            (spent.bytes, limit.bytes, format!("{} of {}", size(spent.bytes), size(limit.bytes))),
+            (spent.tokens, limit.tokens, format!("{} of {} tokens", spent.tokens, limit.tokens)),
+            (spent.money, limit.money, format!("{} of {}", money(spent.money), money(limit.money))),
+        ];
+        let limited = units.into_iter().filter(|(_, limit, _)| *limit < u64::MAX);
+        all.extend(limited.map(|(spent, limit, words)| (&**name, spent as f64 / limit.max(1) as f64, words)));
+    }
+    all
+}
+
+fn table(by: By, rows: &[(String, Sum)], report: &Report) -> String {
+    let total = ("total".to_owned(), Sum::of(&report.transmissions));
+    let mut lines = vec![(by.name(), HEADINGS.map(str::to_owned).to_vec())];
+    lines.extend(rows.iter().chain([&total]).map(|(key, sum)| (key.clone(), cells(sum))));
+    let first = lines.iter().map(|(key, _)| key.chars().count()).max().unwrap_or(0);
+    let width = |column: usize| lines.iter().map(|(_, cells)| cells[column].chars().count()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..HEADINGS.len()).map(width).collect();
+    let mut text = String::new();
+    for (key, cells) in &lines {
+        let cells: String = cells.iter().zip(&widths).map(|(cell, width)| format!("  {cell:>width$}")).collect();
+        text += &format!("{key:<first$}{cells}\n");
+    }
+    text += "\n";
+    text.extend(total.1.legend().map(|legend| legend + "\n"));
+    budgets(report).iter().for_each(|(name, _, words)| text += &format!("budget {name}: {words}\n"));
+    text + "evidence: " + &report.source
+}
+
+/// The columns for machines.
+fn numbers(sum: &Sum) -> [(&'static str, Value); 18] {
+    [
+        ("answered", sum.answered.into()),
+        ("unknown", sum.unknown.into()),
+        ("refused", sum.refused.into()),
+        ("bytes_wanted", sum.wanted.into()),
+        ("bytes_sent", sum.cost.bytes.into()),
+        ("bytes_new", sum.new.into()),
+        ("bytes_back", sum.back.into()),
+        ("secrets", sum.removed.secrets.into()),
+        ("fields", sum.removed.fields.into()),
+        ("addresses", sum.removed.people.into()),
+        ("tokens", sum.cost.tokens.into()),
+        ("cost", currency(sum.cost.money).into()),
+        ("cost_estimated", currency(sum.estimated.money).into()),
+        ("tokens_estimated", sum.estimated.tokens.into()),
+        ("requests_estimated", sum.estimates.into()),
+        ("accuracy", sum.accuracy.word().into()),
+        ("parts_uninspected", sum.uninspected.parts.into()),
+        ("bytes_uninspected", sum.uninspected.bytes.into()),
+    ]
+}
+
+fn csv(by: By, rows: &[(String, Sum)]) -> String {
+    let mut text = format!("{},{}\n", by.name(), numbers(&Sum::default()).map(|(name, _)| name).join(","));
+    for (key, sum) in rows {
+        let guard = if !matches!(by, By::Day) && needs_apostrophe(key) { "'" } else { "" };
+        let numbers = numbers(sum).map(|(_, number)| number.to_string()).join(",");
+        text += &format!("\"{guard}{}\",{numbers}\n", key.replace('"', "\"\""));
+    }
+    text
+}
+
+/// Whether a spreadsheet may take a name, which clients choose, for a formula, number, date or Boolean.
+fn needs_apostrophe(name: &str) -> bool {
+    const MONTHS: &str = "january february march april may june july august september october november december";
+    let name = name.trim().to_lowercase();
+    let letters: String = name.chars().filter(|it| it.is_alphabetic()).collect();
+    let is_month = letters.len() >= 3 && MONTHS.split(' ').any(|month| month.starts_with(&letters));
+    let is_numeric = is_month || matches!(&*letters, "" | "am" | "pm") || name.parse::<f64>().is_ok();
+    name.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '#', '\''])
+        || matches!(&*name, "true" | "false")
+        || (is_numeric && name.contains(|it: char| it.is_ascii_digit()))
+}
+
+fn object(by: By, rows: &[(String, Sum)], report: &Report) -> Value {
+    let name = by.name();
+    let rows: Value = rows
+        .iter()
+        .map(|(key, sum)| Value::from_iter(numbers(sum).into_iter().chain([(&*name, json!(key))])))
+        .collect();
+    let budgets: Value = budgets(report).iter().map(|(name, used, _)| json!({ "name": name, "used": used })).collect();
+    let total = Value::from_iter(numbers(&Sum::of(&report.transmissions)));
+    json!({ "rows": rows, "total": total, "budgets": budgets, "gaps": report.gaps })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{By, Sum, csv};
+
+    #[test]
+    fn names_stay_text_in_a_spreadsheet() {
+        let is_guarded =
+            |by, name: &str| csv(by, &[(name.to_owned(), Sum::default())]).contains(&format!("\n\"'{name}\","));
+        for name in ["=1+1", "\t=A1", " @x", "007", "1234567e00000004", "3-4", "SEPT2", "True", "'a"] {
+            assert!(is_guarded(By::Model, name), "{name}");
+        }
+        for name in ["", "anna", "april", "gpt-4o", "e5", "1c9e52a700000004"] {
+            assert!(!is_guarded(By::Model, name), "{name}");
+        }
+        assert!(!is_guarded(By::Day, "2026-12-01"));
+    }
+}

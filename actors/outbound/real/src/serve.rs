@@ -1,0 +1,191 @@
+//! `stormproof outbound serve`: starts the nodes, accepts connections, reloads the policy, and stops in order.
+
+use super::gateway::Gateway;
+use super::permits::Permits;
+use super::vault::Vault;
+use super::{failure, headers, now, read_policy, write};
+use client::cli::{Failure, USAGE};
+use contract::NodeId;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use outbound::policy::Policy;
+use service::log::LogFormat;
+use service::{Catalog, Cluster, Embedded, ExitStatus};
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::{interval, sleep};
+
+/// The cluster file of a gateway that has none.
+const CLUSTER: &str = include_str!("../../../../deploy/outbound.toml");
+/// Connections at a time; more are closed. Each may need a second socket, and the nodes must still be able to open
+/// their files under the usual limit of 1,024.
+const CONNECTIONS: usize = 400;
+/// How often the policy file is read.
+const RELOAD_EVERY: Duration = Duration::from_millis(500);
+/// How long open requests may go on after a signal.
+const DRAIN: Duration = Duration::from_secs(30);
+/// The wait after a failed accept, and for the last outcomes to be written.
+const PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The policy. It is reloaded when its version rises.
+    #[arg(long, value_name = "FILE")]
+    policy: PathBuf,
+    /// Where clients connect, with plain HTTP.
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8787")]
+    listen: SocketAddr,
+    /// The cluster file.
+    #[arg(long, value_name = "FILE", env = "STORMPROOF_CLUSTER", default_value = "cluster.toml")]
+    cluster: PathBuf,
+    /// The nodes that run in this process, with exactly one boundary among them; by default, all.
+    #[arg(long, value_name = "NODE,...", value_delimiter = ',')]
+    nodes: Vec<String>,
+    /// Connections at a time. Before you raise it, allow two open files for each.
+    #[arg(long, value_name = "N", default_value_t = CONNECTIONS)]
+    connections: usize,
+    /// The form of the log lines on standard error.
+    #[arg(long, value_enum, default_value = "text", env = "STORMPROOF_LOG_FORMAT")]
+    log_format: LogFormat,
+}
+
+pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failure> {
+    service::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
+    let ended = |status: ExitStatus| failure(status.code(), status, "");
+    let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
+    let (policy, permits) = (watch::Sender::new(Arc::new(load(&args.policy)?)), Arc::new(Permits::default()));
+    let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
+    let listener = runtime.block_on(TcpListener::bind(args.listen));
+    let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
+    let (cluster, nodes) = cluster(args, catalog, Arc::clone(&permits))?;
+    let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
+    let gateway = Gateway::new(policy.subscribe(), permits, vault);
+    let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
+    let nodes = Embedded::start_nodes(cluster, &nodes, catalog).map_err(ended)?;
+    let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));
+    served.map_err(|error| unable(error.to_string()))?;
+    // Requests that are still open report their outcomes as they are dropped.
+    drop(runtime);
+    std::thread::sleep(PAUSE);
+    match nodes.stop() {
+        ExitStatus::Stopped => Ok(ExitCode::SUCCESS),
+        status => Err(ended(status)),
+    }
+}
+
+fn load(path: &Path) -> Result<Policy, Failure> {
+    let policy = read_policy(path)?;
+    for rules in policy.destinations.values() {
+        headers::own_key(rules).map_err(|why| failure(USAGE, format!("{}: {why}", path.display()), ""))?;
+    }
+    Ok(policy)
+}
+
+/// The cluster, with the gateway attached to its boundary, and the nodes to run.
+fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result<(Cluster, Vec<usize>), Failure> {
+    if !args.cluster.exists() && args.nodes.is_empty() {
+        write(&args.cluster, CLUSTER)?;
+        tracing::info!("wrote {}: this gateway starts with an empty ledger and full budgets", args.cluster.display());
+    }
+    let mut cluster = Cluster::load(&args.cluster, catalog).map_err(|error| failure(USAGE, error, ""))?;
+    let named: Result<Vec<usize>, String> = args.nodes.iter().map(|name| cluster.node(name)).collect();
+    let named = named.map_err(|why| failure(USAGE, why, ""))?;
+    let nodes: Vec<usize> = (0..cluster.nodes.len()).filter(|node| named.is_empty() || named.contains(node)).collect();
+    let boundaries = nodes.iter().filter(|node| cluster.plan.nodes[**node].role == "boundary");
+    let [boundary] = boundaries.flat_map(|node| cluster.plan.on_node(NodeId(*node as u32))).collect::<Vec<_>>()[..]
+    else {
+        let error = format!("a gateway runs exactly one boundary node of {}", args.cluster.display());
+        return Err(failure(
+            USAGE,
+            error,
+            "choose one, as in --nodes boundary-0,edge-0, or name a new file with --cluster",
+        ));
+    };
+    cluster.attach(boundary, move || permits.door());
+    Ok((cluster, nodes))
+}
+
+async fn serve(
+    args: &Arguments,
+    listener: TcpListener,
+    gateway: Arc<Gateway>,
+    policy: &watch::Sender<Arc<Policy>>,
+    nodes: &Embedded,
+) -> std::io::Result<()> {
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let address = listener.local_addr()?;
+    for (name, rules) in &policy.borrow().destinations {
+        tracing::info!("http://{address}/{} leads to {}", name.0, rules.url.0);
+    }
+    // Each connection has a receiver.
+    let (stop, mut ticks, mut complaint) = (watch::Sender::new(()), interval(RELOAD_EVERY), None);
+    while !nodes.has_ended() {
+        tokio::select! {
+            accepted = listener.accept() => match accepted {
+                Ok((stream, _)) if stop.receiver_count() < args.connections => {
+                    tokio::spawn(connection(Arc::clone(&gateway), stream, stop.subscribe()));
+                }
+                Ok(_) => tracing::warn!("a connection is refused: raise --connections"),
+                Err(_) => sleep(PAUSE).await,
+            },
+            _ = ticks.tick() => {
+                gateway.vault.expire(now());
+                let before = std::mem::replace(&mut complaint, reload(&args.policy, policy).err());
+                if let Some(why) = complaint.as_ref().filter(|_| complaint != before) {
+                    tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);
+                }
+            }
+            _ = terminate.recv() => break,
+            _ = interrupt.recv() => break,
+        }
+    }
+    drop(listener);
+    tracing::info!("stopping once the open requests have ended; Ctrl-C stops at once");
+    stop.send_replace(());
+    tokio::select! {
+        () = stop.closed() => {}
+        () = sleep(DRAIN) => {}
+        _ = interrupt.recv() => {}
+    }
+    Ok(())
+}
+
+/// Evidence names a policy by its version, so a change counts only if the version has risen.
+fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>) -> Result<(), String> {
+    // A file that is still being written may lack its budgets.
+    let age = path.metadata().and_then(|file| file.modified()).ok().and_then(|modified| modified.elapsed().ok());
+    if age.is_some_and(|age| age < RELOAD_EVERY) {
+        return Ok(());
+    }
+    let (read, current) = (load(path).map_err(|failure| failure.error)?, Arc::clone(&policy.borrow()));
+    if read.version > current.version {
+        tracing::info!("version {} of the policy is in force", read.version);
+        policy.send_replace(Arc::new(read));
+    } else if read != *current {
+        return Err(format!("{} has changed: raise its version", path.display()));
+    }
+    Ok(())
+}
+
+async fn connection(gateway: Arc<Gateway>, stream: TcpStream, mut stop: watch::Receiver<()>) {
+    // Without it, streamed events wait for those that follow.
+    let _ = stream.set_nodelay(true);
+    let service = service_fn(|request| async { Ok::<_, Infallible>(gateway.respond(request).await) });
+    // With a timer, a client has 30 seconds to send the head of a request.
+    let connection = http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service);
+    let mut connection = std::pin::pin!(connection);
+    // A client that breaks off has no use for an error.
+    tokio::select! {
+        _ = connection.as_mut() => return,
+        _ = stop.changed() => connection.as_mut().graceful_shutdown(),
+    }
+    let _ = connection.await;
+}

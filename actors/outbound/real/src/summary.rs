@@ -1,0 +1,258 @@
+//! Joins the ledger's evidence into transmissions, and sums them up.
+
+use super::Ledger;
+use client::cli::Failure;
+use edge_protocol::message::Scan;
+use outbound::chunks::Sent;
+use outbound::cost::{Amount, MONEY_UNIT};
+use outbound::evidence::{Declaration, Evidence, Job, Piece};
+use outbound::message::Outcome;
+use outbound::opaque::Uninspected;
+use outbound::reduction::Removed;
+use std::collections::BTreeMap;
+use std::io::IsTerminal;
+
+/// What the ledger has of a transmission.
+#[derive(Default)]
+pub(super) struct Transmission {
+    pub(super) id: u64,
+    pub(super) declaration: Box<Declaration>,
+    /// Whether the declaration has arrived. Custody keeps no order, so the outcome may come first.
+    pub(super) is_declared: bool,
+    pub(super) outcome: Option<Outcome>,
+    /// The log sequence numbers of its records.
+    pub(super) entries: Vec<u64>,
+    /// Bytes that the destination had not been sent before.
+    pub(super) new: u64,
+    pub(super) uninspected: Uninspected,
+    pub(super) job: Option<Job>,
+    /// Whether the reservation is no strict bound.
+    has_allowance: bool,
+    /// `None` while the destination has reported no usage.
+    charge: Option<Charge>,
+}
+
+#[derive(Clone, Copy)]
+struct Charge {
+    cost: Amount,
+    is_rough: bool,
+}
+
+/// How well a cost is known. A sum is as accurate as its worst part.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Accuracy {
+    #[default]
+    Exact,
+    AtMost,
+    Rough,
+}
+
+impl Accuracy {
+    /// What is written before a number.
+    pub(super) fn sign(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "",
+            Accuracy::AtMost => "≤ ",
+            Accuracy::Rough => "≈ ",
+        }
+    }
+
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "exact",
+            Accuracy::AtMost => "at most",
+            Accuracy::Rough => "about",
+        }
+    }
+}
+
+impl Transmission {
+    pub(super) fn add(&mut self, entry: u64, Piece { transmission, evidence, details, .. }: Piece) {
+        self.id = transmission;
+        self.entries.push(entry);
+        match evidence {
+            Evidence::Leaves(declaration) => {
+                (self.declaration, self.is_declared) = (declaration, true);
+                (self.uninspected, self.has_allowance) = (details.uninspected, details.is_rough);
+            }
+            Evidence::Ended(outcome, cost) => {
+                let is_known = matches!(outcome, Outcome::Answered { usage: Some(_), .. } | Outcome::Refused(_));
+                self.charge = is_known.then_some(Charge { cost, is_rough: details.is_rough });
+                (self.outcome, self.job) = (Some(outcome), details.job);
+            }
+            Evidence::Refused(declaration, why) => {
+                (self.declaration, self.is_declared) = (declaration, true);
+                self.charge = Some(Charge { cost: Amount::default(), is_rough: false });
+                self.outcome = Some(Outcome::Refused(why));
+            }
+        }
+    }
+
+    pub(super) fn cost(&self) -> Amount {
+        self.charge.map_or(self.declaration.most, |charge| charge.cost)
+    }
+
+    pub(super) fn accuracy(&self) -> Accuracy {
+        match self.charge {
+            Some(Charge { is_rough: true, .. }) => Accuracy::Rough,
+            None if self.has_allowance => Accuracy::Rough,
+            None if self.cost().tokens > 0 || self.cost().money > 0 => Accuracy::AtMost,
+            _ => Accuracy::Exact,
+        }
+    }
+
+    pub(super) fn is_estimated(&self) -> bool {
+        self.accuracy() != Accuracy::Exact
+    }
+
+    pub(super) fn word(&self) -> &'static str {
+        self.outcome.as_ref().map_or("open", Outcome::word)
+    }
+}
+
+/// All transmissions in the ledger, oldest first.
+pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> {
+    let (mut all, mut next) = (BTreeMap::<u64, Transmission>::new(), Some(1));
+    while let Some(from) = next {
+        let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
+        for (entry, piece) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Piece::read(record)?))) {
+            all.entry(piece.transmission).or_default().add(entry, piece);
+        }
+        next = page.next;
+        if std::io::stderr().is_terminal() {
+            eprint!("\r\x1b[K{}", next.map(|next| format!("reading the ledger: {next} records")).unwrap_or_default());
+        }
+    }
+    let mut all: Vec<Transmission> = all.into_values().filter(|it| it.is_declared).collect();
+    all.sort_by_key(|it| it.declaration.at);
+    let mut sent = BTreeMap::<String, Sent>::new();
+    for it in all.iter_mut().filter(|it| !matches!(it.outcome, Some(Outcome::Refused(_)))) {
+        let Declaration { destination, chunks, most, .. } = &*it.declaration;
+        it.new = sent.entry(destination.clone()).or_default().add(chunks, most.bytes);
+    }
+    charge_jobs(&mut all);
+    Ok(all)
+}
+
+/// Charges each job to the transmission that started it, as the purse does.
+fn charge_jobs(all: &mut [Transmission]) {
+    let mut reported = BTreeMap::<u64, Charge>::new();
+    for it in all.iter() {
+        if let Some(Job::Reported { key, cost, is_rough }) = it.job {
+            let cost = reported.get(&key).map_or(cost, |before| cost.greatest(before.cost));
+            reported.insert(key, Charge { cost, is_rough });
+        }
+    }
+    for it in all {
+        if let Some(Job::Started { key }) = it.job
+            && let Some(charge) = reported.remove(&key)
+        {
+            it.charge = Some(Charge { cost: Amount { bytes: it.declaration.most.bytes, ..charge.cost }, ..charge });
+        }
+    }
+}
+
+/// Some transmissions together. Those that were refused are only counted.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Sum {
+    pub(super) answered: u64,
+    /// Includes those that are still open.
+    pub(super) unknown: u64,
+    pub(super) refused: u64,
+    pub(super) wanted: u64,
+    pub(super) new: u64,
+    pub(super) back: u64,
+    pub(super) removed: Removed,
+    pub(super) cost: Amount,
+    /// The part of the cost that is an estimate.
+    pub(super) estimated: Amount,
+    pub(super) estimates: u64,
+    /// Of the money.
+    pub(super) accuracy: Accuracy,
+    /// Reported tokens are exact even if a price is missing.
+    pub(super) token_accuracy: Accuracy,
+    pub(super) uninspected: Uninspected,
+}
+
+impl Sum {
+    pub(super) fn of(all: &[Transmission]) -> Sum {
+        Sum::by(all, |_| ()).remove(&()).unwrap_or_default()
+    }
+
+    pub(super) fn by<K: Ord>(all: &[Transmission], key: impl Fn(&Transmission) -> K) -> BTreeMap<K, Sum> {
+        let mut sums = BTreeMap::<K, Sum>::new();
+        all.iter().for_each(|it| sums.entry(key(it)).or_default().add(it));
+        sums
+    }
+
+    fn add(&mut self, it: &Transmission) {
+        match it.outcome {
+            Some(Outcome::Refused(_)) => return self.refused += 1,
+            Some(Outcome::Answered { back, .. }) => (self.answered, self.back) = (self.answered + 1, self.back + back),
+            Some(Outcome::Unknown) | None => self.unknown += 1,
+        }
+        self.wanted += it.declaration.wanted;
+        self.new += it.new;
+        self.removed.secrets += it.declaration.removed.secrets;
+        self.removed.fields += it.declaration.removed.fields;
+        self.removed.people += it.declaration.removed.people;
+        self.cost = self.cost + it.cost();
+        self.uninspected.parts += it.uninspected.parts;
+        self.uninspected.bytes += it.uninspected.bytes;
+        self.accuracy = self.accuracy.max(it.accuracy());
+        if it.charge.is_none() {
+            self.token_accuracy = self.token_accuracy.max(it.accuracy());
+        }
+        if it.is_estimated() {
+            let tokens = if it.charge.is_none() { it.cost().tokens } else { 0 };
+            self.estimated = self.estimated + Amount { tokens, ..it.cost() };
+            self.estimates += 1;
+        }
+    }
+
+    /// The share of the bytes that was new.
+    pub(super) fn novelty(&self) -> String {
+        match self.cost.bytes {
+            0 => "-".to_owned(),
+            bytes => format!("{:.0} %", 100.0 * self.new as f64 / bytes as f64),
+        }
+    }
+
+    /// Explains the signs of estimates, if there are any.
+    pub(super) fn legend(&self) -> Option<String> {
+        let signs = "≤ marks a reservation for which no usage was reported, ≈ an assumed price or quantity";
+        (self.estimates > 0).then(|| {
+            format!(
+                "{} of the cost is estimated, in {} of the requests: {signs}",
+                money(self.estimated.money),
+                self.estimates
+            )
+        })
+    }
+}
+
+pub(super) fn size(bytes: u64) -> String {
+    match bytes.max(1).ilog(1_000).min(4) {
+        0 => format!("{bytes} B"),
+        power => {
+            format!("{:.1} {}B", bytes as f64 / 1e3_f64.powi(power as i32), ["k", "M", "G", "T"][power as usize - 1])
+        }
+    }
+}
+
+/// Money in the policy's currency.
+pub(super) fn currency(money: u64) -> f64 {
+    money as f64 / MONEY_UNIT as f64
+}
+
+pub(super) fn money(money: u64) -> String {
+    format!("{:.*}", if (1..MONEY_UNIT / 10).contains(&money) { 4 } else { 2 }, currency(money))
+}
+
+pub(super) fn removed(Removed { secrets, fields, people }: Removed) -> String {
+    format!("secrets {secrets}, fields {fields}, addresses {people}")
+}
+
+pub(super) fn uninspected(Uninspected { parts, bytes, .. }: Uninspected) -> String {
+    format!("parts {parts}, bytes {bytes}")
+}

@@ -1,0 +1,192 @@
+//! Reads the usage from a reply while it passes.
+
+use super::endpoint::Endpoint;
+use super::tariff::Charge;
+use super::usage::{Reported, text};
+use super::{Quote, contains};
+use crate::evidence::{Details, Job};
+use crate::message::{Outcome, Receipt};
+use crate::short;
+use memchr::{memchr, memmem};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::mem::take;
+
+/// The longest body or line that is parsed whole. Of a longer one only the end is read, where vendors put the usage.
+const KEPT_BYTES: usize = 32 << 20;
+const TAIL_BYTES: usize = 64 << 10;
+
+/// A filter on the body of a reply.
+#[derive(Debug)]
+pub struct Meter {
+    quote: Quote,
+    status: u16,
+    /// Whether it is server-sent events or lines of JSON.
+    has_lines: bool,
+    /// Whether the body can have usage that counts.
+    is_read: bool,
+    /// The incomplete line, or the whole body if it has no lines.
+    unread: Vec<u8>,
+    is_truncated: bool,
+    back: u64,
+    latest: Reported,
+    charge: Option<Charge>,
+    /// The key of the job that the request has started.
+    started: Option<u64>,
+    is_complete: bool,
+}
+
+impl Meter {
+    pub fn new(quote: Quote, status: u16, content_type: &str) -> Meter {
+        let is_results = matches!(quote.endpoint, Endpoint::BatchResults(_));
+        Meter {
+            status,
+            has_lines: is_results || ["event-stream", "ndjson", "jsonl"].iter().any(|kind| content_type.contains(kind)),
+            is_read: quote.endpoint != Endpoint::Free && quote.fixed.is_none() && !content_type.starts_with("audio/"),
+            unread: Vec::new(),
+            is_truncated: false,
+            back: 0,
+            latest: Reported::default(),
+            charge: is_results.then(Charge::default),
+            started: None,
+            is_complete: false,
+            quote,
+        }
+    }
+
+    pub fn hide_usage(&mut self, hides: bool) {
+        self.quote.adds_usage = hides;
+    }
+
+    /// Whether other bytes may come out than went in.
+    pub fn edits(&self) -> bool {
+        (self.quote.adds_usage && self.has_lines) || self.quote.gateway.is_some()
+    }
+
+    /// Takes the next bytes, and returns those to pass on.
+    pub fn push<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, [u8]> {
+        self.back += bytes.len() as u64;
+        let (mut passed, mut rest) = (Vec::new(), bytes);
+        while self.is_read && !rest.is_empty() {
+            let end = self.has_lines.then(|| memchr(b'\n', rest)).flatten();
+            let (piece, after) = rest.split_at(end.map_or(rest.len(), |end| end + 1));
+            self.unread.extend_from_slice(piece);
+            rest = after;
+            if end.is_some() {
+                passed.extend(self.flush());
+            } else if self.unread.len() > KEPT_BYTES {
+                passed.extend(self.unread.drain(..self.unread.len() - TAIL_BYTES));
+                self.is_truncated = true;
+            }
+        }
+        if self.is_read && self.edits() { passed.into() } else { bytes.into() }
+    }
+
+    /// The body has ended. Returns what was held back.
+    pub fn finish(&mut self) -> Vec<u8> {
+        self.is_complete = true;
+        self.flush()
+    }
+
+    /// The charge as it stands. A reply that broke off may have used more than it has reported.
+    pub fn receipt(&self) -> Receipt {
+        let Quote { endpoint, fixed, bytes, .. } = &self.quote;
+        let (reported, free) = (self.charge.filter(|_| self.is_complete), Charge::default());
+        let (own, job) = match endpoint.job() {
+            Some(id) => {
+                // A response that did not run in the background was charged when it was created.
+                let reported = reported.filter(|_| self.status == 200 && self.latest.background != false);
+                let job =
+                    reported.map(|it| Job::Reported { key: self.key(id), cost: it.amount(0), is_rough: it.is_rough });
+                (Some(free.rough_if(!endpoint.is_free() && job.is_none() && self.status < 300)), job)
+            }
+            None if endpoint.is_free() => (Some(free), None),
+            None if self.status >= 300 => (reported.or(Some(free)), None),
+            None => {
+                let own = fixed.or(reported).filter(|_| *endpoint != Endpoint::Session);
+                (own, self.started.filter(|_| own.is_none()).map(|key| Job::Started { key }))
+            }
+        };
+        Receipt {
+            outcome: Outcome::Answered { status: self.status, back: self.back, usage: own.map(|it| it.usage) },
+            cost: own.map(|it| it.amount(*bytes)),
+            details: Details { is_rough: own.is_some_and(|it| it.is_rough), job, ..Details::default() },
+        }
+    }
+
+    fn key(&self, id: &str) -> u64 {
+        short(blake3::hash(format!("{}/{id}", self.quote.destination).as_bytes()).as_bytes())
+    }
+
+    /// Reads the buffered line or body. Returns what to pass on in its place, if this meter edits.
+    fn flush(&mut self) -> Vec<u8> {
+        let line = take(&mut self.unread);
+        let json = line.strip_prefix(b"data:").unwrap_or(&line).trim_ascii();
+        // Clients hang up at the last event, before the end of the stream reaches us.
+        self.is_complete |= json == b"[DONE]";
+        let needs_id = self.quote.starts_job && self.started.is_none();
+        let is_relevant = !self.has_lines || needs_id || has_usage(json) || contains(json, "\"message_stop\"");
+        let reported = match take(&mut self.is_truncated) {
+            true => last_usage(json),
+            false => is_relevant.then(|| Reported::read(json)).flatten(),
+        };
+        let is_only_usage =
+            reported.as_ref().is_some_and(|it| it.usage.is_object() && it.choices.as_ref().is_none_or(Vec::is_empty));
+        match reported {
+            Some(reported) => self.note(reported),
+            // Without this line the sum would be too low.
+            None if is_relevant && matches!(self.quote.endpoint, Endpoint::BatchResults(_)) => self.charge = None,
+            None => {}
+        }
+        match &self.quote.gateway {
+            Some(gateway) => redirect(&line, &self.quote.url, gateway),
+            None if self.edits() && !is_only_usage => line,
+            None => Vec::new(),
+        }
+    }
+
+    fn note(&mut self, mut reported: Reported) {
+        let (kind, Quote { endpoint, tariff, model, .. }) = (reported.r#type.take(), &self.quote);
+        if matches!(endpoint, Endpoint::BatchResults(_)) {
+            self.charge = self.charge.map(|sum| sum.plus(reported.charge(tariff, None, true).unwrap_or_default()));
+            return;
+        }
+        // The stream of an assistant's run also has its thread, messages and steps.
+        if text(&reported.object).starts_with("thread") && reported.object != "thread.run" {
+            return;
+        }
+        if self.quote.starts_job && self.started.is_none() {
+            self.started = reported.id.as_str().map(|id| self.key(id));
+        }
+        self.is_complete |= kind == "message_stop";
+        if self.has_lines && !reported.usage.is_object() {
+            return;
+        }
+        if *endpoint != Endpoint::Transcription {
+            reported.duration.take();
+        }
+        let is_last = [".completed", ".incomplete", ".failed", ".done"].iter().any(|end| text(&kind).ends_with(end));
+        self.is_complete |= is_last || reported.choices.as_ref().is_some_and(Vec::is_empty);
+        self.latest = reported.after(take(&mut self.latest));
+        // The first event has no count of the output, and an error may end the stream before the next one.
+        self.charge = self.latest.charge(tariff, model.as_deref(), false).filter(|_| kind != "message_start");
+    }
+}
+
+/// Every event of a chat stream has this field, but only the last one needs parsing.
+fn has_usage(json: &[u8]) -> bool {
+    memmem::find_iter(json, b"\"usage\"").any(|at| !json[at..].starts_with(b"\"usage\":null"))
+}
+
+/// The usage at the end of a JSON text whose beginning is lost.
+fn last_usage(tail: &[u8]) -> Option<Reported> {
+    let fields = [b"{", &tail[memmem::rfind(tail, b"\"usage\"")?..]].concat();
+    let object: &RawValue = serde_json::Deserializer::from_slice(&fields).into_iter().next()?.ok()?;
+    Reported::read(object.get().as_bytes())
+}
+
+/// Points the addresses in a batch's status at the gateway.
+fn redirect(body: &[u8], destination: &str, gateway: &str) -> Vec<u8> {
+    let Ok(text) = str::from_utf8(body) else { return body.to_vec() };
+    text.replace(&format!("\"{destination}/"), &format!("\"{gateway}/")).into_bytes()
+}

@@ -1,0 +1,242 @@
+//! The most that a request can cost. A token of text has at least one byte; other input gets an allowance.
+
+use super::contains;
+use super::endpoint::Endpoint;
+use super::fields::Fields;
+use super::tariff::{AUDIO_TOKENS, Charge, Counts, Rates, TRANSCRIPT_TOKENS, Tariff};
+use crate::cost::Account;
+use crate::evidence::Declaration;
+use crate::policy::Destination;
+use crate::request::cut;
+use serde::de::IgnoredAny;
+
+/// Output tokens that are reserved if neither the request nor the policy has a limit.
+const OUTPUT_TOKENS: u64 = 128_000;
+/// No request reserves more output, so that sums of reservations cannot overflow.
+const OUTPUT_TOKENS_MAX: u64 = 100_000_000;
+/// Input tokens that destinations add on their own, for example to explain tools.
+const ADDED_TOKENS: u64 = 1_000;
+/// The allowance for an input image. Vendors scale images down, so their length says little.
+const IMAGE_TOKENS: u64 = 5_000;
+/// The same for a large image at OpenAI, some of whose small models count many more tokens.
+const IMAGE_TOKENS_MAX: u64 = 50_000;
+/// The allowance for a generated image.
+const GENERATED_IMAGE_TOKENS: u64 = 16_000;
+/// The allowance for speaking one character.
+const SPEECH_TOKENS: u64 = 6;
+/// The length of a video whose request states none.
+const VIDEO_SECONDS: u64 = 4;
+
+/// How a request is billed. Its [`Reply`](crate::reply::Reply) needs this to compute the charge.
+#[derive(Clone, Debug, Default)]
+pub struct Quote {
+    pub(super) endpoint: Endpoint,
+    pub(super) tariff: Tariff,
+    pub(super) model: Option<String>,
+    /// The destination's name in the policy, and its address.
+    pub(super) destination: String,
+    pub(super) url: String,
+    pub(super) bytes: u64,
+    /// The charge, if the request alone determines it.
+    pub(super) fixed: Option<Charge>,
+    pub(super) starts_job: bool,
+    pub(crate) adds_usage: bool,
+    /// Whether the reservation contains an allowance, and so is no strict bound.
+    pub(crate) is_rough: bool,
+    pub(super) gateway: Option<String>,
+}
+
+impl Quote {
+    /// Sets the declaration's model, price and reservation. May change the payload to ask for usage.
+    pub(crate) fn new(
+        declared: &mut Declaration,
+        rules: &Destination,
+        path: &str,
+        payload: &mut Vec<u8>,
+        accounts: &[Account],
+    ) -> Result<Quote, String> {
+        let (endpoint, read) = (Endpoint::of(&declared.method, path), Fields::read(payload));
+        let (is_readable, fields) = (read.is_some(), read.unwrap_or_default());
+        let model = fields.model().or_else(|| Fields::read(fields.batch().next()?)?.model());
+        let price = model.as_ref().and_then(|model| rules.price(model));
+        let budget = accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX);
+        let needs_usage =
+            endpoint == Endpoint::Completions && fields.stream == Some(true) && (price.is_some() || budget.is_some());
+        let changed = needs_usage.then(|| fields.asking_for_usage(payload)).flatten();
+        let sent = changed.as_ref().unwrap_or(payload);
+        (declared.model, declared.price) = (cut(model.as_deref().unwrap_or_default()), price.unwrap_or_default());
+        declared.most.bytes = sent.len() as u64;
+        let needs_price = accounts.iter().any(|account| account.limit.money < u64::MAX);
+        let estimator = Estimator { endpoint: &endpoint, rules, destination: &declared.destination, needs_price };
+        let most = match &endpoint {
+            free if free.is_free() || (*free == Endpoint::Text && sent.is_empty()) => Some(Most::default()),
+            _ if !is_readable => None,
+            Endpoint::MessageBatch => estimator.batch(&fields)?,
+            _ => estimator.request(&fields, sent)?,
+        };
+        if let (None, Some(Account { name, .. })) = (&most, budget) {
+            let remedy = if is_readable {
+                "name one, or set the destination's `job_tokens`"
+            } else {
+                "send JSON or a form, with each field once"
+            };
+            return Err(format!(
+                "the budget `{name}` counts tokens or money, and the payload has no `model` with readable limits: {remedy}"
+            ));
+        }
+        let Most { charge, is_fixed } =
+            most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
+        declared.most = charge.amount(declared.most.bytes);
+        let is_job = matches!(endpoint, Endpoint::Job | Endpoint::Session | Endpoint::MessageBatch);
+        let quote = Quote {
+            starts_job: is_job || (endpoint == Endpoint::Text && fields.background.get()),
+            endpoint,
+            // A model that the policy gives no price costs no money.
+            tariff: if model.is_some() && price.is_none() { Tariff::default() } else { rules.prices.clone() },
+            model,
+            destination: declared.destination.clone(),
+            url: rules.url.0.clone(),
+            bytes: declared.most.bytes,
+            fixed: is_fixed.then_some(charge),
+            adds_usage: changed.is_some(),
+            is_rough: charge.is_rough,
+            gateway: None,
+        };
+        if let Some(changed) = changed {
+            *payload = changed;
+        }
+        Ok(quote)
+    }
+
+    /// Names the host and port at which the client reaches the gateway.
+    ///
+    /// Anthropic's clients fetch a batch's results from an address in the reply. It is pointed at the gateway, which
+    /// would otherwise never see the batch's usage.
+    #[must_use]
+    pub fn reached_at(self, host: Option<&str>) -> Quote {
+        let is_plain = |host: &&str| host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte));
+        let host = host.filter(|_| self.endpoint == Endpoint::BatchStatus).filter(is_plain);
+        Quote { gateway: host.map(|host| format!("http://{host}/{}", self.destination)), ..self }
+    }
+}
+
+#[derive(Default)]
+struct Most {
+    charge: Charge,
+    /// Whether a successful call costs just this.
+    is_fixed: bool,
+}
+
+impl Most {
+    fn up_to(charge: Charge) -> Most {
+        Most { charge, is_fixed: false }
+    }
+}
+
+/// Its methods return `None` for a request whose cost has no known limit.
+struct Estimator<'e> {
+    endpoint: &'e Endpoint,
+    rules: &'e Destination,
+    destination: &'e str,
+    needs_price: bool,
+}
+
+impl Estimator<'_> {
+    fn batch(&self, batch: &Fields<'_>) -> Result<Option<Most>, String> {
+        let mut sum = None;
+        for body in batch.batch() {
+            let Some(fields) = Fields::read(body) else { return Ok(None) };
+            let Some(most) = self.request(&fields, body)? else { return Ok(None) };
+            sum = Some(most.charge.plus(sum.unwrap_or_default()));
+        }
+        Ok(sum.map(Most::up_to))
+    }
+
+    fn request(&self, fields: &Fields<'_>, payload: &[u8]) -> Result<Option<Most>, String> {
+        let has_default = matches!(self.endpoint, Endpoint::Images);
+        let (model, prices) = (fields.model().or(has_default.then(String::new)), &self.rules.prices);
+        let allowance = self.rules.job_tokens.map(|output| {
+            Most::up_to(prices.charge(model.as_deref(), Counts { output, ..Counts::default() }, &[]).rough_if(true))
+        });
+        let Some(model) = model else { return Ok(allowance.filter(|_| !(self.needs_price && prices.is_empty()))) };
+        let (rates, unpriced) = (prices.rates(&model), Rates::default());
+        if rates.is_none() && self.needs_price {
+            let (model, destination) = (cut(&model), self.destination);
+            return Err(format!("the model `{model}` has no price: add one to [destinations.{destination}.prices]"));
+        }
+        let rates = rates.unwrap_or(&unpriced);
+        Ok(match self.endpoint {
+            Endpoint::Text | Endpoint::Completions | Endpoint::Messages | Endpoint::MessageBatch => {
+                Some(Most::up_to(self.text(rates, fields, payload)))
+            }
+            _ => self
+                .media(rates, fields, payload.len() as u64)
+                .or(allowance)
+                .or_else(|| Some(Most::up_to(self.text(rates, fields, payload).rough_if(true)))),
+        })
+    }
+
+    fn media(&self, rates: &Rates, fields: &Fields<'_>, bytes: u64) -> Option<Most> {
+        let (none, prompt) = (Counts::default(), fields.prompt.0.len() as u64);
+        let charge = |counts| rates.charge(counts, &[]);
+        let fixed = |charge| Most { charge, is_fixed: true };
+        let about = |counts| Most::up_to(charge(counts).rough_if(true));
+        let characters = || fields.input.get::<String>().chars().count() as u64;
+        let seconds = fields.audio_seconds();
+        Some(match self.endpoint {
+            Endpoint::Embeddings => Most::up_to(charge(Counts { input: bytes, ..none })),
+            Endpoint::Speech if rates.characters.is_some() => {
+                fixed(charge(Counts { characters: characters(), ..none }))
+            }
+            Endpoint::Speech => about(Counts { input: bytes, output: characters() * SPEECH_TOKENS, ..none }),
+            Endpoint::Transcription if rates.minute.is_some() => about(Counts { millis: seconds * 1_000, ..none }),
+            Endpoint::Transcription => about(Counts {
+                input: prompt,
+                audio_input: seconds * AUDIO_TOKENS,
+                output: seconds * TRANSCRIPT_TOKENS,
+                ..none
+            }),
+            Endpoint::Images if rates.image.is_some() => fixed(charge(Counts { images: fields.choices(), ..none })),
+            Endpoint::Images => {
+                let given = (fields.files.len() + fields.images.get::<Vec<IgnoredAny>>().len()) as u64;
+                let output = fields.choices().saturating_mul(GENERATED_IMAGE_TOKENS).min(OUTPUT_TOKENS_MAX);
+                about(Counts { input: prompt, image_input: given * IMAGE_TOKENS, output, ..none })
+            }
+            // Rough, because the video may still fail, and an edit does not state its length.
+            Endpoint::Video if rates.minute.is_some() => {
+                let seconds = fields.seconds.0.trim_matches('"').parse().unwrap_or(VIDEO_SECONDS);
+                fixed(charge(Counts { millis: seconds.saturating_mul(1_000), ..none }).rough_if(true))
+            }
+            _ => return None,
+        })
+    }
+
+    fn text(&self, rates: &Rates, fields: &Fields<'_>, payload: &[u8]) -> Charge {
+        let is_anthropic = matches!(self.endpoint, Endpoint::Messages | Endpoint::MessageBatch);
+        let (images, hosted) = (fields.image_lengths(), fields.hosted());
+        let image =
+            |length: u64| if is_anthropic { IMAGE_TOKENS } else { length.clamp(IMAGE_TOKENS, IMAGE_TOKENS_MAX) };
+        let seen = images.iter().fold(payload.len() as u64 + ADDED_TOKENS, |sum, length| sum - length + image(*length));
+        let is_open = hosted.is_used || fields.has_unseen_input(payload);
+        let input = rates.context.map_or(seen, |context| if is_open { context } else { seen.min(context) });
+        let each = fields.output_limit().or(self.rules.output_tokens).unwrap_or(OUTPUT_TOKENS);
+        let output = each.min(rates.context.unwrap_or(each)).saturating_mul(fields.choices()).min(OUTPUT_TOKENS_MAX);
+        let rest = match fields.audio.is_set() {
+            true => Counts { audio_output: output, searches: hosted.searches, ..Counts::default() },
+            false => Counts { output, searches: hosted.searches, ..Counts::default() },
+        };
+        let (tier, speed): (String, String) = (fields.service_tier.get(), fields.speed.get());
+        let tiers = [if *self.endpoint == Endpoint::MessageBatch { "batch" } else { &tier }, &speed];
+        // Any of these may apply to all of the input. OpenAI writes to its cache unasked.
+        let kinds = [
+            (!is_anthropic || contains(payload, "\"cache_control\"")).then_some(Counts { cache_write: input, ..rest }),
+            contains(payload, if is_anthropic { "\"1h\"" } else { "\"12h\"" })
+                .then_some(Counts { cache_write_long: input, ..rest }),
+            contains(payload, "\"input_audio\"").then_some(Counts { audio_input: input, ..rest }),
+        ];
+        let plain = rates.charge(Counts { input, ..rest }, &tiers);
+        let money =
+            kinds.into_iter().flatten().map(|counts| rates.charge(counts, &tiers).money).fold(plain.money, u64::max);
+        Charge { money, ..plain }.rough_if(hosted.is_used || !images.is_empty() || (is_open && rates.context.is_none()))
+    }
+}

@@ -1,0 +1,424 @@
+//! The boundary: everything that leaves goes through it.
+//!
+//! ```text
+//!   Reserving --granted--> Recording --synced--> Released --outcome--> Ending --synced--> sender is told
+//!       |                      |
+//!       +--refused, no answer--+--disk refuses--> Cancelling --the purse has barred it--> sender is told
+//! ```
+//!
+//! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
+//! become due together share one sync.
+
+use super::cost::Amount;
+use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
+use super::judge::Fact;
+use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
+use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
+use super::{AGAIN, BATCH, short};
+use crate::planted::{Defect, Planted};
+use component::{Answer, Ask, Call, Ctx, Service, To, once};
+use contract::calls::Retry;
+use contract::{Duration, Halt, mark};
+use edge_protocol::message::{Ingest, Ingested, Record};
+use journal::{Failure, Log};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// For what must arrive in the end.
+const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
+
+component::config! {
+    /// Configuration of a boundary.
+    pub struct Config {
+        custody: To<Ingest> = near("edge", "buffer"),
+        reserve: To<Reserve> = at("purse", "purse"),
+        settle: To<Settle> = at("purse", "purse"),
+        cancel: To<Cancel> = at("purse", "purse"),
+        answer_within: Duration = millis(3_600_000, 50..=86_400_000, "wait for the end of an answer; after that, the outcome is unknown"),
+        budget_within: Duration = millis(3_000, 50..=60_000, "wait for the purse; after that, nothing leaves"),
+        open_max: usize = count(2_048, 1..=65_536, "transmissions without an outcome; further requests get no answer"),
+        backlog_max: usize = count(200_000, 4..=10_000_000, "pieces of evidence that wait for custody; beyond that, nothing leaves"),
+        custody_window: usize = count(64, 1..=256, "pieces of evidence on their way to custody"),
+        remembered: usize = count(10_000, 1..=1_000_000, "outcomes that are kept for senders who ask again"),
+        cut_entries: u64 = count(2_000, 4..=1_000_000, "entries that nobody needs, from which the log is cut"),
+        planted: Planted = planted(),
+    }
+}
+
+component::hears! {
+    /// Messages that a boundary receives.
+    #[non_exhaustive]
+    pub enum Input {
+        /// From senders.
+        Release(Ask<Release>),
+        /// From reports.
+        Backlog(Ask<Backlog>),
+        /// The purse grants or refuses.
+        Reserved(Answer<Reserve>),
+        /// The purse knows what some transmissions have cost.
+        Settled(Answer<Settle>),
+        /// The purse has barred a transmission.
+        Cancelled(Answer<Cancel>),
+        /// From a carrier.
+        Returned(Answer<Transmit>),
+        /// Custody has a piece of evidence.
+        Kept(Answer<Ingest>),
+        /// From senders, with details.
+        Declare(Ask<Declare>),
+        /// From a carrier, with the charge.
+        Carried(Answer<Carry>),
+        /// The purse knows of some costs and jobs.
+        SettledJobs(Answer<SettleJobs>),
+    }
+}
+
+component::hears! {
+    /// The messages of 0.1.0. [`Input`] replaces this type.
+    pub enum Heard {
+        /// From senders.
+        Release(Ask<Release>),
+        /// From reports.
+        Backlog(Ask<Backlog>),
+        /// The purse grants or refuses.
+        Reserved(Answer<Reserve>),
+        /// The purse knows what some transmissions have cost.
+        Settled(Answer<Settle>),
+        /// The purse has barred a transmission.
+        Cancelled(Answer<Cancel>),
+        /// From a carrier.
+        Returned(Answer<Transmit>),
+        /// Custody has a piece of evidence.
+        Kept(Answer<Ingest>),
+    }
+}
+
+/// A sender, by the version of its request.
+#[derive(Clone, Copy, Debug)]
+enum Caller {
+    Release(Call<Release>),
+    Declare(Call<Declare>),
+}
+
+impl Caller {
+    fn transmission(self) -> u64 {
+        match self {
+            Caller::Release(call) => call.id,
+            Caller::Declare(call) => call.id,
+        }
+    }
+}
+
+/// A transmission whose sender has not been told the outcome.
+#[derive(Clone, Debug)]
+struct Open {
+    /// `None` after a restart, until the sender asks again.
+    call: Option<Caller>,
+    /// `None` after a restart.
+    cargo: Option<(To<Transmit>, Transmit)>,
+    declaration: Box<Declaration>,
+    details: Details,
+    /// The number of its first entry in the log, once it is released.
+    entry: Option<u64>,
+    /// Set while it is being cancelled.
+    refusal: Option<Refusal>,
+}
+
+/// A boundary.
+#[derive(Clone, Debug)]
+pub struct BoundaryV2 {
+    config: Arc<Config>,
+    log: Log<Piece>,
+    /// Names this incarnation at the purse.
+    holder: u64,
+    open: BTreeMap<u64, Open>,
+    /// Recent outcomes, and their order. For older transmissions, the purse prevents a second release.
+    ended: (BTreeMap<u64, Outcome>, VecDeque<u64>),
+    unwritten: Vec<Piece>,
+    /// Costs that the purse does not know yet, with their entries in the log, oldest first.
+    unsettled: VecDeque<(u64, Settlement)>,
+    /// Evidence that has not been offered to custody yet, with its entries, oldest first.
+    unoffered: VecDeque<(u64, Record)>,
+    /// The entries that are on their way to custody, by question.
+    offered: BTreeMap<u64, u64>,
+    /// What was left of the budget when the purse last said so. Only P74 trusts it.
+    left: Amount,
+}
+
+component::forward! {
+    Boundary => BoundaryV2, Heard => Input { Release, Backlog, Reserved, Settled, Cancelled, Returned, Kept }
+}
+
+impl Service for BoundaryV2 {
+    type Config = Config;
+    type Heard = Input;
+    /// Time to write.
+    type Timer = ();
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let mut entries = Vec::new();
+        let mut boundary = BoundaryV2 {
+            config: Arc::clone(config),
+            log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
+            holder: ctx.random(),
+            open: BTreeMap::new(),
+            ended: Default::default(),
+            unwritten: Vec::new(),
+            unsettled: VecDeque::new(),
+            unoffered: VecDeque::new(),
+            offered: BTreeMap::new(),
+            left: Amount::default(),
+        };
+        for (number, piece) in (boundary.log.start()..).zip(entries) {
+            boundary.apply(number, piece, ctx);
+        }
+        let outcome =
+            if config.planted.has(Defect::P75) { Outcome::Refused(Refusal::Unsent) } else { Outcome::Unknown };
+        for transmission in boundary.open.keys().copied().collect::<Vec<_>>() {
+            boundary.on_returned(transmission, outcome.clone().into());
+        }
+        boundary.advance(ctx);
+        Ok(boundary)
+    }
+
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Input::Release(Ask { call, question }) => {
+                self.on_release(Caller::Release(call), Declare { release: question, details: Details::default() }, ctx);
+            }
+            Input::Declare(Ask { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
+            Input::Backlog(Ask { call, .. }) => call.answer(self.backlog() as u64, ctx),
+            Input::Reserved(Answer { question: Reserve { transmission, .. }, answer, .. }) => match answer {
+                Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
+                Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
+                Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
+                None => self.refuse(transmission, Refusal::Unrecorded, ctx),
+            },
+            Input::Cancelled(Answer { question, answer, .. }) => {
+                self.on_cancelled(question.transmission, answer == Some(true), ctx);
+            }
+            Input::Returned(Answer { question, answer, .. }) => {
+                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown).into());
+            }
+            Input::Carried(Answer { question: Carry(question), answer, .. }) => {
+                self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown.into()));
+            }
+            Input::SettledJobs(Answer { question: SettleJobs(all), .. }) => drop(self.unsettled.drain(..all.len())),
+            Input::Settled(Answer { question: Settle(costs), .. }) => drop(self.unsettled.drain(..costs.len())),
+            Input::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
+                self.offered.remove(&id);
+                self.shorten(ctx)?;
+            }
+            Input::Kept(Answer { question: Ingest(record), .. }) => {
+                let remedy = format!("raise its `record_bytes_max` to {} or more", record.payload.len());
+                return Err(Halt::new(format!("evidence is too long for the edge: {remedy}")));
+            }
+        }
+        self.advance(ctx);
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let count = self.unwritten.len().min(BATCH);
+        match self.log.append_all(&self.unwritten[..count], &mut ctx.disk()) {
+            Ok(first) => {
+                for (number, piece) in (first..).zip(self.unwritten.drain(..count).collect::<Vec<_>>()) {
+                    self.apply(number, piece, ctx);
+                }
+            }
+            // Outcomes wait for the disk. Senders who want something to leave do not.
+            Err(Failure::Refused(error)) => {
+                ctx.mark(mark!("outbound.write_failed", error = error.to_string()));
+                let leaving = self.unwritten.extract_if(.., |piece| matches!(piece.evidence, Evidence::Leaves(_)));
+                for Piece { transmission, .. } in leaving.collect::<Vec<_>>() {
+                    self.refuse(transmission, Refusal::Unrecorded, ctx);
+                }
+                if !self.unwritten.is_empty() {
+                    ctx.set_timer((), AGAIN);
+                }
+            }
+            Err(failure) => return Err(failure.into()),
+        }
+        self.advance(ctx);
+        Ok(())
+    }
+}
+
+impl BoundaryV2 {
+    fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
+        let (transmission, Release { declaration, accounts, payload, via }) = (call.transmission(), release);
+        if let Some(outcome) = self.ended.0.get(&transmission) {
+            return tell(call, outcome.clone(), ctx);
+        }
+        if let Some(open) = self.open.get_mut(&transmission) {
+            open.call = Some(call);
+            if self.config.planted.has(Defect::P72) && open.entry.is_some() {
+                self.transmit(transmission, ctx);
+            }
+            return;
+        }
+        if transmission >= TRANSMISSIONS || !declaration.is_bounded(accounts.as_ref().err()) {
+            return ctx.mark(mark!("outbound.malformed"));
+        }
+        if self.open.len() >= self.config.open_max {
+            ctx.mark(mark!("outbound.full", limit = "open_max"));
+            return ctx.mark(mark!("outbound.busy"));
+        }
+        let (amount, cargo) = (declaration.most, Some((via, Transmit { transmission, payload })));
+        self.open
+            .insert(transmission, Open { call: Some(call), cargo, declaration, details, entry: None, refusal: None });
+        match accounts {
+            Err(why) => self.refuse(transmission, Refusal::Policy(why), ctx),
+            Ok(_) if self.backlog() >= self.config.backlog_max => {
+                ctx.mark(mark!("outbound.backlog_full", limit = "backlog_max"));
+                self.refuse(transmission, Refusal::Unrecorded, ctx);
+            }
+            Ok(_) if self.config.planted.has(Defect::P74) && amount.fits(self.left) => {
+                self.on_granted(transmission, self.left - amount, ctx);
+            }
+            Ok(accounts) => {
+                let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
+                ctx.ask(self.config.reserve, Reserve { transmission, holder: self.holder, amount, accounts }, within);
+            }
+        }
+    }
+
+    fn on_granted(&mut self, transmission: u64, left: Amount, ctx: &mut Ctx<'_, Self>) {
+        let open = &self.open[&transmission];
+        assert!(open.entry.is_none(), "a transmission is granted once");
+        assert!(open.refusal.is_none(), "what was refused is not granted");
+        self.left = left;
+        let evidence = Evidence::Leaves(open.declaration.clone());
+        self.unwritten.push(Piece { transmission, evidence, details: open.details });
+        if self.config.planted.has(Defect::P71) {
+            self.transmit(transmission, ctx);
+            self.open.entry(transmission).and_modify(|open| open.cargo = None);
+        }
+    }
+
+    fn transmit(&self, transmission: u64, ctx: &mut Ctx<'_, Self>) {
+        let (open, once) = (&self.open[&transmission], once(self.config.answer_within));
+        let Some((via, question)) = open.cargo.clone() else { return };
+        match open.call {
+            Some(Caller::Declare(_)) => ctx.ask(readdress(via), Carry(question), once),
+            _ => ctx.ask(via, question, once),
+        };
+    }
+
+    fn on_returned(&mut self, transmission: u64, Receipt { outcome, cost, details }: Receipt) {
+        if let Some(open) = self.open.get(&transmission) {
+            let cost = cost.unwrap_or_else(|| open.declaration.cost(&outcome));
+            self.unwritten.push(Piece { transmission, evidence: Evidence::Ended(outcome, cost), details });
+        }
+    }
+
+    /// The sender is told once the purse has barred the transmission. Otherwise a copy of the request could be granted
+    /// after a restart. The boundary's own log cannot do this, because its disk may be the reason for the refusal.
+    fn refuse(&mut self, transmission: u64, why: Refusal, ctx: &mut Ctx<'_, Self>) {
+        let Some(open) = self.open.get_mut(&transmission) else { unreachable!("only what is open is refused") };
+        assert!(open.entry.is_none(), "what was released is not refused");
+        open.refusal = Some(why);
+        ctx.ask(self.config.cancel, Cancel { transmission, holder: self.holder }, FOREVER);
+    }
+
+    fn on_cancelled(&mut self, transmission: u64, is_barred: bool, ctx: &mut Ctx<'_, Self>) {
+        let Some(Open { declaration, refusal: Some(why), .. }) = self.open.get(&transmission).cloned() else { return };
+        // Nothing has left, so the sender need not wait for this record, and it is dropped if there is no room.
+        if is_barred && self.backlog() < self.config.backlog_max {
+            let evidence = Evidence::Refused(declaration, why.clone());
+            self.unwritten.push(Piece { transmission, evidence, details: Details::default() });
+        } else if is_barred {
+            ctx.mark(mark!("outbound.refusals_full", limit = "backlog_max"));
+        }
+        self.finish(transmission, if is_barred { Outcome::Refused(why) } else { Outcome::Unknown }, ctx);
+    }
+
+    /// Acts on an entry that is durable, also at boot.
+    fn apply(&mut self, number: u64, piece: Piece, ctx: &mut Ctx<'_, Self>) {
+        assert!(number < self.log.next(), "the log has the entry");
+        self.unoffered.push_back((number, piece.record()));
+        let Piece { transmission, evidence, details } = piece;
+        match evidence {
+            Evidence::Leaves(declaration) => {
+                ctx.state(Fact::Evident {
+                    transmission,
+                    hash: short(&declaration.hash),
+                    bytes: declaration.most.bytes,
+                });
+                let recovered = Open { call: None, cargo: None, declaration, details, entry: None, refusal: None };
+                self.open.entry(transmission).or_insert(recovered).entry = Some(number);
+                self.transmit(transmission, ctx);
+            }
+            Evidence::Ended(outcome, cost) => {
+                self.unsettled.push_back((number, Settlement { transmission, cost, job: details.job }));
+                self.finish(transmission, outcome, ctx);
+            }
+            Evidence::Refused(..) => {}
+        }
+    }
+
+    /// Tells the sender, and remembers the outcome.
+    fn finish(&mut self, transmission: u64, outcome: Outcome, ctx: &mut Ctx<'_, Self>) {
+        if let Some(call) = self.open.remove(&transmission).and_then(|open| open.call) {
+            tell(call, outcome.clone(), ctx);
+        }
+        let (outcomes, order) = &mut self.ended;
+        outcomes.insert(transmission, outcome);
+        order.push_back(transmission);
+        // Until the purse has settled a transmission, it would grant it again. So nothing is forgotten meanwhile.
+        let unsettled = self.unsettled.front().map(|(_, oldest)| oldest.transmission);
+        while order.len() > self.config.remembered
+            && let Some(oldest) = order.pop_front_if(|oldest| Some(*oldest) != unsettled)
+        {
+            outcomes.remove(&oldest);
+        }
+    }
+
+    /// Starts whatever can start: a write, a settlement, and deliveries to custody.
+    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if !self.unwritten.is_empty() && !ctx.timer_is_set(()) {
+            ctx.set_timer((), Duration::ZERO);
+        }
+        if !self.unsettled.is_empty() && ctx.open::<Settle>() + ctx.open::<SettleJobs>() == 0 {
+            let costs = self.unsettled.iter().take(BATCH).map(|(_, cost)| *cost);
+            // A purse of 0.1.0 understands only `Settle`.
+            if costs.clone().any(|it| it.job.is_some()) {
+                ctx.ask(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
+            } else {
+                ctx.ask(self.config.settle, Settle(costs.map(|it| (it.transmission, it.cost)).collect()), FOREVER);
+            }
+        }
+        while self.offered.len() < self.config.custody_window
+            && let Some((number, record)) = self.unoffered.pop_front()
+        {
+            self.offered.insert(ctx.ask(self.config.custody, Ingest(record), FOREVER), number);
+        }
+    }
+
+    fn backlog(&self) -> usize {
+        self.unwritten.len() + self.unoffered.len() + self.offered.len()
+    }
+
+    /// Removes the entries from the log that custody and the purse have.
+    fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let queued = [self.unsettled.front().map(|it| it.0), self.unoffered.front().map(|it| it.0)];
+        let needed = queued.into_iter().chain(self.open.values().map(|open| open.entry)).flatten();
+        let start = needed.chain(self.offered.values().copied()).min().unwrap_or(self.log.next());
+        assert!(start >= self.log.start(), "nothing that is needed has been cut");
+        if start - self.log.start() >= self.config.cut_entries {
+            match self.log.cut_before(start, &mut ctx.disk()) {
+                Ok(()) => ctx.mark(mark!("outbound.log_cut", start = start)),
+                Err(Failure::Refused(_)) => {}
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, BoundaryV2>) {
+    ctx.state(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
+    match call {
+        Caller::Release(call) => call.answer(outcome, ctx),
+        Caller::Declare(call) => call.answer(outcome, ctx),
+    }
+}

@@ -1,0 +1,58 @@
+//! The outbound boundary: nothing leaves without evidence of what, where to, why and at what cost.
+//!
+//! ```text
+//!             policy     budget       sync                                         sync
+//!  sender --> reduced --> reserved --> evidence durable --> released --> outcome --> durable --> sender
+//!                          purse          |                 carrier                    |
+//!                                         +-----> custody of the edge, then the primary's ledger
+//! ```
+//!
+//! | id | invariant | kept by |
+//! |---|---|---|
+//! | O1 | nothing leaves without durable evidence | [`boundary`]: the log comes before the release |
+//! | O2 | what left is, to the hash, what the evidence says | [`request`]: the evidence is made from the reduced payload |
+//! | O3 | evidence reaches the ledger once | each piece is a record of custody, and keeps its id |
+//! | O4 | a budget is never overspent, and nothing is paid twice | [`purse`]: an amount is reserved before it is spent |
+//! | O5 | whoever is told that nothing has left can rely on it | an outcome that nobody knows is called unknown |
+
+pub mod billing;
+pub mod boundary;
+pub mod chunks;
+mod content;
+pub mod cost;
+mod cursor;
+pub mod evidence;
+mod json;
+pub mod judge;
+mod layout;
+pub mod message;
+mod metrics;
+mod multipart;
+pub mod opaque;
+mod patterns;
+pub mod placeholder;
+mod planted;
+pub mod policy;
+pub mod purse;
+pub mod reduction;
+pub mod reply;
+pub mod request;
+mod restorer;
+mod roles;
+mod schema;
+mod walk;
+pub mod workload;
+pub mod world;
+
+pub use metrics::METRICS;
+pub use roles::roles;
+
+/// The most entries that share a sync, or a message.
+const BATCH: usize = 128;
+/// The wait before a write is repeated that the disk has refused.
+const AGAIN: contract::Duration = contract::Duration::from_millis(200);
+
+/// The first bytes of a hash, for facts.
+pub fn short(hash: &[u8; 32]) -> u64 {
+    hash.first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
+}

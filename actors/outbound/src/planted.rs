@@ -1,0 +1,3 @@
+//! The planted defects.
+
+pub(crate) use edge_protocol::planted::{Defect, Planted};

@@ -1,0 +1,277 @@
+//! Reservations and charges. Money is written in millionths, so it equals tokens times the policy's price.
+
+use component::alone::Alone;
+use outbound::cost::{Account, Amount};
+use outbound::evidence::{EVIDENCE, Evidence, Job, Piece};
+use outbound::message::{Balances, Grant, Outcome, Receipt, Reserve, SettleJobs, Settlement};
+use outbound::placeholder::Naming;
+use outbound::policy::Policy;
+use outbound::purse::PurseV2;
+use outbound::reply::Reply;
+use outbound::request::{Examined, Request, examine};
+use proptest::prelude::{any, proptest};
+use serde_json::{Value, json};
+
+const POLICY: &str = "
+version = 1
+budgets.all.money = 5
+[destinations.up]
+url = 'https://up.test'
+trust = 'own'
+prices.plain = { input = 2, output = 10 }
+prices.full = { input = 2, cached = 1, cache_write = 3, cache_write_long = 4, output = 10, search = 0.01, context = 9000 }
+prices.tiered = { input = 2, output = 10, tiers = { batch = 0.5, priority = 2 } }
+prices.gpt-image = { input = 5, image_input = 8, output = 40 }
+prices.voice = { input = 2, audio_input = 20, output = 10, audio_output = 30 }
+prices.unit = { minute = 0.006, characters = 15, image = 0.04 }
+";
+const PLAIN: &str = r#"{"model":"plain"}"#;
+const FULL: &str = r#"{"model":"full"}"#;
+
+fn under(policy: &str, call: &str, payload: &str) -> Examined {
+    let (method, path) = call.split_once(' ').unwrap_or(("POST", call));
+    let (path, payload) = (&format!("/v1/{path}"), payload.as_bytes());
+    let request = Request { destination: "up", method, path, payload, ..Request::default() };
+    examine(&Policy::read(policy).unwrap(), &request, Naming::unkeyed(None), Default::default())
+}
+
+fn admitted(call: &str, payload: &str) -> Examined {
+    let examined = under(&format!("{POLICY}job_tokens = 100"), call, payload);
+    assert!(examined.prepared.accounts.is_ok(), "{call}: {:?}", examined.prepared.accounts);
+    examined
+}
+
+fn reserved(call: &str, payload: &str) -> u64 {
+    admitted(call, payload).prepared.declaration.most.money / 1_000
+}
+
+fn receipt(call: &str, payload: &str, body: &str) -> Receipt {
+    let kind = if body.starts_with("data:") { "text/event-stream" } else { "application/json" };
+    let mut reply = Reply::quoted(admitted(call, payload).quote, 200, kind, Default::default());
+    reply.push(body.as_bytes());
+    reply.finish();
+    reply.receipt()
+}
+
+fn stream(events: &[Value]) -> String {
+    events.iter().map(|event| format!("data: {event}\n\n")).collect()
+}
+
+fn form(model: &str) -> String {
+    let head = "--cut\r\nContent-Disposition: form-data; name=";
+    format!("{head}\"file\"; filename=\"a\"\r\n\r\n{:7500}\r\n{head}\"model\"\r\n\r\n{model}\r\n--cut--\r\n", "")
+}
+
+#[test]
+fn free_calls_cost_nothing_whatever_their_replies_repeat() {
+    let posts = "files uploads/u/parts conversations/c/items vector_stores/v/search threads/t/messages assistants moderations \
+        responses/input_tokens messages/count_tokens?beta=true chat/completions/c responses/r/cancel batches/b/cancel";
+    for call in
+        posts.split(' ').chain(["GET responses/r", "GET chat/completions", "GET files/f/content", "DELETE videos/v"])
+    {
+        let payload = r#"{"model":"unpriced"}"#;
+        assert_eq!(admitted(call, payload).prepared.declaration.most.tokens, 0, "{call}");
+        assert_eq!(receipt(call, payload, r#"{"usage":{"input_tokens":9}}"#).cost.unwrap().tokens, 0, "{call}");
+    }
+}
+
+#[test]
+fn work_of_unknown_size_needs_an_allowance() {
+    for call in
+        "batches threads/runs threads/t/%72uns evals/e/runs sessions sessions/s/events videos unknown".split(' ')
+    {
+        assert!(under(POLICY, call, "{}").prepared.accounts.unwrap_err().contains("`job_tokens`"), "{call}");
+        assert_eq!(reserved(call, "{}"), 100 * 40, "{call}");
+    }
+    let error = Policy::read(&format!("{POLICY}prices.half.input = 1")).unwrap_err();
+    assert!(error.line == 13 && error.message.contains("`output`"), "{error}");
+}
+
+#[test]
+fn reservations_follow_the_request() {
+    let check = |call, payload: &str, input: u64, rest: u64| {
+        assert_eq!(reserved(call, payload), (payload.len() as u64 + 1_000) * input + rest, "{payload}");
+    };
+    check("messages", r#"{"model":"full","max_tokens":5}"#, 2, 50);
+    check("messages", r#"{"model":"full","max_tokens":5,"cache_control":{}}"#, 3, 50);
+    check("messages", r#"{"model":"full","max_tokens":5,"cache_control":{"ttl":"1h"}}"#, 4, 50);
+    check("messages", r#"{"model":"full","max_tokens":5,"tools":[{"type":"web_search_1","max_uses":2}]}"#, 0, 38_050);
+    check("responses", r#"{"model":"full","max_output_tokens":5,"previous_response_id":"r"}"#, 0, 27_050);
+    check("responses", r#"{"model":"tiered","max_output_tokens":5,"service_tier":"priority"}"#, 4, 100);
+    check("completions", r#"{"model":"plain","max_tokens":5,"best_of":3,"prompt":["a","b"]}"#, 2, 300);
+    check("messages/batches", r#"{"requests":[{"params":{"model":"tiered","max_tokens":5}}]}"#, 0, 1_033 + 25);
+    check("embeddings", PLAIN, 0, 34);
+    check("audio/speech", r#"{"model":"unit","input":"Grüße","speed":1.5}"#, 0, 75);
+    check("audio/translations", &form("unit"), 0, 1_000);
+    check("images/generations", r#"{"model":"unit","n":2}"#, 0, 80_000);
+    check("videos", r#"{"model":"unit","seconds":"8"}"#, 0, 800);
+    let image = json!({ "type": "image", "source": { "data": "A".repeat(100_000) } });
+    let content = json!([{ "type": "tool_result", "content": [image] }]);
+    let payload = json!({ "model": "plain", "max_tokens": 0, "messages": [{ "content": content }] });
+    assert!((12_000..12_300).contains(&reserved("messages", &payload.to_string())));
+}
+
+#[test]
+fn each_usage_field_has_its_price() {
+    let charged = |call, payload: &str, body: &Value| {
+        let Receipt { cost, details, .. } = receipt(call, payload, &body.to_string());
+        format!(
+            "{} for {}{}",
+            cost.unwrap().tokens,
+            if details.is_rough { "about " } else { "" },
+            cost.unwrap().money / 1_000
+        )
+    };
+    let details = json!({ "cached_tokens": 50, "cache_write_tokens": 30, "cache_write_tokens_details": { "ttl_12h_tokens": 10 } });
+    let cached = json!({ "usage": { "input_tokens": 100, "output_tokens": 1, "input_tokens_details": details } });
+    assert_eq!(charged("responses", FULL, &cached), "101 for 200");
+    assert_eq!(charged("responses", PLAIN, &cached), "101 for about 210");
+    let image = json!({ "input_tokens": 3, "input_tokens_details": { "image_tokens": 2 }, "output_tokens": 10 });
+    let tools = json!({ "usage": { "input_tokens": 1 }, "tool_usage": { "image_gen": image, "web_search": { "num_requests": 2 } } });
+    assert_eq!(charged("responses", FULL, &tools), "14 for 20423");
+    let steps = json!([
+        { "type": "compaction", "input_tokens": 100 },
+        { "type": "advisor_message", "model": "gpt-image", "output_tokens": 1 },
+        { "type": "message", "input_tokens": 1 },
+    ]);
+    assert_eq!(
+        charged("messages", FULL, &json!({ "usage": { "input_tokens": 1, "iterations": steps } })),
+        "102 for 242"
+    );
+    let audio = json!({ "usage": { "completion_tokens": 3, "completion_tokens_details": { "audio_tokens": 2 } } });
+    assert_eq!(charged("chat/completions", r#"{"model":"voice"}"#, &audio), "3 for 70");
+    let priority = json!({ "service_tier": "priority", "usage": { "prompt_tokens": 1 } });
+    assert_eq!(charged("chat/completions", r#"{"model":"tiered"}"#, &priority), "1 for 4");
+    assert_eq!(charged("chat/completions", PLAIN, &priority), "1 for about 2");
+    assert_eq!(charged("audio/translations", &form("unit"), &json!({ "duration": 1.5 })), "0 for 150");
+    assert_eq!(
+        charged("audio/transcriptions", &form("plain"), &json!({ "usage": { "seconds": 1 } })),
+        "0 for about 140"
+    );
+}
+
+#[test]
+fn usage_is_found_at_the_end_of_a_reply_that_is_too_long_to_keep() {
+    let body = format!(r#"{{"data":"{}","usage":{{"prompt_tokens":7}},"model":"plain"}}"#, "A".repeat(32 << 20));
+    assert_eq!(receipt("embeddings", PLAIN, &body).cost.unwrap().tokens, 7);
+}
+
+#[test]
+fn odd_fields_do_not_hide_the_usage() {
+    let body = r#"{"message":"ok","result":[{}],"choices":3,"usage":{"input_tokens":7}}"#;
+    assert_eq!(receipt("other", PLAIN, body).cost.unwrap().tokens, 7);
+}
+
+#[test]
+fn a_stream_that_ends_in_an_error_keeps_its_reservation() {
+    let start = json!({ "type": "message_start", "message": { "usage": { "input_tokens": 9, "output_tokens": 1 } } });
+    assert_eq!(receipt("messages", PLAIN, &stream(&[start, json!({ "type": "error" })])).cost, None);
+}
+
+#[test]
+fn usage_is_requested_whatever_the_stream_options_are() {
+    let payload = |options| format!(r#"{{"stream_options": {options}, "model":"plain","stream":true}}"#);
+    let on = r#"{"include_usage":true}"#;
+    for (given, sent) in
+        [("null", on), (r#"{"include_usage":false}"#, on), (on, on), (r#"{"a":1}"#, r#"{"a":1,"include_usage":true}"#)]
+    {
+        let prepared = admitted("chat/completions", &payload(given)).prepared;
+        assert_eq!((prepared.payload, prepared.adds_usage), (payload(sent).into_bytes(), given != sent));
+    }
+}
+
+#[test]
+fn a_job_is_reported_under_the_key_of_its_start() {
+    let usage = r#""model":"tiered","usage":{"input_tokens":10}"#;
+    for (start, fetch, end, money) in [
+        ("responses", "GET responses/j", usage.to_owned(), 20),
+        ("batches", "GET batches/j", format!(r#""object":"batch",{usage}"#), 10),
+        ("batches", "GET batches/j", r#""object":"batch","status":"failed""#.to_owned(), 0),
+        ("threads/runs", "threads/t/runs/j/submit_tool_outputs", usage.to_owned(), 20),
+        (
+            "sessions",
+            "GET sessions/j",
+            r#""agent":{"model":{"id":"plain"}},"usage":{"output_tokens":1}"#.to_owned(),
+            10,
+        ),
+        (
+            "evals/e/runs",
+            "GET evals/e/runs/j",
+            r#""per_model_usage":[{"model_name":"plain","prompt_tokens":3}]"#.to_owned(),
+            6,
+        ),
+        ("fine_tuning/jobs", "GET fine_tuning/jobs/j", r#""model":"plain","trained_tokens":4"#.to_owned(), 8),
+    ] {
+        let pending = r#"{"id":"j","status":"in_progress","usage":{"input_tokens":0}}"#;
+        let started = receipt(start, r#"{"model":"tiered","background":true}"#, pending);
+        assert_eq!((started.cost, receipt(fetch, "", pending).details.job), (None, None), "{start}");
+        let Some(Job::Reported { key, cost, .. }) = receipt(fetch, "", &format!("{{{end}}}")).details.job else {
+            panic!("{fetch}")
+        };
+        assert_eq!((started.details.job, cost.money / 1_000), (Some(Job::Started { key }), money), "{start}");
+    }
+}
+
+#[test]
+fn the_purse_charges_a_job_once_in_any_order_and_admits_free_calls_when_overdrawn() {
+    let tokens = |tokens| Amount { tokens, ..Amount::default() };
+    let accounts = || vec![Account { name: "all".to_owned(), limit: tokens(100) }];
+    for (start, used) in [(0, 7), (1, 7), (2, 7), (0, 150)] {
+        let mut disk = kit::FakeDisk::default();
+        let disk = &mut contract::Disk::new(&mut disk);
+        for transmission in 0..4 {
+            let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+            let (cost, job) = match transmission == start {
+                true => (tokens(100), Job::Started { key: 1 }),
+                false => (tokens(0), Job::Reported { key: 1, cost: tokens(used), is_rough: false }),
+            };
+            let grant = purse.ask(Reserve { transmission, holder: 1, amount: cost, accounts: accounts() }, disk);
+            assert!(matches!(grant, Ok(Some(Grant::Given(_)))), "{grant:?}");
+            purse.ask(SettleJobs(vec![Settlement { transmission, cost, job: Some(job) }; 2]), disk).unwrap();
+            if transmission >= start.max(1) {
+                assert_eq!(purse.ask(Balances, disk).unwrap().unwrap()[0].1, tokens(used));
+            }
+        }
+    }
+}
+
+#[test]
+fn log_entries_of_both_formats_are_read() {
+    use contract::codec::{decode, encode};
+    let old = encode(&(7_u64, Evidence::Ended(Outcome::Unknown, Amount::MAX))).unwrap();
+    let mut piece: Piece = decode(&old).unwrap();
+    assert_eq!(encode(&piece), Ok(old));
+    piece.details.job = Some(Job::Started { key: 1 });
+    assert_eq!(decode(&encode(&piece).unwrap()), Ok(piece));
+}
+
+proptest! {
+    #![proptest_config(proptest::test_runner::Config { cases: 64, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+    #[test]
+    fn a_stream_is_charged_at_its_last_event_however_it_is_cut(packet in 1..300_usize) {
+        let usage = json!({ "input_tokens": 1, "cache_read_input_tokens": 5, "cache_creation_input_tokens": 30,
+            "cache_creation": { "ephemeral_1h_input_tokens": 10 }, "output_tokens": 1 });
+        let body = stream(&[
+            json!({ "type": "message_start", "message": { "usage": usage } }),
+            json!({ "type": "message_delta", "usage": { "input_tokens": null, "output_tokens": 9 } }),
+            json!({ "type": "message_stop" }),
+        ]);
+        let mut reply = Reply::quoted(admitted("messages", FULL).quote, 200, "text/event-stream", Default::default());
+        body.as_bytes().chunks(packet).for_each(|bytes| assert_eq!(reply.push(bytes), bytes));
+        assert_eq!(reply.receipt().cost, Some(Amount { bytes: 16, tokens: 45, money: 197_000 }));
+    }
+
+    #[test]
+    fn odd_values_cause_no_panic(
+        call in "completions|messages|messages/batches|images/edits|audio/speech|videos|GET batches/b",
+        fields in r#"("(n|max_tokens|seconds|input|requests|stream_options|(in|out)put_tokens)":(18446744073709551615|-1|null|\[\{\}\]),){0,4}"#,
+        bytes in any::<Vec<u8>>(),
+    ) {
+        let text = format!(r#"{{{fields}"model":"full","stream":true}}"#);
+        under(POLICY, &call, &text);
+        receipt("responses", FULL, &format!(r#"{{"usage":{text},"svg_usage":{text}}}"#));
+        let payload = [b"outbound/2\n", &bytes[..]].concat().into();
+        Piece::read(&edge_protocol::message::Record { id: EVIDENCE, taken_at: Default::default(), payload });
+    }
+}

@@ -1,0 +1,8 @@
+//! The tests of the outbound boundary. They are one program, which builds faster than several.
+#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+
+mod charges;
+mod content;
+mod detection;
+mod policy;
+mod restore;
