@@ -28,6 +28,7 @@
 pub mod blocking;
 #[cfg(feature = "cli")]
 pub mod cli;
+pub mod engine;
 pub mod error;
 #[cfg(feature = "grpc")]
 pub mod etcd;

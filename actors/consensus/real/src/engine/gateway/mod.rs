@@ -1,0 +1,203 @@
+//! The Routing Coordination Service on a real etcd: a gateway process that serves the same protocol and stores
+//! everything in etcd.
+//!
+//! | our protocol | etcd |
+//! |---|---|
+//! | key `x` | key `NAME/k/x` |
+//! | session | key `NAME/s/NUMBER` with the last operation's number and outcome, under a lease of one hour |
+//! | transaction | one transaction that also compares and writes the session's key: [`sessions`] |
+//! | lease | a lease with a number chosen here, so that a retried grant finds it; whole seconds |
+//! | watch | a long poll, answered from one background watch of `NAME/`: [`feed`] |
+//! | read | a read, linearizable unless requested otherwise |
+//!
+//! Writing a session's key creates a revision in etcd. Revisions therefore grow with every operation of a session, even
+//! where our own store's would not. Sessions expire after an hour without an operation; their number is not limited.
+//! Requests run on threads, which return answers through the process's [`Door`].
+
+mod feed;
+mod operations;
+mod retell;
+mod sessions;
+mod space;
+#[cfg(test)]
+mod tests;
+
+use super::Servers;
+use component::{Answered, Asked};
+use consensus::rcs::message::{Answer, Ask};
+use consensus::wal;
+use contract::cell::{self, Blueprint};
+use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, message};
+use feed::Feed;
+use host::Door;
+use host::gateway::etcd::{Etcd, Read};
+use operations::Service;
+use serde::{Deserialize, Serialize};
+use space::Space;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Requests to etcd in flight at a time.
+const WORKERS: usize = 64;
+/// Requests that may wait for a worker. Beyond that, clients are told to retry.
+const WAITING: usize = 1_024;
+
+/// The blueprint that replaces the process of that name on node `index` of the role.
+///
+/// # Errors
+/// If the role has no such process.
+pub fn blueprint(servers: &Servers, process: &str, index: usize, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
+    let config = Config { servers: servers.clone(), index, door: door.clone() };
+    match process {
+        "member" => Ok(cell::blueprint::<Gateway>(config)),
+        "log" => Ok(cell::blueprint::<Idle>(())),
+        other => Err(format!("no part of etcd can stand in for process `{other}` of role rcs")),
+    }
+}
+
+/// Checks that one of the servers answers.
+///
+/// # Errors
+/// Why the last one does not.
+pub fn reach(servers: &Servers) -> Result<(), String> {
+    let etcd = Etcd::connect(&servers.addresses, 0)?;
+    let mut last = Ok(());
+    for _ in &servers.addresses {
+        let all = Space::of(&servers.name).all();
+        match etcd.range(&Read { keys: all, revision: 0, limit: 1, linearizable: true }) {
+            Ok(_) => return Ok(()),
+            Err(error) => last = Err(format!("{}: {error} (is it running?)", servers.addresses.join(", "))),
+        }
+    }
+    last
+}
+
+/// The configuration of a gateway.
+#[derive(Clone, Debug)]
+pub struct Config {
+    servers: Servers,
+    /// The gateway's index, which selects the server that it tries first.
+    index: usize,
+    door: Door,
+}
+
+/// An answer that a worker thread passes to the process.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Finished {
+    reply_to: Addr<Answered<Ask>>,
+    answered: Answered<Ask>,
+}
+message!(Finished = "engine.finished/2");
+
+inbox! {
+    /// All messages to a gateway.
+    pub enum Inbox {
+        /// A client's request.
+        Client(Asked<Ask>),
+        /// An answer from one of its own threads.
+        Finished(Finished),
+    }
+}
+
+/// The process that replaces a member.
+#[derive(Clone, Debug)]
+pub struct Gateway {
+    jobs: SyncSender<Job>,
+}
+
+/// A client's request, with a random number drawn by the process.
+#[derive(Debug)]
+struct Job {
+    asked: Asked<Ask>,
+    /// Used for new session and lease numbers.
+    random: u64,
+}
+
+impl Actor for Gateway {
+    type Config = Config;
+    type Inbox = Inbox;
+    type Timer = ();
+
+    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        let etcd = Etcd::connect(&config.servers.addresses, config.index).map_err(Halt::new)?;
+        let space = Space::of(&config.servers.name);
+        let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.door.clone()).map_err(Halt::new)?;
+        let service = Arc::new(Service::new(etcd, space));
+        let (jobs, waiting) = sync_channel(WAITING);
+        let waiting = Arc::new(Mutex::new(waiting));
+        for number in 0..WORKERS {
+            let (service, feed, door) = (Arc::clone(&service), feed.clone(), config.door.clone());
+            let waiting = Arc::clone(&waiting);
+            let worker = std::thread::Builder::new().name(format!("etcd-{number}"));
+            let started = worker.spawn(move || work(&waiting, &service, &feed, &door));
+            started.map_err(|error| Halt::new(format!("no thread for requests to etcd: {error}")))?;
+        }
+        Ok(Gateway { jobs })
+    }
+
+    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
+        match message {
+            Inbox::Client(asked) => {
+                let (reply_to, id, random) = (asked.reply_to, asked.id, ctx.random());
+                if self.jobs.try_send(Job { asked, random }).is_err() {
+                    ctx.send(reply_to, Answered { id, answer: Answer::Retry { leader: None } });
+                }
+            }
+            // Any process could send this message. Accept it only from our own threads.
+            Inbox::Finished(done) if from == ctx.me() => ctx.send(done.reply_to, done.answered),
+            Inbox::Finished(_) => {}
+        }
+        Ok(())
+    }
+
+    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        unreachable!("a gateway sets no timer")
+    }
+}
+
+/// Serves requests one by one until the process ends.
+fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &Door) {
+    loop {
+        // No thread panics while it holds the lock.
+        let job = waiting.lock().unwrap_or_else(PoisonError::into_inner).recv();
+        let Ok(Job { asked: Asked { id: call, reply_to, question }, random }) = job else { return };
+        let answer = match question {
+            Ask::Do { id, operation } => service.operate(id, &operation, random),
+            Ask::Read(read) => service.read(&read),
+            Ask::Watch(watch) => match feed.ask(watch, call, reply_to) {
+                Some(answer) => answer,
+                // The feed answers once there is something to report.
+                None => continue,
+            },
+        };
+        // If the answer is lost, the client retries.
+        door.put(Finished { reply_to, answered: Answered { id: call, answer } });
+    }
+}
+
+/// The process that replaces an append process. It does nothing.
+#[derive(Clone, Debug)]
+struct Idle;
+
+inbox! {
+    /// Requests to an append process, which this one never answers.
+    enum Unanswered {
+        Log(Asked<wal::message::Request>),
+    }
+}
+
+impl Actor for Idle {
+    type Config = ();
+    type Inbox = Unanswered;
+    type Timer = ();
+
+    fn boot((): &(), _: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        Ok(Idle)
+    }
+    fn on_message(&mut self, _: ProcessId, _: Unanswered, _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        unreachable!("an idle process sets no timer")
+    }
+}

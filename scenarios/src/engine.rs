@@ -1,0 +1,110 @@
+//! Outside services that can replace a role's own processes: `--engine ROLE=URL` in real runs, `[engines]` in cluster files.
+//!
+//! | role | URL | what its processes become |
+//! |---|---|---|
+//! | `rcs` | `etcd://HOST:PORT[,HOST:PORT...][/NAME]` | `member`: a gateway to etcd; `log`: idle |
+//! | `rls` | `s2://HOST:PORT/BASIN` | `log`: a gateway to [S2](https://s2.dev), with a stream for each log |
+//! | `candidate` | `s2://HOST:PORT/BASIN` | `log-0`: the same, for shadows |
+//! | `stream` | `kafka://HOST:PORT[,HOST:PORT...]/NAME` | `broker`: a gateway to Kafka, with a topic for each territory |
+//! | `pds` | `sockets://public`, `sockets://everywhere` | `server`: connections to the servers that accounts name |
+//! | `directory` | `https://HOST`, `http://HOST:PORT` | `directory`: a gateway to the directory of accounts |
+//! | `relay` | `https://HOST`, `http://HOST:PORT` | `relay`: a gateway to a relay that somebody else runs, for the audit |
+//! | `dss_store` | `file:///PATH`, `s3://BUCKET[/PREFIX]` | `store`: a gateway to a local folder or an S3 |
+//!
+//! The scenario, its clients and its judges stay the same. NAME is a key prefix that separates several users of one
+//! etcd. It defaults to `stormproof`. The folder, PREFIX or BASIN must be empty, or belong to this scenario alone.
+
+use firehose::engine as atmosphere;
+use host::Door;
+use host::engine::{Engines, Replaced, StandIn};
+
+/// The role of the log that shadows try.
+const CANDIDATE: &str = "candidate";
+/// So many logs are enough for four shadows. More need a lower `crowd`.
+#[cfg(feature = "s2")]
+const CANDIDATE_LOGS: u32 = 64;
+/// The role that Kafka replaces.
+const STREAM: &str = "stream";
+
+/// The services that this build can use.
+pub struct External;
+
+impl Engines for External {
+    fn check(&self, role: &str, url: &str) -> Result<(), String> {
+        match role {
+            atmosphere::SERVERS => atmosphere::servers(url, &Door::default()).map(drop),
+            atmosphere::DIRECTORY => atmosphere::directory(url, &Door::default()).map(drop),
+            atmosphere::RELAY => atmosphere::relay(url, &Door::default()).map(drop),
+            #[cfg(feature = "etcd")]
+            rcs::ROLE => rcs::engine::reach(&rcs::engine::Servers::read(url)?),
+            #[cfg(feature = "kafka")]
+            STREAM => territories::kafka::Servers::read(url)?.reach(),
+            #[cfg(feature = "objects")]
+            snapshots::ROLE => bucket(url)?.reach().map_err(|error| format!("{error} (is it running?)")),
+            #[cfg(feature = "s2")]
+            logbook::ROLE | CANDIDATE => {
+                logbook::streams::reach(url).map_err(|error| format!("{error} (is it running?)"))
+            }
+            _ => Err(unavailable(role, url)),
+        }
+    }
+
+    fn stand_in(&self, url: &str, replaced: &Replaced<'_>) -> Result<StandIn, String> {
+        let door = Door::default();
+        let blueprint = match replaced.role {
+            atmosphere::SERVERS => atmosphere::servers(url, &door)?,
+            atmosphere::DIRECTORY => atmosphere::directory(url, &door)?,
+            atmosphere::RELAY => atmosphere::relay(url, &door)?,
+            #[cfg(feature = "etcd")]
+            rcs::ROLE => {
+                rcs::engine::blueprint(&rcs::engine::Servers::read(url)?, replaced.name, replaced.node, &door)?
+            }
+            #[cfg(feature = "kafka")]
+            STREAM => territories::kafka::blueprint(territories::kafka::Servers::read(url)?, &door),
+            #[cfg(feature = "objects")]
+            snapshots::ROLE => snapshots::gateway::blueprint(bucket(url)?, &door),
+            #[cfg(feature = "s2")]
+            logbook::ROLE | CANDIDATE => {
+                logbook::streams::address(url)?;
+                let logs = if replaced.role == CANDIDATE { CANDIDATE_LOGS } else { replaced.processes as u32 };
+                logbook::gateway::blueprint(logbook::gateway::Config { url: url.to_owned(), logs, door: door.clone() })
+            }
+            role => return Err(unavailable(role, url)),
+        };
+        Ok(StandIn { blueprint, door })
+    }
+}
+
+#[cfg(feature = "objects")]
+fn bucket(url: &str) -> Result<snapshots::bucket::Bucket, String> {
+    snapshots::bucket::Bucket::open(url).map_err(|error| error.to_string())
+}
+
+/// Why this build cannot replace `role`.
+fn unavailable(role: &str, url: &str) -> String {
+    let build =
+        |service, feature| format!("this build has no gateway to {service}: build it with `--features {feature}`");
+    match role {
+        rcs::ROLE => match rcs::engine::Servers::read(url) {
+            Ok(_) => build("etcd", "etcd") + " (needs protoc; `make engines` installs it)",
+            Err(wrong) => wrong,
+        },
+        STREAM => build("Kafka", "kafka"),
+        snapshots::ROLE => build("other object stores", "objects"),
+        logbook::ROLE | CANDIDATE => build("S2", "s2"),
+        _ => format!(
+            "no service can stand in for role `{role}`; only for rcs, rls, candidate, stream, pds, directory, relay and dss_store"
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_engine_is_refused_with_its_remedy() {
+        assert!(External.check("rcs", "nats://a:1").unwrap_err().contains("write etcd://HOST:PORT"));
+        assert!(External.check("edge", "etcd://a:1").unwrap_err().contains("only for rcs"));
+    }
+}
