@@ -10,14 +10,14 @@ use atproto::message::{Export, Exported, Operations, Resolve};
 use atproto::stream::parts::fitting;
 use component::{Answered, Asked, Question};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Blob, Context, Duration, Halt, ProcessId, Time, inbox, mark, message};
-use host::{Door, work_beside};
+use contract::{Addr, Blob, Context, Duration, Halt, Time, mark, message};
+use host::Door;
+use host::gateway::Requests;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use tokio::sync::mpsc::{Receiver, Sender};
 
 /// Questions that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 10_000;
@@ -60,20 +60,6 @@ pub enum Done {
 }
 message!(Done = "atproto.accounts/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
-        /// Who is this account?
-        Resolve(Asked<Resolve>),
-        /// What was it before?
-        Operations(Asked<Operations>),
-        /// What has happened to all accounts?
-        Export(Asked<Export>),
-        /// From its own thread.
-        Done(Done),
-    }
-}
-
 /// A question for the thread.
 #[derive(Clone, Debug)]
 pub enum Waiting {
@@ -85,50 +71,39 @@ pub enum Waiting {
     Export(Asked<Export>),
 }
 
-/// The process.
-#[derive(Clone, Debug)]
-pub struct Gateway {
-    questions: Sender<Waiting>,
-    quiet_until: Time,
+host::gateway! {
+    thread accounts: Waiting, room OPEN_MAX, runs serve {
+        /// Who is this account?
+        Resolve(Asked<Resolve>) => Waiting::Resolve,
+        /// What was it before?
+        Operations(Asked<Operations>) => Waiting::Operations,
+        /// What has happened to all accounts?
+        Export(Asked<Export>) => Waiting::Export,
+    }
+    reports {
+        /// From its own thread.
+        Done(Done) => tell,
+    }
+    state quiet_until: Time = Time::ZERO;
 }
 
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let (config, bytes_max) = (config.clone(), ctx.message_bytes_max());
-        let questions = work_beside("accounts", OPEN_MAX, move |questions| serve(config, bytes_max, questions))?;
-        Ok(Gateway { questions, quiet_until: Time::ZERO })
-    }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Resolve(asked) => drop(self.questions.try_send(Waiting::Resolve(asked))),
-            Inbox::Operations(asked) => drop(self.questions.try_send(Waiting::Operations(asked))),
-            Inbox::Export(asked) => drop(self.questions.try_send(Waiting::Export(asked))),
-            // Any process could send such a message.
-            Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Done(Done::Resolved(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Operations(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Exported(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Failed(_)) if ctx.now() < self.quiet_until => {}
-            Inbox::Done(Done::Failed(why)) => {
-                self.quiet_until = ctx.now() + LOG_EVERY;
-                ctx.mark(mark!("accounts.failed", why = why));
-            }
-            Inbox::Done(Done::Wrong(why)) => return Err(Halt::new(why)),
+/// Passes on what the thread has done.
+fn tell(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+    match done {
+        Done::Resolved(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Operations(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Exported(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Failed(_) if ctx.now() < gateway.quiet_until => {}
+        Done::Failed(why) => {
+            gateway.quiet_until = ctx.now() + LOG_EVERY;
+            ctx.mark(mark!("accounts.failed", why = why));
         }
-        Ok(())
+        Done::Wrong(why) => return Err(Halt::new(why)),
     }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
-    }
+    Ok(())
 }
 
-async fn serve(Config { address, reach, door }: Config, bytes_max: usize, mut questions: Receiver<Waiting>) {
+async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Waiting>) {
     let directory = match Dialer::new(reach).and_then(|dialer| Directory::new(&address, dialer)) {
         Ok(directory) => directory,
         Err(why) => {
@@ -136,7 +111,7 @@ async fn serve(Config { address, reach, door }: Config, bytes_max: usize, mut qu
             return;
         }
     };
-    let pools = Pools::default();
+    let (pools, bytes_max) = (Pools::default(), questions.message_bytes_max);
     let [sites, lookups, histories, pages] =
         [SITES_AT_ONCE, AT_ONCE, AT_ONCE, AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
     while let Some(waiting) = questions.recv().await {

@@ -14,14 +14,14 @@ use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
-use host::{Door, work_beside};
+use contract::{Addr, Context, Halt, mark, message};
+use host::Door;
+use host::gateway::Requests;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::time::timeout;
 
 /// Questions that wait. Further ones are dropped, and come again.
@@ -59,22 +59,6 @@ pub enum Done {
 }
 message!(Done = "atproto.relays/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
-        /// What does it pass on?
-        Subscribe(Asked<Subscribe>),
-        /// Why does it not pass something on?
-        Ask(Asked<Ask>),
-        /// Which servers does it follow?
-        Hosts(Asked<Hosts>),
-        /// From the thread that reads the stream.
-        Stream(servers::Done),
-        /// From the thread that asks the relay.
-        Done(Done),
-    }
-}
-
 /// A question about the relay.
 #[derive(Clone, Debug)]
 pub enum Question {
@@ -84,57 +68,44 @@ pub enum Question {
     Hosts(Asked<Hosts>),
 }
 
-/// The process.
-#[derive(Clone, Debug)]
-pub struct Gateway {
-    address: String,
-    stream: Sender<Asked<Subscribe>>,
-    questions: Sender<Question>,
+host::gateway! {
+    thread stream: Asked<Subscribe>, room OPEN_MAX, runs follow {
+        /// What does it pass on?
+        Subscribe(Asked<Subscribe>),
+    }
+    thread questions: Question, room OPEN_MAX, runs serve {
+        /// Why does it not pass something on?
+        Ask(Asked<Ask>) => Question::Ask,
+        /// Which servers does it follow?
+        Hosts(Asked<Hosts>) => Question::Hosts,
+    }
+    reports {
+        /// From the thread that reads the stream.
+        Stream(servers::Done) => servers::tell,
+        /// From the thread that asks the relay.
+        Done(Done) => tell,
+    }
+    // The role's readiness is about a relay of our own.
+    at boot mark!("intake.following");
 }
 
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        // The role's readiness is about a relay of our own.
-        ctx.mark(contract::mark!("intake.following"));
-        let stream = servers::Config { reach: config.reach, may_be_relay: true, door: config.door.clone() };
-        let (config, address) = (config.clone(), config.address.clone());
-        Ok(Gateway {
-            address,
-            stream: work_beside("stream", OPEN_MAX, |questions| servers::serve(stream, questions))?,
-            questions: work_beside("questions", OPEN_MAX, |questions| serve(config, questions))?,
-        })
-    }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Subscribe(mut asked) => {
-                asked.question.server.clone_from(&self.address);
-                drop(self.stream.try_send(asked));
-            }
-            Inbox::Ask(asked) => drop(self.questions.try_send(Question::Ask(asked))),
-            Inbox::Hosts(asked) => drop(self.questions.try_send(Question::Hosts(asked))),
-            // Any process could send such a message.
-            Inbox::Stream(_) | Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Stream(done) => servers::tell(done, ctx)?,
-            Inbox::Done(Done::Answered(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Hosts(reply_to, Answered { id, answer })) => {
-                ctx.send(reply_to, Answered { id, answer: fitting(answer, ctx.message_bytes_max()) });
-            }
-            Inbox::Done(Done::Failed(why)) => ctx.mark(mark!("relays.failed", why = why)),
+/// Passes on what the thread has done.
+fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+    match done {
+        Done::Answered(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Hosts(reply_to, Answered { id, answer }) => {
+            ctx.send(reply_to, Answered { id, answer: fitting(answer, ctx.message_bytes_max()) });
         }
-        Ok(())
+        Done::Failed(why) => ctx.mark(mark!("relays.failed", why = why)),
     }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
-    }
+    Ok(())
 }
 
-async fn serve(Config { address, reach, door }: Config, mut questions: Receiver<Question>) {
+async fn follow(Config { address, reach, door }: Config, questions: Requests<Asked<Subscribe>>) {
+    servers::follow(servers::Config { reach, may_be_relay: true, door }, Some(address), questions).await;
+}
+
+async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Question>) {
     let made = Dialer::new(reach).and_then(|dialer| Ok((Directory::new(&address, dialer.clone())?, dialer)));
     // Without one, the other thread says why.
     let Ok((relay, dialer)) = made else { return };

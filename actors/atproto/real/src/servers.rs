@@ -14,14 +14,15 @@ use atproto::stream::parts;
 use atproto::stream::status::StatusRequest;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
-use host::{Door, work_beside};
+use contract::{Actor, Addr, Context, Halt, mark, message};
+use host::Door;
+use host::gateway::Requests;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::{Instant, sleep_until};
 
 /// Questions that wait. Further ones are dropped, and come again.
@@ -63,49 +64,19 @@ pub enum Done {
 }
 message!(Done = "atproto.servers/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
+host::gateway! {
+    thread servers: Asked<Subscribe>, room OPEN_MAX, runs serve {
         /// A question.
         Asked(Asked<Subscribe>),
+    }
+    reports {
         /// From its own thread.
-        Done(Done),
-    }
-}
-
-/// The process.
-#[derive(Clone, Debug)]
-pub struct Gateway {
-    questions: Sender<Asked<Subscribe>>,
-}
-
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let config = config.clone();
-        Ok(Gateway { questions: work_beside("servers", OPEN_MAX, |questions| serve(config, questions))? })
-    }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Asked(asked) => drop(self.questions.try_send(asked)),
-            // Any process could send such a message.
-            Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Done(done) => tell(done, ctx)?,
-        }
-        Ok(())
-    }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
+        Done(Done) => tell,
     }
 }
 
 /// Passes on what the thread has done.
-pub(crate) fn tell<A: Actor>(done: Done, ctx: &mut Context<'_, A>) -> Result<(), Halt> {
+pub(crate) fn tell<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>) -> Result<(), Halt> {
     match done {
         Done::Answered(reply_to, answered) => ctx.send(reply_to, answered),
         Done::Connected(server) => ctx.mark(mark!("servers.connected", server = server)),
@@ -115,7 +86,16 @@ pub(crate) fn tell<A: Actor>(done: Done, ctx: &mut Context<'_, A>) -> Result<(),
     Ok(())
 }
 
-pub(crate) async fn serve(Config { reach, may_be_relay, door }: Config, mut questions: Receiver<Asked<Subscribe>>) {
+async fn serve(config: Config, questions: Requests<Asked<Subscribe>>) {
+    follow(config, None, questions).await;
+}
+
+/// Serves each question from the server that it names, or all from `only`.
+pub(crate) async fn follow(
+    Config { reach, may_be_relay, door }: Config,
+    only: Option<String>,
+    mut questions: Requests<Asked<Subscribe>>,
+) {
     let dialer = match Dialer::new(reach) {
         Ok(dialer) => dialer,
         Err(why) => {
@@ -127,7 +107,10 @@ pub(crate) async fn serve(Config { reach, may_be_relay, door }: Config, mut ques
     // Two readers, such as a relay and the mesh, each have a connection of their own.
     let mut readers = BTreeMap::new();
     let (http, pools) = (Http::new(dialer.clone()), Pools::default());
-    while let Some(asked) = questions.recv().await {
+    while let Some(mut asked) = questions.recv().await {
+        if let Some(only) = &only {
+            asked.question.server.clone_from(only);
+        }
         if let Some(request) = StatusRequest::of(&asked.question) {
             let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };
             let (http, door) = (http.clone(), door.clone());

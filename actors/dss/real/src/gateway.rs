@@ -6,14 +6,14 @@
 use crate::bucket::Bucket;
 use component::{Answered, Asked, Facts};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
+use contract::{Addr, Context, Halt, mark, message};
 use dss::fact::Fact;
 use dss::objects::{Answer, Ask};
-use host::{Door, work_beside};
+use host::Door;
+use host::gateway::Requests;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc::{Receiver, Sender};
 
 /// Requests that wait or are being served. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 64;
@@ -53,61 +53,38 @@ pub enum Done {
 }
 message!(Done = "objects.done/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
+host::gateway! {
+    thread objects: Asked<Ask>, room OPEN_MAX, runs serve {
         /// A request.
         Asked(Asked<Ask>),
+    }
+    reports {
         /// From its own thread.
-        Done(Done),
+        Done(Done) => tell,
     }
+    at boot Fact::Began {}.into_mark();
 }
 
-/// The process.
-#[derive(Clone, Debug)]
-pub struct Gateway {
-    requests: Sender<Asked<Ask>>,
-}
-
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let Config { bucket, door } = config.clone();
-        let requests = work_beside("objects", OPEN_MAX, |waiting| serve(bucket, door, waiting))?;
-        ctx.mark(Fact::Began {}.into_mark());
-        Ok(Gateway { requests })
-    }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Asked(asked) => drop(self.requests.try_send(asked)),
-            // Any process could send such a message.
-            Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Done(Done::Found(keys)) => {
-                keys.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
-            }
-            Inbox::Done(Done::Failed(error)) => ctx.mark(mark!("objects.failed", error = error)),
-            Inbox::Done(Done::Served { reply_to, answered, stored, deleted }) => {
-                stored.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
-                if !deleted.is_empty() {
-                    ctx.mark(Fact::Deleted { keys: deleted }.into_mark());
-                }
-                ctx.send(reply_to, answered);
-            }
+/// Passes on what the thread has done.
+fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+    match done {
+        Done::Found(keys) => {
+            keys.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
         }
-        Ok(())
+        Done::Failed(error) => ctx.mark(mark!("objects.failed", error = error)),
+        Done::Served { reply_to, answered, stored, deleted } => {
+            stored.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
+            if !deleted.is_empty() {
+                ctx.mark(Fact::Deleted { keys: deleted }.into_mark());
+            }
+            ctx.send(reply_to, answered);
+        }
     }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
-    }
+    Ok(())
 }
 
 /// Lists what is there, then serves requests until the process ends.
-async fn serve(bucket: Bucket, door: Door, mut waiting: Receiver<Asked<Ask>>) {
+async fn serve(Config { bucket, door }: Config, mut waiting: Requests<Asked<Ask>>) {
     let mut after = String::new();
     loop {
         match bucket.serve(Ask::List { after: after.clone() }).await {

@@ -4,13 +4,13 @@
 use crate::streams::Streams;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
-use host::{Door, work_beside};
+use contract::{Addr, Context, Halt, mark, message};
+use host::Door;
+use host::gateway::Requests;
 use rls::message::Request;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc::{Receiver, Sender};
 
 /// Requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 256;
@@ -43,49 +43,27 @@ pub enum Done {
 }
 message!(Done = "rls.done/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
+host::gateway! {
+    thread streams: Asked<Request>, room OPEN_MAX, runs serve {
         /// A request.
         Asked(Asked<Request>),
+    }
+    reports {
         /// From its own thread.
-        Done(Done),
+        Done(Done) => tell,
     }
 }
 
-/// The process.
-#[derive(Clone, Debug)]
-pub struct Gateway {
-    requests: Sender<Asked<Request>>,
+/// Passes on what the thread has done.
+fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+    match done {
+        Done::Served(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Failed(error) => ctx.mark(mark!("rls.stream_failed", error = error)),
+    }
+    Ok(())
 }
 
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let config = config.clone();
-        Ok(Gateway { requests: work_beside("streams", OPEN_MAX, |waiting| serve(config, waiting))? })
-    }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Asked(asked) => drop(self.requests.try_send(asked)),
-            // Any process could send such a message.
-            Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Done(Done::Served(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Failed(error)) => ctx.mark(mark!("rls.stream_failed", error = error)),
-        }
-        Ok(())
-    }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
-    }
-}
-
-async fn serve(Config { url, logs, door }: Config, mut waiting: Receiver<Asked<Request>>) {
+async fn serve(Config { url, logs, door }: Config, mut waiting: Requests<Asked<Request>>) {
     let streams = loop {
         match Streams::connect(&url, logs).await {
             Ok(streams) => break streams,

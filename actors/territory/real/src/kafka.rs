@@ -6,8 +6,9 @@
 
 use component::{Answered, Asked, Question};
 use contract::cell::{self, Blueprint};
-use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, mark, message};
-use host::{Door, work_beside};
+use contract::{Addr, Context, Halt, mark, message};
+use host::Door;
+use host::gateway::Requests;
 use rskafka::chrono::DateTime;
 use rskafka::client::error::{Error, ProtocolError};
 use rskafka::client::partition::{Compression, OffsetAt, PartitionClient, UnknownTopicHandling};
@@ -18,7 +19,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use territory::hubs::message::{Batch, Consume, Publish};
-use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::{Mutex, OnceCell};
 
 /// The role that is replaced.
@@ -99,59 +99,36 @@ pub enum Done {
 }
 message!(Done = "stream.done/1");
 
-inbox! {
-    /// All messages to the process.
-    pub enum Inbox {
-        /// From an egress.
-        Publish(Asked<Publish>),
-        /// From readers.
-        Consume(Asked<Consume>),
-        /// From its own thread.
-        Done(Done),
-    }
-}
-
-/// The process.
 #[derive(Clone, Debug)]
-pub struct Gateway {
-    requests: Sender<Work>,
-}
-
-#[derive(Debug)]
 enum Work {
     Publish(Asked<Publish>),
     Consume(Asked<Consume>),
 }
 
-impl Actor for Gateway {
-    type Config = Config;
-    type Inbox = Inbox;
-    type Timer = ();
-
-    fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let config = config.clone();
-        Ok(Gateway { requests: work_beside("kafka", OPEN_MAX, |waiting| serve(config, waiting))? })
+host::gateway! {
+    thread kafka: Work, room OPEN_MAX, runs serve {
+        /// From an egress.
+        Publish(Asked<Publish>) => Work::Publish,
+        /// From readers.
+        Consume(Asked<Consume>) => Work::Consume,
     }
-
-    fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        match message {
-            Inbox::Publish(asked) => drop(self.requests.try_send(Work::Publish(asked))),
-            Inbox::Consume(asked) => drop(self.requests.try_send(Work::Consume(asked))),
-            // Any process could send such a message.
-            Inbox::Done(_) if from != ctx.me() => {}
-            Inbox::Done(Done::Published(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Consumed(reply_to, answered)) => ctx.send(reply_to, answered),
-            Inbox::Done(Done::Failed(error)) => ctx.mark(mark!("stream.refused", error = error)),
-        }
-        Ok(())
-    }
-
-    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
-        unreachable!("it sets no timer")
+    reports {
+        /// From its own thread.
+        Done(Done) => tell,
     }
 }
 
-async fn serve(Config { servers, door }: Config, mut waiting: Receiver<Work>) {
+/// Passes on what the thread has done.
+fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+    match done {
+        Done::Published(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Consumed(reply_to, answered) => ctx.send(reply_to, answered),
+        Done::Failed(error) => ctx.mark(mark!("stream.refused", error = error)),
+    }
+    Ok(())
+}
+
+async fn serve(Config { servers, door }: Config, mut waiting: Requests<Work>) {
     let client = loop {
         match servers.dial().await {
             Ok(client) => break client,
