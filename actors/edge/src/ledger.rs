@@ -84,7 +84,7 @@ impl Service for Ledger {
             }
         };
         let (log, mut disk) = ((LOG, config.file_bytes), ctx.disk());
-        let read = if config.planted.has(Defect::P64) {
+        let read = if config.planted.has(Defect::TrustsPageCache) {
             #[expect(deprecated, reason = "this is the defect that it exists for")]
             Log::recover_trusting(log, random, &mut disk, each)
         } else {

@@ -31,7 +31,6 @@ mod multipart;
 pub mod opaque;
 mod patterns;
 pub mod placeholder;
-mod planted;
 pub mod policy;
 pub mod purse;
 pub mod reduction;

@@ -11,9 +11,9 @@ use super::opaque::Uninspected;
 use super::placeholder::Naming;
 use super::policy::{Destination, NAME_BYTES, Policy};
 use super::reduction::Reducer;
-use crate::planted::{Defect, Planted};
 use component::To;
 use contract::Wall;
+use edge_protocol::planted::{Defect, Planted};
 use std::collections::BTreeMap;
 
 /// The longest address, in bytes. Evidence has all of it.
@@ -126,7 +126,7 @@ impl Examined {
         let mut payload = reducer.payload(request.payload, rules)?;
         declared.url = url(rules, request.path, &mut reducer)?;
         let quote = Quote::new(declared, rules, request.path, &mut payload, &accounts);
-        let evident = if planted.has(Defect::P73) { request.payload } else { &payload };
+        let evident = if planted.has(Defect::HashesUnreduced) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();
         declared.removed = reducer.removed;
         declared.most.bytes = payload.len() as u64;

@@ -6,9 +6,9 @@ use super::message::{Declare, Release, Transmit, readdress};
 use super::placeholder::Naming;
 use super::policy::Policy;
 use super::request::{Request, examine};
-use crate::planted::Planted;
 use component::client::Driver;
 use component::{Client, Ctx, To};
+use edge_protocol::planted::Planted;
 use std::sync::Arc;
 
 component::config! {

@@ -5,8 +5,8 @@
 //! | no | no | no | unlinked |
 //! | any yes | | | kept for the next pass |
 
-use super::Buffer;
 use super::drain::discard;
+use super::{Buffer, planted};
 use crate::message::{Commit, Ended, Record};
 use crate::planted::Defect;
 use crate::storage::{DIRECTORY, batches};
@@ -18,15 +18,17 @@ use std::sync::Arc;
 impl Buffer {
     pub(super) fn on_commit(&mut self, worker: ProcessId, commit: &Commit, ctx: &mut Ctx<'_, Self>) -> Ended {
         let pass = commit.pass;
-        let held = self.gate.held(pass, worker, ctx.now()).map(|pass| Arc::clone(&pass.records));
-        if held.is_none() && !self.config.planted.has(Defect::P03) {
+        let Some(held) = self.gate.held(pass, worker, ctx.now()).map(|pass| Arc::clone(&pass.records)) else {
+            if self.config.planted.has(Defect::CommitWithoutGate) {
+                return planted::commit_without_gate(self, ctx);
+            }
             ctx.mark(mark!("edge.stale_commit", pass = pass.number));
             return Ended::Stale;
-        }
-        let undelivered = held.as_deref().map_or_else(Vec::new, |all| left_over(all, commit, ctx));
+        };
+        let undelivered = left_over(&held, commit, ctx);
         let flushed = self.requeue(&undelivered, ctx);
         let certain = flushed && self.volatile.is_empty() && self.active.is_sound();
-        let ended = if certain || self.config.planted.has(Defect::P01) {
+        let ended = if certain || self.config.planted.has(Defect::LostOnCommit) {
             if self.staging.exists() {
                 discard(&mut self.staging, &self.config.places, ctx);
                 // Safe to ignore: if staging reappears after a crash, the ledger drops the duplicates.
@@ -38,9 +40,7 @@ impl Buffer {
             self.nudge(ctx);
             Ended::Aborted
         };
-        if held.is_some() {
-            self.gate.leave();
-        }
+        self.gate.leave();
         assert!(ended == Ended::Aborted || !self.staging.exists(), "after a commit there is no staging");
         ended
     }

@@ -1,6 +1,6 @@
 //! The first phase of a pass: collects all records in one durable staging file, then hands them out in pages.
 
-use super::Buffer;
+use super::{Buffer, planted};
 use crate::gate::Entry;
 use crate::message::{Drain, Page, Record};
 use crate::places::Places;
@@ -78,20 +78,21 @@ impl Buffer {
             discard(&mut self.active, &self.config.places, ctx);
         }
         let active_missing = !self.active.exists();
-        let resumes = self.staging.exists() && !self.config.planted.has(Defect::P04);
-        if resumes {
+        if self.config.planted.has(Defect::OverwritesStaging) {
+            planted::rotate_over_staging(self, ctx)?;
+        } else if self.staging.exists() {
             ctx.mark(mark!("edge.staging_resumed", records = self.staging.ids().len()));
         } else if !active_missing {
             self.rotate(ctx)?;
         }
-        let unwritten = active_missing && self.config.planted.has(Defect::P02);
-        let volatile: Vec<Record> = self.volatile.values().map(|(record, _)| record.clone()).collect();
-        let (written, yielded) = if unwritten { (Vec::new(), volatile) } else { (volatile, Vec::new()) };
-        if !written.is_empty() || self.quarantine.exists() || !self.active.is_sound() {
-            self.consolidate(written, ctx)?;
+        if active_missing && self.config.planted.has(Defect::YieldsFromMemory) {
+            return planted::yield_from_memory(self, ctx);
         }
-        let mut records = self.staging.read_back(&mut ctx.disk())?;
-        records.extend(yielded);
+        let volatile: Vec<Record> = self.volatile.values().map(|(record, _)| record.clone()).collect();
+        if !volatile.is_empty() || self.quarantine.exists() || !self.active.is_sound() {
+            self.consolidate(volatile, ctx)?;
+        }
+        let records = self.staging.read_back(&mut ctx.disk())?;
         for (id, (_, asker)) in std::mem::take(&mut self.volatile) {
             asker.into_iter().for_each(|asker| self.accept(id, asker, ctx));
         }
@@ -100,7 +101,7 @@ impl Buffer {
     }
 
     /// Renames the active log to staging.
-    fn rotate(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
+    pub(super) fn rotate(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         assert!(self.active.exists(), "there is something to rotate");
         self.active.rename_to(&mut self.staging, &mut ctx.disk()).map_err(|error| self.unless_undone(error))?;
         self.config.places.moved(self.active.place, self.staging.place, ctx);
@@ -111,7 +112,7 @@ impl Buffer {
 
     /// Writes staging, quarantine, an unusable active log and `volatile` to one new staging file. Each source stays
     /// until that file and its name are durable. Duplicate records are kept once.
-    fn consolidate(&mut self, volatile: Vec<Record>, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
+    pub(super) fn consolidate(&mut self, volatile: Vec<Record>, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         let takes_active = !self.active.is_sound();
         let mut all = self.staging.read_back(&mut ctx.disk())?;
         if takes_active {
@@ -138,7 +139,7 @@ impl Buffer {
     fn unless_undone(&self, error: DiskError) -> Failure {
         match error {
             DiskError::NoSpace | DiskError::ReadOnly => Failure::Refused(error),
-            _ if self.config.planted.has(Defect::P63) => Failure::Refused(error),
+            _ if self.config.planted.has(Defect::TrustsRenameError) => Failure::Refused(error),
             other => Failure::Unknown(other),
         }
     }

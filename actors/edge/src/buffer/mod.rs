@@ -6,6 +6,7 @@
 
 mod commit;
 mod drain;
+mod planted;
 mod recovery;
 mod waiting;
 

@@ -9,17 +9,19 @@
 //! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
 //! become due together share one sync.
 
+mod planted;
+
 use super::cost::Amount;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::judge::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
 use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
 use super::{AGAIN, BATCH, short};
-use crate::planted::{Defect, Planted};
 use component::{Answer, Ask, Call, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use edge_protocol::message::{Ingest, Ingested, Record};
+use edge_protocol::planted::{Defect, Planted};
 use journal::{Failure, Log};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -171,8 +173,11 @@ impl Service for BoundaryV2 {
         for (number, piece) in (boundary.log.start()..).zip(entries) {
             boundary.apply(number, piece, ctx);
         }
-        let outcome =
-            if config.planted.has(Defect::P75) { Outcome::Refused(Refusal::Unsent) } else { Outcome::Unknown };
+        let outcome = if config.planted.has(Defect::AssumesUnsent) {
+            Outcome::Refused(Refusal::Unsent)
+        } else {
+            Outcome::Unknown
+        };
         for transmission in boundary.open.keys().copied().collect::<Vec<_>>() {
             boundary.on_returned(transmission, outcome.clone().into());
         }
@@ -251,7 +256,7 @@ impl BoundaryV2 {
         }
         if let Some(open) = self.open.get_mut(&transmission) {
             open.call = Some(call);
-            if self.config.planted.has(Defect::P72) && open.entry.is_some() {
+            if self.config.planted.has(Defect::SendsRetryAgain) && open.entry.is_some() {
                 self.transmit(transmission, ctx);
             }
             return;
@@ -272,8 +277,8 @@ impl BoundaryV2 {
                 ctx.mark(mark!("outbound.backlog_full", limit = "backlog_max"));
                 self.refuse(transmission, Refusal::Unrecorded, ctx);
             }
-            Ok(_) if self.config.planted.has(Defect::P74) && amount.fits(self.left) => {
-                self.on_granted(transmission, self.left - amount, ctx);
+            Ok(_) if self.config.planted.has(Defect::StaleBudget) && amount.fits(self.left) => {
+                planted::spend_unreserved(self, transmission, amount, ctx);
             }
             Ok(accounts) => {
                 let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
@@ -289,9 +294,8 @@ impl BoundaryV2 {
         self.left = left;
         let evidence = Evidence::Leaves(open.declaration.clone());
         self.unwritten.push(Piece { transmission, evidence, details: open.details });
-        if self.config.planted.has(Defect::P71) {
-            self.transmit(transmission, ctx);
-            self.open.entry(transmission).and_modify(|open| open.cargo = None);
+        if self.config.planted.has(Defect::SendsBeforeEvidence) {
+            planted::send_early(self, transmission, ctx);
         }
     }
 

@@ -1,3 +1,0 @@
-//! The planted defects.
-
-pub(crate) use edge_protocol::planted::{Defect, Planted};
