@@ -5,6 +5,7 @@ use super::summary::{Sum, Transmission, money, size};
 use component::date::iso;
 use contract::Wall;
 use outbound::message::Outcome;
+use output::escape_html as escape;
 use std::cmp::Reverse;
 
 /// The most rows in a table.
@@ -161,8 +162,4 @@ fn table(title: &str, headings: &[&str], rows: Vec<Vec<String>>) -> String {
 
 fn date(at: Wall) -> String {
     format!("{:.19}", iso(at).replace('T', " "))
-}
-
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;")
 }

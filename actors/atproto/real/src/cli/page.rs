@@ -4,9 +4,10 @@ use super::{RETRY, failure, role, unreachable};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
 use client::cli::{Common, Failure, USAGE};
+use output::escape_html as escape;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::fmt::{Display, Write as _};
+use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -173,11 +174,6 @@ fn changes<'a>(missing: impl Iterator<Item = &'a Finding>) -> String {
         );
     }
     text + "</table></details>"
-}
-
-/// Names come from strangers.
-fn escape(text: &str) -> impl Display {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 const STYLE: &str = "
