@@ -41,7 +41,9 @@ def planted():
     """The files and lines that ask for each defect."""
     found = {}
     for folder in [*Path("actors").iterdir(), Path("sim/component")]:
-        texts = {file: file.read_text() for file in folder.rglob("src/**/*.rs")}
+        # The outbound gateway's defects are declared with the edge's.
+        declared = [Path("actors/edge/protocol/src/planted.rs")] if folder.name == "outbound" else []
+        texts = {file: file.read_text() for file in [*folder.rglob("src/**/*.rs"), *declared]}
         ids = {name: defect for text in texts.values() for defect, name in re.findall(r'^(?!\s*//).*\b(P\d+) (\w+) = "', text, re.M)}
         for file, text in texts.items():
             for number, line in enumerate(text.splitlines(), 1):

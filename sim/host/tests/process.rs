@@ -278,3 +278,65 @@ fn a_process_knows_itself_its_neighbours_and_its_own_randomness() {
         assert_eq!(drawn[1], drawn[2], "a fixed seed fixes the stream");
     });
 }
+
+mod gateway {
+    use super::common::{Answer, Ask, Scratch, Setup, addr, eventually, in_system};
+    use super::{ExitStatus, TickerInbox};
+    use contract::cell::blueprint;
+    use contract::{Actor, Context, Halt, ProcessId};
+    use host::gateway::Requests;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    /// The id of the last request that reached the thread.
+    type Config = Arc<AtomicU64>;
+
+    host::gateway! {
+        thread outside: Ask, room 1, runs serve { Ask(Ask), }
+        reports { Done(Answer) => halt, }
+    }
+
+    async fn serve(served: Config, mut requests: Requests<Ask>) {
+        while let Some(ask) = requests.recv().await {
+            served.store(ask.id, Ordering::Relaxed);
+        }
+    }
+
+    fn halt(_: &mut Gateway, _: Answer, _: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+        Err(Halt::new("a report was accepted"))
+    }
+
+    /// Sends a report, then a request.
+    #[derive(Clone, Debug)]
+    struct Neighbour;
+
+    impl Actor for Neighbour {
+        type Config = ProcessId;
+        type Inbox = TickerInbox;
+        type Timer = ();
+
+        fn boot(&gateway: &ProcessId, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+            ctx.send(addr(gateway), Answer { id: 1 });
+            ctx.send(addr(gateway), Ask { id: 2, body: Vec::new(), reply_to: addr(ctx.me()) });
+            Ok(Neighbour)
+        }
+        fn on_message(&mut self, _: ProcessId, _: TickerInbox, _: &mut Context<'_, Self>) -> Result<(), Halt> {
+            Ok(())
+        }
+        fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
+            unreachable!("it sets no timer")
+        }
+    }
+
+    #[test]
+    fn it_takes_requests_but_no_reports_from_other_processes() {
+        in_system(async {
+            let (dir, served) = (Scratch::new(), Config::default());
+            let processes =
+                vec![(0, blueprint::<Gateway>(Arc::clone(&served))), (1, blueprint::<Neighbour>(ProcessId(0)))];
+            let (mut node, _marks) = Setup::new(&[]).start(&dir.0, processes);
+            eventually("the request reaches the thread", || served.load(Ordering::Relaxed) == 2).await;
+            assert_eq!(node.stop().await, ExitStatus::Stopped);
+        });
+    }
+}
