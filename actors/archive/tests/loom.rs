@@ -76,7 +76,7 @@ fn table(slots: usize, seed: u64) -> Identities<Arc<Memory>> {
 
 #[test]
 fn a_reader_beside_an_update_sees_the_old_or_the_new_identity() {
-    assert_finds(Defect::P57, 3, |planted, versions| {
+    assert_finds(Defect::PublishesIncomplete, 3, |planted, versions| {
         let ([alice, ..], [old, new, ..]) = (names(), *versions);
         let mut identities = table(2, 1).with(planted);
         identities.put(alice, &old, NOW).unwrap();
@@ -94,7 +94,7 @@ fn a_reader_beside_an_update_sees_the_old_or_the_new_identity() {
 /// The second identity takes the slot of the first, which has left.
 #[test]
 fn a_reader_sees_a_new_identity_whole_or_not_at_all() {
-    assert_finds(Defect::P57, 3, |planted, versions| {
+    assert_finds(Defect::PublishesIncomplete, 3, |planted, versions| {
         let ([alice, bob, _], [first, second, ..]) = (names(), *versions);
         let mut identities = table(2, 1).with(planted);
         identities.put(alice, &first, NOW).unwrap();
@@ -208,7 +208,7 @@ impl Epochs for OneEpoch {
 
 #[test]
 fn two_deletions_in_one_word_both_hold() {
-    assert_finds(Defect::P59, 3, |planted, _| {
+    assert_finds(Defect::RacyDeletion, 3, |planted, _| {
         let epoch = OneEpoch(Arc::new(Memory::zeroed(1)));
         let mut other = epoch.clone();
         let deleting = thread::spawn(move || other.hide(3..5, planted));

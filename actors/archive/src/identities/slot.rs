@@ -62,7 +62,7 @@ impl<'w> Slot<'w> {
         // A crash may have left an odd version behind. This makes the next one even in either case.
         let version = (before as u32 | 1).wrapping_add(1);
         let complete = u64::from(check(record)) << 32 | u64::from(version);
-        if planted.has(Defect::P57) {
+        if planted.has(Defect::PublishesIncomplete) {
             self.0[0].store(complete, Ordering::Release);
             return self.store(record);
         }

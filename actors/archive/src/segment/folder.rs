@@ -202,9 +202,16 @@ impl Folder {
 
     fn write_as(&self, id: SegmentId, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         let manifest = Manifest { id, ..sealed.manifest.clone() };
-        if self.planted.has(Defect::P55) {
+        if self.planted.has(Defect::ManifestBeforeData) {
             self.publish(&manifest, disk)?;
+            return self.write_parts(id, sealed, disk);
         }
+        self.write_parts(id, sealed, disk)?;
+        self.publish(&manifest, disk)
+    }
+
+    /// Makes everything but the manifest durable.
+    fn write_parts(&self, id: SegmentId, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         if let Some(dictionary) = &sealed.dictionary {
             self.keep(dictionary, disk)?;
         }
@@ -215,11 +222,7 @@ impl Folder {
                 write(&self.path_of(id, part), contents, disk)?;
             }
         }
-        disk.sync_dir(HERE).map_err(at(HERE))?;
-        if !self.planted.has(Defect::P55) {
-            self.publish(&manifest, disk)?;
-        }
-        Ok(())
+        disk.sync_dir(HERE).map_err(at(HERE))
     }
 
     /// Writes a manifest. With it, the segment exists.

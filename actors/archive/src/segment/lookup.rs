@@ -47,7 +47,12 @@ impl Segment {
                 }
                 let paths = Subject::of(&message.bytes).map(|subject| subject.paths).unwrap_or_default();
                 // Several paths can have the same hash, and anyone can make up more of them.
-                let is_it = |nth: &usize| paths.get(*nth) == Some(&path) || self.store.planted.has(Defect::P54);
+                let is_it = |nth: &usize| {
+                    if self.store.planted.has(Defect::TrustsPathHash) {
+                        return true;
+                    }
+                    paths.get(*nth) == Some(&path)
+                };
                 let numbers = candidates.filter(is_it).map(|nth| self.number(place.shard, first + nth as u32));
                 found.extend(numbers.map(|record| Found { record, message: message.clone() }));
             }
@@ -106,11 +111,8 @@ impl Segment {
             return Ok(None);
         }
         let mut leaves = messages.leaves.clone();
-        if self.store.planted.has(Defect::P56) {
-            let mut order: Vec<usize> = (0..leaves.len()).collect();
-            order.sort_by_key(|leaf| messages.places[*leaf]);
-            leaves = order.iter().map(|leaf| messages.leaves[*leaf]).collect();
-            index = order.iter().position(|leaf| *leaf == index).unwrap_or_default();
+        if self.store.planted.has(Defect::ProofInFileOrder) {
+            crate::planted::sort_as_in_file(&mut leaves, &mut index, &messages.places);
         }
         let siblings = merkle::siblings(&leaves, index);
         Ok(Some(Proof { seq, index: index as u64, count: self.manifest.count(), siblings, message: message.bytes }))

@@ -298,13 +298,15 @@ fn cluster(
     let (records, is_hidden) = (segment.records(place, disk)?, |record: u64| tombstones.is_hidden(record));
     let hidden = if tombstones.any(records.clone()) { records.filter(|it| is_hidden(*it)).count() } else { 0 };
     let key = (segment.manifest().id, place);
+    // The cache compares the number of hidden records. With a constant instead, it keeps every cluster for good.
+    let hidden = if planted.has(Defect::StaleClusterCache) { 1 } else { hidden };
     if let Some((then, cluster)) = cache.get(&key)
-        && (*then == hidden || planted.has(Defect::P58))
+        && *then == hidden
     {
         return Ok(cluster.clone());
     }
     let cluster = segment.serve(place, is_hidden, disk)?.map(Blob::from);
-    if hidden > 0 || planted.has(Defect::P58) {
+    if hidden > 0 {
         cache.insert(key, (hidden, cluster.clone()));
         if cache.len() > PACKED_MAX {
             cache.pop_first();

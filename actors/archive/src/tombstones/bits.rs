@@ -61,7 +61,7 @@ pub(super) fn set<E: Epochs + ?Sized>(epochs: &mut E, (word, bits): Mask, plante
 }
 
 fn or(word: &Word, bits: u64, planted: Planted) {
-    if planted.has(Defect::P59) {
+    if planted.has(Defect::RacyDeletion) {
         let before = word.load(Ordering::Acquire);
         return word.store(before | bits, Ordering::Release);
     }

@@ -59,7 +59,7 @@ fn a_segment_survives_or_leaves_nothing_whatever_call_is_the_last() {
 #[cfg(feature = "planted")]
 #[test]
 fn a_manifest_before_its_data_leaves_half_a_segment() {
-    let why = crash_everywhere(Planted::just(&[archive::planted::Defect::P55])).unwrap_err();
+    let why = crash_everywhere(Planted::just(&[archive::planted::Defect::ManifestBeforeData])).unwrap_err();
     assert!(why.starts_with("V3"), "{why}");
 }
 

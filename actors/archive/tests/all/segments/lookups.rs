@@ -37,7 +37,7 @@ fn a_record_is_found_by_its_path_even_if_others_have_the_same_hash() {
 #[cfg(feature = "planted")]
 #[test]
 fn a_lookup_that_trusts_the_hash_returns_other_records() {
-    compare_records(Planted::just(&[archive::planted::Defect::P54])).unwrap_err();
+    compare_records(Planted::just(&[archive::planted::Defect::TrustsPathHash])).unwrap_err();
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn every_message_has_a_valid_proof() {
 #[cfg(feature = "planted")]
 #[test]
 fn proofs_in_the_order_of_the_file_are_not_valid() {
-    prove_all(Planted::just(&[archive::planted::Defect::P56])).unwrap_err();
+    prove_all(Planted::just(&[archive::planted::Defect::ProofInFileOrder])).unwrap_err();
 }
 
 #[test]

@@ -97,7 +97,9 @@ impl Intake {
             self.lookups.replied = ctx.now();
             let home = document.and_then(|document| question.home(&document));
             let (key, server) = home.filter(|(_, server)| server.len() <= ADDRESS_BYTES_MAX).unwrap_or_default();
-            if !self.config.planted.has(Defect::P60) || self.identity(did).is_none() {
+            if self.config.planted.has(Defect::KeepsFirstKey) && self.identity(did).is_some() {
+                // The first key stays.
+            } else {
                 self.set_identity(did, (key.clone(), server.clone()));
             }
             Resolved::Home { key, server }

@@ -89,7 +89,10 @@ impl Intake {
         // The filter only saves checks. The exact comparison is repeated after one.
         let may_be_known = self.guard.as_ref().is_none_or(|guard| guard.may_know(&event.did, signed.rev));
         let is_known = last.is_some_and(|last| signed.rev <= last.rev);
-        if may_be_known && (is_known || self.config.planted.has(Defect::P52)) {
+        if self.config.planted.has(Defect::TrustsFilter) && may_be_known {
+            return self.refuse(server, event, signed, "known", ctx);
+        }
+        if may_be_known && is_known {
             return self.refuse(server, event, signed, "known", ctx);
         }
         if signed.rev.microseconds() > u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS {
@@ -104,7 +107,9 @@ impl Intake {
             None => Next::Check,
             Some(Verified::Valid(_)) if is_known => self.refuse(server, event, signed, "known", ctx),
             Some(Verified::Valid(_)) if is_off => self.reactivate(server, event, signed, ctx),
-            Some(Verified::Valid(_)) if self.config.planted.has(Defect::P53) && self.knows_records(event) => {
+            Some(Verified::Valid(_))
+                if self.config.planted.has(Defect::KnownByRecords) && self.seen_records.repeats(event) =>
+            {
                 self.refuse(server, event, signed, "known", ctx)
             }
             Some(Verified::Valid(data)) => {
@@ -244,12 +249,5 @@ impl Intake {
             ctx.state(fact);
         }
         Next::Drop
-    }
-
-    /// Whether the records of a commit came before, in any account. Notes them.
-    fn knows_records(&mut self, event: &Event) -> bool {
-        let Ok(Frame::Commit(event)) = Frame::decode(&event.message) else { return false };
-        let mut records = event.ops.iter().filter_map(|op| op.cid).peekable();
-        records.peek().is_some() && records.all(|record| !self.records.insert(record))
     }
 }
