@@ -93,10 +93,15 @@ pub fn libraries(folder: &Path) -> Result<Vec<String>> {
     Ok(names)
 }
 
+/// Loads a whole file.
+pub fn read(file: &Path) -> Result<Value> {
+    let doc = serde_json::from_slice(&fs::read(file)?);
+    Ok(doc.map_err(|error| format!("{}: {error}; remove its folder and try again", file.display()))?)
+}
+
 /// Loads a file without its comments, line numbers and artifact paths, none of which affects the API.
 pub fn load(file: &Path) -> Result<Value> {
-    let mut doc: Value = serde_json::from_slice(&fs::read(file)?)
-        .map_err(|error| format!("{}: {error}; remove its folder and try again", file.display()))?;
+    let mut doc = read(file)?;
     doc["external_crates"].take();
     for item in doc["index"].as_object_mut().ok_or("rustdoc JSON has no index")?.values_mut() {
         item["docs"].take();

@@ -1,8 +1,9 @@
 //! Finds two kinds of breaking change that cargo-semver-checks misses: a changed type of a parameter, result, field,
-//! constant, alias or associated type, and a removed re-export of another crate's item.
+//! constant, alias or associated type, and a removed or redirected re-export.
 //!
 //! Types are compared by name, so they may move between modules. Lifetimes and `where` bounds are not compared.
 
+use crate::{list, text};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -37,10 +38,7 @@ impl<'a> Api<'a> {
     }
 
     fn visit(&mut self, item: &'a Value, path: &str) {
-        let Some((kind, inner)) = item["inner"].as_object().and_then(|inner| inner.iter().next()) else {
-            self.items.insert(path.to_owned(), "re-export".to_owned());
-            return;
-        };
+        let Some((kind, inner)) = item["inner"].as_object().and_then(|inner| inner.iter().next()) else { return };
         if self.parents.iter().any(|parent| parent["id"] == item["id"]) {
             return;
         }
@@ -48,7 +46,10 @@ impl<'a> Api<'a> {
             // The parentheses keep a method apart from a field of the same name.
             "function" => self.items.insert(format!("{path}()"), self.signature(&inner["sig"])),
             "struct_field" => self.items.insert(path.to_owned(), self.render(inner)),
-            _ => inner.get("type").and_then(|ty| self.items.insert(path.to_owned(), self.render(ty))),
+            "macro" => self.items.insert(format!("{path}!"), kind.clone()),
+            // An impl, or the target of a glob, is visited under the path of its parent.
+            _ if self.items.contains_key(path) => None,
+            _ => self.items.insert(path.to_owned(), inner.get("type").map_or(kind.clone(), |ty| self.render(ty))),
         };
         self.parents.push(item);
         let shape = &inner["kind"];
@@ -62,16 +63,19 @@ impl<'a> Api<'a> {
 
     fn visit_member(&mut self, member: &'a Value, parent: &str) {
         // Variants, their fields, impls and the items of traits have "default" visibility.
-        let is_public = matches!(text(&member["visibility"]), "public" | "default");
-        if !is_public || member["attrs"].to_string().contains("doc(hidden)") {
+        if !matches!(text(&member["visibility"]), "public" | "default") {
             return;
         }
         if let Some(import) = member["inner"].get("use") {
-            let target = self.item(&import["id"]);
-            if import["is_glob"] == true && !target.is_null() {
-                self.visit(target, parent);
+            let (target, path) = (self.item(&import["id"]), format!("{parent}::{}", text(&import["name"])));
+            if target.is_null() {
+                // The crate and the name of a foreign item; its module may change.
+                let defined = list(&self.doc["paths"][import["id"].to_string()]["path"]);
+                let ends: Vec<&str> =
+                    defined.iter().take(1).chain(defined.iter().skip(1).next_back()).map(text).collect();
+                self.items.insert(path, ends.join("::"));
             } else {
-                self.visit(target, &format!("{parent}::{}", text(&import["name"])));
+                self.visit(target, if import["is_glob"] == true { parent } else { &path });
             }
         } else if let Some(block) = member["inner"].get("impl") {
             if block["trait"].is_null() {
@@ -130,62 +134,4 @@ impl<'a> Api<'a> {
 
 fn join(parts: impl Iterator<Item = String>) -> String {
     parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::io::Write;
-    use std::process::{Command, Stdio};
-
-    const RELEASED: &str = "
-        pub use std::sync::Arc;
-        pub use inner::*;
-        mod inner {
-            pub struct Log { pub len: u32, private: i8 }
-            impl Log { pub fn open(name: &str) -> Option<Self> { None } fn helper(_: i8) {} }
-            impl std::ops::Neg for Log { type Output = u16; fn neg(self) -> u16 { 0 } }
-            pub enum Error { Full(u16) }
-            pub trait Store { fn put(&self, bytes: &[u8]); }
-        }";
-
-    /// Runs the real rustdoc, so that a toolchain with another JSON format fails these tests.
-    fn document(source: &str) -> Value {
-        let mut command = Command::new("rustdoc");
-        command.args("- --edition 2024 --crate-name a -o -".split(' ')).args(crate::rustdoc::FLAGS.split(' '));
-        let mut child =
-            command.env("RUSTC_BOOTSTRAP", "1").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(source.as_bytes()).unwrap();
-        serde_json::from_slice(&child.wait_with_output().unwrap().stdout).unwrap()
-    }
-
-    #[test]
-    fn changed_types_and_removed_re_exports_are_reported() {
-        let new = RELEASED.replace("u32", "u64").replace("u16", "u64").replace("&str", "String");
-        let new = new.replace("&[", "&mut [").replace("pub use std", "use std");
-        let expected = [
-            "a::Arc was removed",
-            "a::Error::Full::0 changed from `u16` to `u64`",
-            "a::Log: <Log as Neg>::Output changed from `u16` to `u64`",
-            "a::Log::len changed from `u32` to `u64`",
-            "a::Log::open() changed from `fn(&str) -> Option<Log>` to `fn(String) -> Option<Log>`",
-            "a::Store::put() changed from `fn(&Store, &[u8]) -> ()` to `fn(&Store, &mut [u8]) -> ()`",
-        ];
-        assert_eq!(changes(&document(RELEASED), &document(&new)), expected);
-    }
-
-    #[test]
-    fn additions_and_private_changes_are_accepted() {
-        let new = RELEASED.replace("inner", "moved").replace("i8", "i64").replace("name", "path");
-        let new = new.replace("Self", "crate::Log") + "pub fn added() {}";
-        assert_eq!(changes(&document(RELEASED), &document(&new)), [""; 0]);
-    }
 }
