@@ -46,7 +46,7 @@ impl Secured {
     }
 
     fn node(&self) -> &service::cluster::Node {
-        &self.cluster.nodes[self.cluster.node("rcs-0").unwrap()]
+        &self.cluster.nodes[self.cluster.index_of("rcs-0").unwrap()]
     }
 
     fn credentials(&self, holder: &str) -> Credentials {

@@ -14,7 +14,7 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
-use crate::{Addresses, Catalog, Frontend, settings};
+use crate::{Addresses, Catalog, Frontend, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId};
@@ -215,11 +215,19 @@ impl Cluster {
     /// The index of the node with that name.
     ///
     /// # Errors
-    /// Which nodes there are.
-    pub fn node(&self, name: &str) -> Result<usize, String> {
+    /// If there is none.
+    pub fn index_of(&self, name: &str) -> Result<usize, UnknownNode> {
         let names = || self.nodes.iter().map(|node| &*node.name);
-        let found = names().position(|known| known == name);
-        found.ok_or_else(|| format!("no node `{name}` in {}; {}", self.path.display(), suggestion(name, names())))
+        names().position(|known| known == name).ok_or_else(|| {
+            let help = format!("{}; {}", self.path.display(), suggestion(name, names()));
+            UnknownNode { name: name.to_owned(), help }
+        })
+    }
+
+    /// [`Cluster::index_of`] with its error as text.
+    #[deprecated(note = "use `index_of`, whose error has a type")]
+    pub fn node(&self, name: &str) -> Result<usize, String> {
+        self.index_of(name).map_err(|error| error.to_string())
     }
 
     /// The value of a role's setting, or its default; `None` if the cluster has no such role or setting.
@@ -481,7 +489,8 @@ pub(crate) mod tests {
         assert_eq!(names, ["store-0", "store-1"]);
         assert_eq!(cluster.nodes[1].metrics, Some("127.0.0.1:9".parse().unwrap()));
         assert_eq!(cluster.folder(&cluster.nodes[0]), Path::new("etc/d/store-0"));
-        assert_eq!(cluster.node("store-9").unwrap_err(), "no node `store-9` in etc/c.toml; did you mean `store-0`?");
+        let unknown = cluster.index_of("store-9").unwrap_err();
+        assert_eq!(unknown.to_string(), "no node `store-9` in etc/c.toml; did you mean `store-0`?");
     }
 
     #[test]

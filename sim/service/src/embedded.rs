@@ -1,8 +1,10 @@
 //! All nodes of a cluster inside one program, for tests, tools and small installations.
 
 use crate::monitor::Monitor;
-use crate::{Catalog, Cluster, ExitStatus, run};
+use crate::supervisor::try_run;
+use crate::{Catalog, Cluster, ExitStatus, StartError};
 use contract::Duration;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Instant;
@@ -17,43 +19,65 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// Running nodes. They have threads of their own, and stop when this is dropped.
 pub struct Embedded {
     stop: watch::Sender<bool>,
-    thread: Option<JoinHandle<ExitStatus>>,
+    thread: Option<JoinHandle<Result<ExitStatus, StartError>>>,
     monitors: Vec<Arc<Monitor>>,
 }
 
 impl Embedded {
-    /// Starts all nodes of a cluster and waits until they are ready. Blocks.
+    /// Starts all nodes of a cluster and waits until they are ready, for at most 30 s. Blocks.
     ///
     /// # Errors
-    /// Why a node ended, or which nodes did not become ready.
-    pub fn start(cluster: Cluster, catalog: &Catalog) -> Result<Embedded, ExitStatus> {
+    /// If a node cannot start, ends or does not become ready. The others have been stopped by then.
+    pub fn launch(cluster: Cluster, catalog: &Catalog) -> Result<Embedded, StartError> {
         let all: Vec<usize> = (0..cluster.nodes.len()).collect();
-        Embedded::start_nodes(cluster, &all, catalog)
+        Embedded::launch_at(cluster, &all, catalog)
     }
 
-    /// The same for some of its nodes, by their indexes.
+    /// The same for the nodes with these names.
     ///
     /// # Errors
-    /// See [`Embedded::start`].
+    /// See [`Embedded::launch`].
+    pub fn launch_nodes(
+        cluster: Cluster,
+        names: &[impl AsRef<str>],
+        catalog: &Catalog,
+    ) -> Result<Embedded, StartError> {
+        let nodes: BTreeSet<usize> =
+            names.iter().map(|name| cluster.index_of(name.as_ref())).collect::<Result<_, _>>()?;
+        Embedded::launch_at(cluster, &Vec::from_iter(nodes), catalog)
+    }
+
+    /// [`Embedded::launch`] with its error as an exit status.
+    #[deprecated(note = "use `launch`, whose error says what to do next")]
+    pub fn start(cluster: Cluster, catalog: &Catalog) -> Result<Embedded, ExitStatus> {
+        Ok(Embedded::launch(cluster, catalog)?)
+    }
+
+    /// [`Embedded::launch_nodes`] by the nodes' indexes, with its error as an exit status.
+    #[deprecated(note = "use `launch_nodes`, whose error says what to do next")]
     pub fn start_nodes(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, ExitStatus> {
+        Ok(Embedded::launch_at(cluster, nodes, catalog)?)
+    }
+
+    fn launch_at(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, StartError> {
         let monitors: Vec<_> = nodes.iter().map(|node| Monitor::for_node(&cluster, *node, catalog)).collect();
         let (stop, nodes) = (watch::Sender::new(false), nodes.iter().copied().zip(monitors.clone()).collect());
         let for_thread = stop.clone();
         let thread = std::thread::Builder::new()
             .name("nodes".to_owned())
             .spawn(move || actix::System::new().block_on(run_together(Arc::new(cluster), nodes, for_thread)));
-        let thread = thread.map_err(|error| ExitStatus::CouldNotStart(format!("no thread: {error}")))?;
+        let thread = thread.map_err(|error| StartError::System(format!("no thread: {error}")))?;
         let mut embedded = Embedded { stop, thread: Some(thread), monitors };
         let started = Instant::now();
         while !embedded.is_ready() {
             if embedded.has_ended() {
-                return Err(embedded.end());
+                return Err(StartError::Ended(embedded.end()?));
             }
             if started.elapsed() > START_PATIENCE {
                 let late = embedded.monitors.iter().filter(|monitor| !monitor.is_ready());
                 let late: Vec<String> =
                     late.map(|monitor| format!("{} ({})", monitor.node, monitor.status().says)).collect();
-                return Err(ExitStatus::CouldNotStart(format!("not ready in {START_PATIENCE:?}: {}", late.join(", "))));
+                return Err(StartError::NotReady(format!("not ready in {START_PATIENCE:?}: {}", late.join(", "))));
             }
             std::thread::sleep(LOOK_EVERY);
         }
@@ -72,19 +96,19 @@ impl Embedded {
 
     /// Stops all nodes and waits for them. Blocks.
     pub fn stop(mut self) -> ExitStatus {
-        self.end()
+        self.end().unwrap_or_else(ExitStatus::from)
     }
 
-    fn end(&mut self) -> ExitStatus {
+    fn end(&mut self) -> Result<ExitStatus, StartError> {
         self.stop.send_replace(true);
-        let Some(thread) = self.thread.take() else { return ExitStatus::Stopped };
-        thread.join().unwrap_or_else(|_| ExitStatus::Panicked("the thread of the nodes".to_owned()))
+        let Some(thread) = self.thread.take() else { return Ok(ExitStatus::Stopped) };
+        thread.join().unwrap_or_else(|_| Ok(ExitStatus::Panicked("the thread of the nodes".to_owned())))
     }
 }
 
 impl Drop for Embedded {
     fn drop(&mut self) {
-        self.end();
+        let _ = self.end();
     }
 }
 
@@ -94,16 +118,16 @@ pub(crate) async fn run_together(
     cluster: Arc<Cluster>,
     nodes: Vec<(usize, Arc<Monitor>)>,
     stop: watch::Sender<bool>,
-) -> ExitStatus {
+) -> Result<ExitStatus, StartError> {
     let mut running = JoinSet::new();
     for (node, monitor) in nodes {
         let (cluster, stopped) = (Arc::clone(&cluster), stop.subscribe());
-        running.spawn_local(async move { run(&cluster, node, monitor, stopped).await });
+        running.spawn_local(async move { try_run(&cluster, node, monitor, stopped).await });
     }
-    let mut first = ExitStatus::Stopped;
+    let mut first = Ok(ExitStatus::Stopped);
     while let Some(ended) = running.join_next().await {
-        let status = ended.unwrap_or_else(|error| ExitStatus::Panicked(error.to_string()));
-        if first == ExitStatus::Stopped {
+        let status = ended.unwrap_or_else(|error| Ok(ExitStatus::Panicked(error.to_string())));
+        if first == Ok(ExitStatus::Stopped) {
             first = status;
         }
         stop.send_replace(true);

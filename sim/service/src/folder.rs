@@ -11,6 +11,7 @@
 //! | `staged/`, `restoring` | a restore that has not finished |
 //! | `replaced-N/` | the data that a restore replaced |
 
+use crate::StartError;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
@@ -78,14 +79,18 @@ impl Folder {
     /// # Errors
     /// If it is in use, belongs to another node, or was written by a newer program.
     pub fn claim(path: &Path, cluster: &str, node: &str) -> Result<Folder, FolderError> {
+        Folder::claim_to_start(path, cluster, node).map_err(|error| FolderError(error.to_string()))
+    }
+
+    pub(crate) fn claim_to_start(path: &Path, cluster: &str, node: &str) -> Result<Folder, StartError> {
         let shown = path.display();
-        let failed = |error: io::Error| FolderError(format!("cannot use {shown}: {error}"));
+        let failed = |error: io::Error| StartError::System(format!("cannot use {shown}: {error}"));
         make(path).map_err(failed)?;
         let lock = lock(path).map_err(failed)?.ok_or_else(|| {
             let holder = holder(path).map_or(String::new(), |pid| format!(" by process {pid}"));
-            FolderError(format!("{shown} is in use{holder}: stop that node first, or run another one"))
+            StartError::InUse(format!("{shown} is in use{holder}: stop that node first, or run another one"))
         })?;
-        let identity = identify(path, cluster, node).map_err(|flaw| FolderError(format!("{shown} {flaw}")))?;
+        let identity = identify(path, cluster, node).map_err(|flaw| StartError::Invalid(format!("{shown} {flaw}")))?;
         Ok(Folder { path: path.to_owned(), identity, _lock: lock })
     }
 

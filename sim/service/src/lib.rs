@@ -20,6 +20,7 @@ pub mod cli;
 pub mod cluster;
 mod embedded;
 mod endpoint;
+mod error;
 pub mod folder;
 pub mod log;
 mod monitor;
@@ -32,6 +33,7 @@ mod trouble;
 
 pub use cluster::{Cluster, FileError};
 pub use embedded::Embedded;
+pub use error::{StartError, UnknownNode};
 pub use host::ExitStatus;
 pub use monitor::Monitor;
 pub use supervisor::run;

@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::monitor::{Monitor, Witness};
 use crate::trouble::Throttle;
-use crate::{Catalog, endpoint, otlp, recordings};
+use crate::{Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
@@ -37,10 +37,17 @@ const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// Returns why it ended: [`ExitStatus::Stopped`] if it was asked to. After [`ExitStatus::Stuck`] a thread may still use
 /// the node's files, so this OS process must end before the node is started again.
 pub async fn run(cluster: &Cluster, node: usize, monitor: Arc<Monitor>, stop: watch::Receiver<bool>) -> ExitStatus {
-    match prepare(cluster, node, monitor, stop).await {
-        Ok(supervisor) => supervisor.supervise().await,
-        Err(why) => ExitStatus::CouldNotStart(why),
-    }
+    try_run(cluster, node, monitor, stop).await.unwrap_or_else(ExitStatus::from)
+}
+
+/// The same, with an error if the first start fails.
+pub(crate) async fn try_run(
+    cluster: &Cluster,
+    node: usize,
+    monitor: Arc<Monitor>,
+    stop: watch::Receiver<bool>,
+) -> Result<ExitStatus, StartError> {
+    prepare(cluster, node, monitor, stop).await?.supervise().await
 }
 
 impl Monitor {
@@ -84,26 +91,29 @@ async fn prepare(
     node: usize,
     monitor: Arc<Monitor>,
     stop: watch::Receiver<bool>,
-) -> Result<Supervisor<'_>, String> {
+) -> Result<Supervisor<'_>, StartError> {
     let described = &cluster.nodes[node];
-    let folder = Folder::claim(&cluster.folder(described), &cluster.name, &described.name);
-    let folder = folder.map_err(|error| error.0)?;
-    let trust = cluster.trust(node)?;
+    let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
+    let trust = cluster.trust(node).map_err(StartError::Invalid)?;
     if trust.is_none() && !described.address.ip().is_loopback() {
         tracing::warn!(address = %described.address, "whoever reaches this address can do anything: set `tls` in the cluster file");
     }
     let credentials = trust.as_ref().map(Trust::credentials);
-    otlp::start(&monitor, &cluster.name)?;
+    otlp::start(&monitor, &cluster.name).map_err(StartError::Invalid)?;
     let endpoint = match described.metrics {
         Some(address) => {
             let endpoint = endpoint::listen(address, Arc::clone(&monitor), credentials.cloned()).await;
-            let endpoint = endpoint.map_err(|error| cannot_listen(address, &error))?;
+            let endpoint =
+                endpoint.map_err(|error| StartError::of_listener(error.kind(), cannot_listen(address, &error)))?;
             Some(Endpoint(tokio::spawn(endpoint)))
         }
         None => None,
     };
-    let frontends = cluster.frontends.iter().filter(|(_, addresses)| addresses.contains_key(&described.name));
-    let frontends = frontends.map(|(frontend, addresses)| (frontend.start)(cluster, &described.name, addresses));
+    let frontends = cluster.frontends.iter().filter_map(|(frontend, addresses)| {
+        let address = *addresses.get(&described.name)?;
+        let running = (frontend.start)(cluster, &described.name, addresses);
+        Some(running.map_err(|why| StartError::of_server(address, why, StartError::Invalid)))
+    });
     let _frontends = frontends.collect::<Result<_, _>>()?;
     Ok(Supervisor { cluster, node, folder, trust, monitor, stop, showing: None, _endpoint: endpoint, _frontends })
 }
@@ -117,38 +127,38 @@ enum Ended {
 }
 
 impl Supervisor<'_> {
-    async fn supervise(mut self) -> ExitStatus {
+    async fn supervise(mut self) -> Result<ExitStatus, StartError> {
         let mut failures = 0;
         loop {
             let started = Instant::now();
             let status = match self.run_once().await {
-                Err(why) if failures == 0 => return ExitStatus::CouldNotStart(why),
-                Err(why) => ExitStatus::CouldNotStart(why),
-                Ok(Ended::Stopped(status) | Ended::Failed(status @ ExitStatus::Stuck)) => return status,
+                Err(error) if failures == 0 => return Err(error),
+                Err(error) => error.into(),
+                Ok(Ended::Stopped(status) | Ended::Failed(status @ ExitStatus::Stuck)) => return Ok(status),
                 Ok(Ended::Failed(status)) => status,
             };
             failures = if started.elapsed() > GOOD_RUN { 1 } else { failures + 1 };
             let node = &*self.cluster.nodes[self.node].name;
             if failures >= FAILURES_MAX {
                 tracing::error!(node, ?status, failures, "the node keeps failing and is given up");
-                return status;
+                return Ok(status);
             }
             let pause = PAUSE_LONGEST.min(PAUSE_FIRST * 2_u32.pow(failures - 1));
             tracing::error!(node, ?status, pause_ms = pause.as_millis() as u64, "the node failed and starts again");
             tokio::select! {
                 () = sleep(pause) => {}
-                _ = self.stop.wait_for(|stop| *stop) => return ExitStatus::Stopped,
+                _ = self.stop.wait_for(|stop| *stop) => return Ok(ExitStatus::Stopped),
             }
         }
     }
 
     /// Starts the node's processes and waits until one ends or all are asked to.
-    async fn run_once(&mut self) -> Result<Ended, String> {
-        let incarnation = self.folder.begin().map_err(|error| error.0)?;
+    async fn run_once(&mut self) -> Result<Ended, StartError> {
+        let incarnation = self.folder.begin().map_err(|error| StartError::System(error.0))?;
         self.monitor.begin(incarnation);
         let address = self.cluster.nodes[self.node].address;
-        let mut node =
-            host::Node::start_with(self.config(incarnation)?, self.trust.clone()).map_err(|error| error.0)?;
+        let node = host::Node::start_with(self.config(incarnation).map_err(StartError::Invalid)?, self.trust.clone());
+        let mut node = node.map_err(|error| StartError::of_server(address, error.0, StartError::System))?;
         tracing::info!(node = self.monitor.node, incarnation, %address, cluster = self.cluster.name, "started");
         let mut samples = interval(SAMPLE_EVERY);
         samples.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -8,7 +8,7 @@ use component::{Answer, Ask, Ctx, Restart, Service, Supervision, To, once};
 use contract::{DiskError, Duration, Halt, Open, mark};
 use host::ReservedPort;
 use serde::{Deserialize, Serialize};
-use service::{Catalog, Cluster, Embedded, ExitStatus};
+use service::{Catalog, Cluster, Embedded, ExitStatus, StartError};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -131,7 +131,7 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     );
     let catalog = Catalog { roles: roles(), metrics: METRICS.to_vec(), ..Catalog::default() };
     let cluster = || Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap();
-    let nodes = Embedded::start(cluster(), &catalog).map_err(|status| format!("{status:?}")).unwrap();
+    let nodes = Embedded::launch(cluster(), &catalog).unwrap();
     assert!(get(metrics, "/readyz").starts_with("HTTP/1.1 200 OK"));
     let shown = get(metrics, "/metrics");
     assert!(
@@ -140,13 +140,41 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     );
 
     // The address is in use by the nodes above, and so is the folder.
+    #[allow(deprecated, reason = "programs of 0.1.0 match on this error")]
     let refused = Embedded::start(cluster(), &catalog).map(|_| ()).unwrap_err();
     assert!(matches!(&refused, ExitStatus::CouldNotStart(why) if why.contains("is in use by process")), "{refused:?}");
     assert_eq!(nodes.stop(), ExitStatus::Stopped);
 
-    let again = Embedded::start(cluster(), &catalog).map_err(|status| format!("{status:?}")).unwrap();
+    let again = Embedded::launch(cluster(), &catalog).unwrap();
     assert!(get(metrics, "/metrics").contains("\nshaky_starts 3.0\n"), "the data is kept");
     drop(again);
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn a_failed_start_says_what_to_do_next() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("refused-{}", std::process::id()));
+    let ports = [(); 2].map(|()| ReservedPort::on_loopback().unwrap());
+    let [taken, free] = ports.each_ref().map(ReservedPort::address);
+    let catalog = Catalog { roles: roles(), ..Catalog::default() };
+    let launch = |node: &str, address: SocketAddr, more: &str| {
+        let text = format!("nodes.shaky-0 = '{address}'\nsettings.shaky.failures = 0\n{more}");
+        Embedded::launch_nodes(Cluster::parse(&folder.join("c.toml"), &text, &catalog).unwrap(), &[node], &catalog)
+    };
+    let refused = |address, more: &str| launch("shaky-0", address, more).map(drop).unwrap_err();
+
+    let running = launch("shaky-0", taken, "name = 't'").unwrap();
+    let in_use = |error, what| matches!(error, StartError::InUse(why) if why.contains(what));
+    assert!(in_use(refused(free, "name = 't'"), "is in use by process"));
+    assert!(in_use(refused(taken, "name = 't'\ndata = 'b'"), "cannot listen"));
+    assert!(in_use(refused(free, &format!("name = 't'\ndata = 'b'\nmetrics.shaky-0 = '{taken}'")), "cannot listen"));
+    assert_eq!(running.stop(), ExitStatus::Stopped);
+
+    assert!(matches!(refused(free, "name = 'other'"), StartError::Invalid(why) if why.contains("belongs to node")));
+    assert!(matches!(refused(free, "name = 't'\ntls = 'missing'"), StartError::Invalid(_)));
+    assert!(matches!(refused(free, "name = 't'\ndata = 'data/shaky-0/lock'"), StartError::System(_)));
+    let unknown = launch("shaky-1", free, "name = 't'").map(drop).unwrap_err();
+    assert!(matches!(unknown, StartError::UnknownNode(node) if node.name == "shaky-1"));
     std::fs::remove_dir_all(&folder).unwrap();
 }
 
@@ -161,7 +189,7 @@ fn children_fail_spin_and_talk_to_other_nodes_while_their_node_goes_on() {
     let metrics = vec![component::metrics::Role { role: "parent", metrics: ANSWERED }];
     let catalog = Catalog { roles: roles(), metrics, ..Catalog::default() };
     let nodes =
-        Embedded::start(Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap(), &catalog).unwrap();
+        Embedded::launch(Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap(), &catalog).unwrap();
     assert_eq!(nodes.stop(), ExitStatus::Stopped);
     assert_eq!(std::fs::read_dir(folder.join("data/parent-0/disk/shaky")).unwrap().count(), 3, "the child's starts");
     assert!(std::fs::read_to_string(folder.join("data/parent-0/node.toml")).unwrap().contains("incarnation = 1"));

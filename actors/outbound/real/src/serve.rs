@@ -69,7 +69,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
     let gateway = Gateway::new(policy.subscribe(), permits, vault);
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
-    let nodes = Embedded::start_nodes(cluster, &nodes, catalog).map_err(ended)?;
+    let nodes = Embedded::launch_nodes(cluster, &nodes, catalog).map_err(|error| ended(error.into()))?;
     let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));
     served.map_err(|error| unable(error.to_string()))?;
     // Requests that are still open report their outcomes as they are dropped.
@@ -90,13 +90,13 @@ fn load(path: &Path) -> Result<Policy, Failure> {
 }
 
 /// The cluster, with the gateway attached to its boundary, and the nodes to run.
-fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result<(Cluster, Vec<usize>), Failure> {
+fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result<(Cluster, Vec<String>), Failure> {
     if !args.cluster.exists() && args.nodes.is_empty() {
         write(&args.cluster, CLUSTER)?;
         tracing::info!("wrote {}: this gateway starts with an empty ledger and full budgets", args.cluster.display());
     }
     let mut cluster = Cluster::load(&args.cluster, catalog).map_err(|error| failure(USAGE, error, ""))?;
-    let named: Result<Vec<usize>, String> = args.nodes.iter().map(|name| cluster.node(name)).collect();
+    let named: Result<Vec<usize>, _> = args.nodes.iter().map(|name| cluster.index_of(name)).collect();
     let named = named.map_err(|why| failure(USAGE, why, ""))?;
     let nodes: Vec<usize> = (0..cluster.nodes.len()).filter(|node| named.is_empty() || named.contains(node)).collect();
     let boundaries = nodes.iter().filter(|node| cluster.plan.nodes[**node].role == "boundary");
@@ -110,7 +110,8 @@ fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result
         ));
     };
     cluster.attach(boundary, move || permits.door());
-    Ok((cluster, nodes))
+    let names = nodes.iter().map(|node| cluster.nodes[*node].name.clone()).collect();
+    Ok((cluster, names))
 }
 
 async fn serve(

@@ -60,7 +60,7 @@ fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>, S
         return Err(format!("{shown} is damaged or from a newer program: use another backup, or that program"));
     }
     let mut names = lines.clone().filter_map(|line| line.split('/').next());
-    if let Some(name) = names.find(|name| cluster.node(name).is_err()) {
+    if let Some(name) = names.find(|name| cluster.index_of(name).is_err()) {
         return Err(format!("{shown} has a node {name:?}, but the cluster file does not: see {shown}/{CLUSTER_FILE}"));
     }
     Ok(Some(lines.map(str::to_owned).collect()))

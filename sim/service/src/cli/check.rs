@@ -82,7 +82,8 @@ impl Guard<'_> {
     }
 
     fn ask(&self, node: &Node, removal: Removal, until: Instant) -> Result<String, String> {
-        let (index, mut announced) = (self.cluster.node(&node.name)?, false);
+        let index = self.cluster.index_of(&node.name).map_err(|error| error.to_string())?;
+        let mut announced = false;
         loop {
             match (self.check)(self.cluster, index, removal) {
                 Err(why) if Instant::now() < until => {

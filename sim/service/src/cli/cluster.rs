@@ -182,7 +182,7 @@ pub fn main_with(catalog: &Catalog, check: RemovalCheck, args: &[OsString]) -> E
         Err(error) => return failed(USAGE, error),
     };
     cluster.record = record;
-    let nodes: Result<Vec<usize>, String> = names.iter().map(|name| cluster.node(name)).collect();
+    let nodes: Result<Vec<usize>, _> = names.iter().map(|name| cluster.index_of(name)).collect();
     let nodes: Vec<&Node> = match nodes {
         Err(why) => return failed(USAGE, why),
         Ok(nodes) if nodes.is_empty() => cluster.nodes.iter().collect(),

@@ -14,12 +14,35 @@ pub use cluster::{ABOUT as CLUSTER_ABOUT, main as cluster, main_with as cluster_
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
 
+use crate::Catalog;
 use clap::Parser;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// The exit code of a wrong command line or cluster file.
 const USAGE: u8 = 2;
+
+/// The whole command line of a production program: `node`, `cluster`, `top` and `certs` for the roles in `catalog`.
+pub fn main(catalog: &Catalog) -> ExitCode {
+    let args: Vec<OsString> = std::env::args_os().collect();
+    match args.get(1).and_then(|name| name.to_str()) {
+        Some("node") => node(catalog, &args),
+        Some("cluster") => cluster(catalog, &args),
+        Some("top") => top(catalog, &args),
+        Some("certs") => certs(catalog, &args),
+        name => {
+            let commands = format!(
+                "Commands, each with its own --help:\n  node     {NODE_ABOUT}\n  cluster  {CLUSTER_ABOUT}\n  \
+                 top      {TOP_ABOUT}\n  certs    {CERTS_ABOUT}"
+            );
+            if !matches!(name, Some("help" | "--help" | "-h")) {
+                return failed(USAGE, format_args!("name one of these commands\n\n{commands}"));
+            }
+            output::say(commands);
+            output::finish(ExitCode::SUCCESS)
+        }
+    }
+}
 
 /// Parses the arguments after the program's name; prints help or what is wrong with them.
 fn parse<P: Parser>(args: &[OsString]) -> Result<P, ExitCode> {

@@ -70,7 +70,7 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
     cluster.record = arguments.record;
     let nodes: Vec<usize> = match &arguments.node {
         None => (0..cluster.nodes.len()).collect(),
-        Some(name) => match cluster.node(name) {
+        Some(name) => match cluster.index_of(name) {
             Ok(node) => vec![node],
             Err(why) => return failed(USAGE, why),
         },
@@ -79,7 +79,7 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
     let status = actix::System::new().block_on(async {
         let stop = watch::Sender::new(false);
         match stop_on_signals(&stop) {
-            Ok(()) => run_together(Arc::new(cluster), nodes, stop).await,
+            Ok(()) => run_together(Arc::new(cluster), nodes, stop).await.unwrap_or_else(ExitStatus::from),
             Err(error) => ExitStatus::CouldNotStart(format!("signals: {error}")),
         }
     });
