@@ -1,50 +1,55 @@
 //! Stormproof: an actor framework with a deterministic simulator. The same actors run on a real network, or in a seeded
 //! simulation that crashes them, fills their disks, tears their writes, cuts their links and checks their guarantees.
 //!
-//! `stormproof new NAME` makes a project with an actor, a judge and a test. The book explains each part.
+//! `stormproof new NAME` makes a project with an actor, an oracle and a test. The book explains each part.
 //!
-//! An application needs this crate alone. [`prelude`] has what most source files use; the rest is in these modules:
+//! These pages show the supported interface. [`prelude`] has what most source files use.
 //!
-//! | module | for |
-//! |---|---|
-//! | [`component`] | writing components: requests and replies, configuration, facts, judges, defects |
-//! | [`contract`] | writing actors: `Actor`, `Context`, `Disk`, messages, timers, marks |
-//! | [`guest`] | running a sans-I/O crate of somebody else as an actor |
-//! | [`journal`] | storing records in a log that survives crashes and disk faults |
-//! | [`kernel`] | simulating actors: `World`, `Settings`, faults |
-//! | [`kit`] | testing: a disk that fails as told, and storms over whole clusters |
-//! | [`oracles`] | checking runs from the marks and histories that they leave |
-//! | [`runner`] | scenario files, sweeps, replay: the command line as a library |
+//! | to | implement or call | in |
+//! |---|---|---|
+//! | write an actor | [`Service`](actor::Service) | [`actor`] |
+//! | keep its state | [`Log`](storage::Log) | [`storage`] |
+//! | check its guarantees | [`Judge`](oracle::Judge) | [`oracle`] |
+//! | put it under load | [`Client`](workload::Client) | [`workload`] |
+//! | sweep a scenario in `cargo test` | [`Test`](testing::Test) | [`testing`] |
+//! | get the simulator's commands | [`main`] | |
+//! | run it from a cluster file | `node::main` | `node`, with the feature `real` |
+//!
+//! A production program can depend on `stormproof-node` instead, which has the same modules without the simulator.
 //!
 //! | feature | adds |
 //! |---|---|
 //! | `files` | `shared`: operations on files that several processes share |
 //! | `lines` | the condition to look at first, in the explanation of a failure |
 //! | `terminal` | colours, progress bars, and the full-screen view of `debug` |
-//! | `real` | `host` (TCP, files, clocks), `service` (nodes that stay up), `real` (`run --real`) |
+//! | `real` | `node`, and `run --real` |
 //! | `queue` | sweeps over many machines |
 
-pub use component;
-pub use contract;
+#[doc(inline)]
 pub use guest;
-#[cfg(feature = "real")]
-pub use host;
-pub use journal;
-pub use kernel;
-pub use kit;
-pub use oracles;
-#[cfg(feature = "real")]
-pub mod real;
-pub use runner;
-#[cfg(feature = "real")]
-pub use service;
 #[cfg(feature = "files")]
+#[doc(inline)]
 pub use shared;
+#[cfg(feature = "real")]
+#[doc(inline)]
+pub use stormproof_node::node;
+#[doc(inline)]
+pub use stormproof_node::{actor, metrics, oracle, storage, supervision, workload};
+
+// The paths of 0.1.0. They keep compiling, and `make compat` checks them.
+#[doc(hidden)]
+pub use {component, contract, journal, kernel, kit, oracles, runner};
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub use {host, service};
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 
 use std::process::ExitCode;
 
 /// The command line for everything in `registry`: run, sweep, shrink, explain, debug and more.
-pub fn main(registry: &runner::Registry) -> ExitCode {
+pub fn main(registry: &testing::Registry) -> ExitCode {
     #[cfg(feature = "real")]
     let real = Some(&real::Host::default() as &dyn runner::RealWorld);
     #[cfg(not(feature = "real"))]
@@ -52,16 +57,35 @@ pub fn main(registry: &runner::Registry) -> ExitCode {
     runner::main(registry, real, std::env::args_os())
 }
 
-/// What most components use: `use stormproof::prelude::*;`.
-pub mod prelude {
-    pub use component::oracle::Violation;
-    pub use component::{Answer, Ask, Call, Client, Ctx, Driver, Judge, Service, To};
-    pub use component::{Beyond, Ended, Handle, Restart, Stopping, Supervision};
-    pub use component::{config, defects, facts, hears, judge, question, roles};
-    pub use contract::calls::Retry;
-    pub use contract::{Duration, Halt, Observed, ProcessId, Time};
-    pub use journal::Log;
+/// Tests in the simulator: [`Test`](testing::Test) sweeps a scenario, and [`Stepper`](testing::Stepper) runs one interleaving.
+pub mod testing {
+    #[doc(inline)]
+    pub use component::ask::{Answered, Asked};
+    #[doc(inline)]
+    pub use contract::plan::{Plan, PlanError, Population};
+    #[doc(inline)]
+    pub use kernel::FaultKind;
+    #[doc(inline)]
+    pub use kit::explorer::{Bounds, Explored, Found};
+    #[doc(inline)]
+    pub use kit::stepper::Held;
+    #[doc(inline)]
+    pub use kit::{Explorer, FakeDisk, FakeHost, Stepper, population};
+    #[doc(inline)]
+    pub use oracles::all as general_oracles;
+    #[doc(inline)]
+    pub use runner::scenario::LoadError;
+    #[doc(inline)]
     pub use runner::test::Test;
-    pub use runner::{DefectInfo, Registry};
-    pub use std::sync::Arc;
+    #[doc(inline)]
+    pub use runner::{DefectInfo, Registry, Scenario};
+}
+
+/// What most components use: `use stormproof::prelude::*;`.
+// A new name here can clash with another glob import in a user's program.
+pub mod prelude {
+    #[doc(no_inline)]
+    pub use crate::testing::{DefectInfo, Registry, Test};
+    #[doc(inline)]
+    pub use stormproof_node::prelude::*;
 }

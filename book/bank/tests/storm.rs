@@ -1,7 +1,7 @@
 //! The bank under faults, and with its planted defect.
 
 use bank::registry;
-use stormproof::prelude::Test;
+use stormproof::testing::Test;
 
 #[test]
 fn money_survives_the_storm() {

@@ -1,13 +1,10 @@
 //! A box office that keeps its state in a replicated log: a seat is sold once, whatever happens to its machine.
 
-use component::contract::{Halt, Observed};
-use component::oracle::Violation;
-use component::{Answer, Ask, Call, Client, Ctx, Driver, Judge, Service, To};
 use rls::client::{self, Event};
 use rls::message::Request;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use stormproof_node::prelude::*;
 
 /// A guest wants a seat. The answer says whether it is the guest's.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -15,9 +12,9 @@ pub struct Buy {
     /// The number of the seat.
     pub seat: u64,
 }
-component::question!(Buy => bool = "tickets.buy/1");
+question!(Buy => bool = "tickets.buy/1");
 
-component::hears! {
+hears! {
     /// Messages that the office handles.
     pub enum Heard {
         /// From guests.
@@ -27,7 +24,7 @@ component::hears! {
     }
 }
 
-component::facts! {
+facts! {
     /// Facts that the office reports.
     pub enum Fact {
         /// A guest was told that the seat is sold to this buyer.
@@ -35,9 +32,9 @@ component::facts! {
     }
 }
 
-component::defects! { X02 EarlyAnswer = "a guest is answered before the sale is in the log" }
+defects! { X02 EarlyAnswer = "a guest is answered before the sale is in the log" }
 
-component::config! {
+config! {
     /// Configuration of the office.
     pub struct Config {
         log: Arc<client::Config> = part(),
@@ -107,7 +104,7 @@ impl Office {
     }
 }
 
-component::config! {
+config! {
     /// Configuration of a guest.
     pub struct GuestConfig {
         office: To<Buy> = at("office", "main"),
@@ -151,7 +148,7 @@ impl Judge for Seats {
     }
 }
 
-component::roles! {
+roles! {
     system "office": "a box office that keeps its sales in a replicated log" only 1 node, { "main" => Office }
     client "guest": "guests who want seats" { "main" => Driver<Guest> }
 }

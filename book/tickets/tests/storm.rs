@@ -1,18 +1,12 @@
 //! The box office under faults, and with its planted defect.
 
-use component::judge;
-use runner::test::Test;
-use runner::{DefectInfo, Registry};
+use stormproof::prelude::*;
+use tickets::{Defect, Seats};
 
 fn registry() -> Registry {
-    let scenario = "scenarios/answered_early.toml";
-    let defects = tickets::Defect::ALL.iter();
-    Registry {
-        roles: [tickets::roles(), rls::roles(), consensus::roles()].concat(),
-        oracles: [vec![judge::judge::<tickets::Seats>()], rls::judges(), oracles::all()].concat(),
-        defects: defects.map(|it| DefectInfo { id: it.id, title: it.title, oracle: "seats", scenario }).collect(),
-        ..Registry::default()
-    }
+    let roles = [tickets::roles(), rls::roles(), consensus::roles()].concat();
+    let judges = [vec![judge::<Seats>()], rls::judges()].concat();
+    Registry::of(roles, judges).with_defect(Defect::X02, Seats::NAME, "scenarios/answered_early.toml")
 }
 
 #[test]

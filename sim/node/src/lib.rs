@@ -1,0 +1,115 @@
+//! Stormproof for production: write actors and run them as nodes, without building the simulator.
+//!
+//! The crate `stormproof` has the same modules, and adds the simulator. Use it as a dev-dependency to test these actors.
+//!
+//! | to | implement or call | in |
+//! |---|---|---|
+//! | write an actor | [`Service`](actor::Service) | [`actor`] |
+//! | keep its state | [`Log`](storage::Log) | [`storage`] |
+//! | check its guarantees | [`Judge`](oracle::Judge) | [`oracle`] |
+//! | run it from a cluster file | `node::main` | `node`, with the default feature `real` |
+
+/// Actors: implement [`Service`](actor::Service), and list it in [`roles!`](actor::roles).
+pub mod actor {
+    #[doc(inline)]
+    pub use crate::without_modules::{defects, facts, message, roles};
+    #[doc(inline)]
+    pub use component::ask::{Answer, Ask, Call, Question, To, once};
+    #[doc(inline)]
+    pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question};
+    #[doc(inline)]
+    pub use contract::calls::Retry;
+    #[doc(inline)]
+    pub use contract::plan::{Core, Role};
+    #[doc(inline)]
+    pub use contract::{Addr, Blob, Context, Halt, Message, ProcessId, Time, Wall};
+    pub use std::time::Duration;
+}
+
+/// Child actors, and what their parent does when they fail.
+pub mod supervision {
+    #[doc(inline)]
+    pub use component::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};
+}
+
+/// Durable state: a [`Log`](storage::Log) that survives crashes and disk faults, and the [`Disk`](storage::Disk) beneath it.
+pub mod storage {
+    #[doc(inline)]
+    pub use contract::disk::{Disk, DiskError, File, Open, Stat};
+    #[doc(inline)]
+    pub use journal::{Failure, Log};
+}
+
+/// Oracles: implement [`Judge`](oracle::Judge), register it with [`judge`](oracle::judge), and test it with
+/// [`check`](oracle::check).
+pub mod oracle {
+    #[doc(inline)]
+    pub use crate::without_modules::{judge, mark};
+    #[doc(inline)]
+    pub use component::Judge;
+    #[doc(inline)]
+    pub use component::oracle::{OracleKind, Violation};
+    #[doc(inline)]
+    pub use component::trial::check;
+    #[doc(inline)]
+    pub use contract::{Mark, Observed, Value};
+}
+
+/// Load for scenarios: a [`Client`](workload::Client) chooses requests, and a [`Driver`](workload::Driver) sends them.
+pub mod workload {
+    #[doc(inline)]
+    pub use component::{Client, Driver};
+}
+
+/// Metrics, which a node computes from the marks of its actors.
+pub mod metrics {
+    #[doc(inline)]
+    pub use component::metrics::{Level, Metric, Role, count, last, level, spread, switch};
+}
+
+/// Runs the nodes of a cluster file: as a program with [`main`](node::main), or inside yours with [`Embedded`](node::Embedded).
+#[cfg(feature = "real")]
+pub mod node {
+    #[doc(inline)]
+    pub use service::cli::main;
+    #[doc(inline)]
+    pub use service::cluster::Node;
+    #[doc(inline)]
+    pub use service::{Catalog, Cluster, Embedded, ExitStatus, FileError, StartError, UnknownNode};
+}
+
+/// What most components use: `use stormproof_node::prelude::*;`.
+// A new name here can clash with another glob import in a user's program.
+pub mod prelude {
+    #[doc(no_inline)]
+    pub use component::oracle::Violation;
+    #[doc(no_inline)]
+    pub use component::{Answer, Ask, Call, Client, Ctx, Driver, Judge, Service, To};
+    #[doc(no_inline)]
+    pub use component::{Beyond, Ended, Handle, Restart, Stopping, Supervision};
+    #[doc(no_inline)]
+    pub use component::{config, defects, facts, hears, judge, question, roles};
+    #[doc(no_inline)]
+    pub use contract::calls::Retry;
+    #[doc(no_inline)]
+    pub use contract::{Duration, Halt, Observed, ProcessId, Time};
+    #[doc(no_inline)]
+    pub use journal::Log;
+    #[doc(no_inline)]
+    pub use std::sync::Arc;
+}
+
+/// Macros and functions that share their name with an internal module. `use` would export both, so a private module
+/// shadows each of those.
+#[allow(hidden_glob_reexports, ambiguous_glob_reexports)]
+mod without_modules {
+    pub use component::*;
+    pub use contract::*;
+
+    mod defects {}
+    mod facts {}
+    mod judge {}
+    mod mark {}
+    mod message {}
+    mod roles {}
+}
