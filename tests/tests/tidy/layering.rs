@@ -43,6 +43,7 @@ const EVERYONE: &[&str] = &[
     "service",
     "shared",
     "stormproof",
+    "stormproof-node",
     "trail",
     "triage",
     "scenarios",
@@ -75,7 +76,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 27] = [
+const LAYERS: [Layer; 28] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -133,6 +134,12 @@ const LAYERS: [Layer; 27] = [
         real: true,
     },
     Layer {
+        folder: "sim/node",
+        may_know: &["component", "contract", "journal", "service"],
+        tests_may_know: &[],
+        real: false,
+    },
+    Layer {
         folder: "sim",
         may_know: &[
             "component",
@@ -147,6 +154,7 @@ const LAYERS: [Layer; 27] = [
             "kit",
             "service",
             "shared",
+            "stormproof-node",
         ],
         tests_may_know: &[],
         real: false,
@@ -160,8 +168,8 @@ const LAYERS: [Layer; 27] = [
     // The book's examples: an application, and a component.
     Layer {
         folder: "book/",
-        may_know: &["component", "journal", "stormproof"],
-        tests_may_know: &["oracles", "runner"],
+        may_know: &["component", "journal", "stormproof", "stormproof-node"],
+        tests_may_know: &["client", "host"],
         real: false,
     },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },

@@ -36,6 +36,8 @@ const EDGE_LIST: (&str, &str) = ("actors/territory/real/src/edge_list/", "orders
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
+const PRODUCTION: (&str, &str) = ("book/tickets/src/main.rs", "is the book's example of a production program");
+const PRODUCTION_TEST: (&str, &str) = ("book/tickets/tests/production.rs", "runs that program");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
 
 const BANS: [Ban; 7] = [
@@ -58,8 +60,26 @@ const BANS: [Ban; 7] = [
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
         instead: "Context::send, Context::disk, and the configuration that boot is given",
         allowed: &[
-            INPUT, OUTPUT, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, EXPLAIN, SCENARIO,
-            FACADE, ROOT, EXAMPLE, TESTS, DETECTION,
+            INPUT,
+            OUTPUT,
+            TRAIL,
+            TRIAGE,
+            CLIENT,
+            REAL_SIDE,
+            NET,
+            HOST,
+            SERVICE,
+            RUNNER,
+            SEARCH,
+            EXPLAIN,
+            SCENARIO,
+            FACADE,
+            ROOT,
+            EXAMPLE,
+            PRODUCTION,
+            PRODUCTION_TEST,
+            TESTS,
+            DETECTION,
         ],
     },
     Ban {
@@ -85,6 +105,7 @@ const BANS: [Ban; 7] = [
             SCENARIO,
             OUTSIDE,
             BENCHES,
+            PRODUCTION_TEST,
             TESTS,
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
