@@ -6,7 +6,7 @@ use tickets::{Defect, Seats};
 fn registry() -> Registry {
     let roles = [tickets::roles(), rls::roles(), consensus::roles()].concat();
     let judges = [vec![judge::<Seats>()], rls::judges()].concat();
-    Registry::of(roles, judges).with_defect(Defect::X02, Seats::NAME, "scenarios/answered_early.toml")
+    Registry::of(roles, judges).with_defect(Defect::EarlyAnswer, Seats::NAME, "scenarios/answered_early.toml")
 }
 
 #[test]
