@@ -14,8 +14,8 @@ IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
 RELEASE := a085d81
 COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig
-# The crates that other projects use.
-FRAMEWORK = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' sim/Cargo.toml sim/*/Cargo.toml)
+# The framework, the program, and all crates between them.
+PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors/* actors/*/* scenarios)))
 # English text for the archive's benchmark: what the dependencies say about themselves.
 SOURCES = $(or $(CARGO_HOME),$(HOME)/.cargo)/registry/src
 # Where a measurement of the network and the protocol should not depend on how long the disk takes.
@@ -89,8 +89,11 @@ new: ## Creates a project with `stormproof new` and tests it from a clean build.
 	cp Cargo.lock $(TARGET)/new/counter
 	cd $(TARGET)/new/counter && env -u CARGO_TARGET_DIR cargo test
 
-package: ## Packages the framework's crates for a registry, and builds the packages.
-	cargo package --locked $(FRAMEWORK)
+package: ## Packages the framework and the program into target/package, and builds each package unless PACKAGE=--no-verify.
+	cargo package --locked $(PACKAGE) $(PUBLISHED)
+
+installed: ## Installs the last commit from packages and from a git URL, and tests each program without its sources; QUICK=1 does not optimise.
+	tests/installed.sh $(TARGET)/installed $(FROM)
 
 tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
 	tests/tuned.sh $(TARGET)

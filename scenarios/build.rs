@@ -1,31 +1,68 @@
-//! Reads from each negative scenario which defect it provokes and which oracle must catch it, so neither is stated
-//! twice.
+//! Prepares what the program embeds: the table of planted defects and, with the feature `examples`, the files that it
+//! needs outside a checkout.
 
 // Build scripts run on the build machine.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+use sources::Framework;
+use std::collections::BTreeMap;
 use std::error::Error;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
-/// The value of `key` in the file, if it has one.
-fn value<'f>(file: &'f str, key: &str) -> Option<&'f str> {
-    let given = file.lines().find_map(|line| line.strip_prefix(key)?.trim_start().strip_prefix('='))?;
-    given.trim().strip_prefix('"')?.strip_suffix('"')
-}
+type Files = BTreeMap<String, String>;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("cargo::rerun-if-changed=negative");
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    let negative = read("negative", "scenarios/negative")?;
+    fs::write(out.join("provoked.rs"), provoked(&negative)?)?;
+    if env::var_os("CARGO_FEATURE_EXAMPLES").is_some() {
+        fs::write(out.join("examples.rs"), examples(negative)?)?;
+        fs::write(out.join("framework.toml"), framework(Path::new(&env::var("CARGO_MANIFEST_DIR")?)))?;
+    }
+    Ok(())
+}
+
+/// Reads from each negative scenario which defect it provokes and which oracle must catch it, so neither is stated twice.
+fn provoked(negative: &Files) -> Result<String, String> {
     let mut rows = Vec::new();
-    for entry in std::fs::read_dir("negative")? {
-        let path = entry?.path();
-        let file = std::fs::read_to_string(&path)?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if let (Some(defect), Some(oracle)) = (value(&file, "defect"), value(&file, "caught_by")) {
-            rows.push(format!("    ({defect:?}, {oracle:?}, \"scenarios/negative/{name}\"),\n"));
+    for (path, text) in negative.iter().filter(|(path, _)| path.ends_with(".toml")) {
+        let scenario: toml::Table = text.parse().map_err(|error| format!("{path}: {error}"))?;
+        let expected = |key| scenario.get("expect")?.get(key)?.as_str();
+        if let (Some(defect), Some(oracle)) = (expected("defect"), expected("caught_by")) {
+            rows.push((defect.to_owned(), oracle.to_owned(), path));
         }
     }
-    rows.sort();
-    let table = format!("const PROVOKED: [(&str, &str, &str); {}] = [\n{}];\n", rows.len(), rows.concat());
-    std::fs::write(Path::new(&std::env::var("OUT_DIR")?).join("provoked.rs"), table)?;
-    Ok(())
+    Ok(format!("const PROVOKED: [(&str, &str, &str); {}] = {rows:?};\n", rows.len()))
+}
+
+/// An expression with the path and text of each file that `stormproof examples` writes.
+fn examples(mut files: Files) -> std::io::Result<String> {
+    for folder in ["fast", "regress", "slow"] {
+        files.extend(read(folder, &format!("scenarios/{folder}"))?);
+    }
+    // A symbolic link, which `cargo package` replaces with the files. The container is built from a checkout.
+    files.extend(read("src/deploy", "deploy")?.into_iter().filter(|(path, _)| !path.contains("Containerfile")));
+    Ok(format!("&{:?}", Vec::from_iter(files)))
+}
+
+/// The packed framework for `stormproof new`, or nothing: all other commands work without it.
+fn framework(package: &Path) -> String {
+    match Framework::find(package) {
+        Ok(framework) => {
+            framework.inputs.iter().for_each(|input| println!("cargo::rerun-if-changed={}", input.display()));
+            framework.pack()
+        }
+        Err(error) => {
+            println!("cargo::warning=`stormproof new` will need --git or --source: {error}");
+            String::new()
+        }
+    }
+}
+
+fn read(folder: &str, path: &str) -> std::io::Result<Files> {
+    println!("cargo::rerun-if-changed={folder}");
+    let mut files = Files::new();
+    sources::read_tree(Path::new(folder), path.to_owned(), &mut files)?;
+    Ok(files)
 }

@@ -1,5 +1,8 @@
 //! The `stormproof` command.
 
+#[cfg(feature = "examples")]
+mod examples;
+
 use std::process::ExitCode;
 
 /// A simulated run allocates for almost every message and mark, and spends a fifth of its time in the system's allocator.
@@ -7,5 +10,8 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    runner::main(&scenarios::registry(), scenarios::real_world(), std::env::args_os())
+    let registry = scenarios::registry();
+    #[cfg(feature = "examples")]
+    let registry = examples::added_to(registry);
+    runner::main(&registry, scenarios::real_world(), std::env::args_os())
 }

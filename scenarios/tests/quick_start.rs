@@ -2,7 +2,7 @@
 //! A command must exit with 0, unless its line ends with a comment such as `# exits with 1`.
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests start programs and write files")]
-#![cfg(feature = "planted")]
+#![cfg(all(feature = "examples", feature = "planted"))]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use std::process::Command;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_stormproof");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Stands in for a reader's shell in a fresh clone.
+/// Stands in for a reader's shell in an empty folder.
 struct Shell {
     scratch: PathBuf,
     current: PathBuf,
@@ -21,11 +21,8 @@ struct Shell {
 impl Shell {
     fn new(test: &str) -> Shell {
         let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{test}-{}", std::process::id()));
-        let current = scratch.join("clone");
+        let current = scratch.join("empty");
         fs::create_dir_all(&current).unwrap();
-        for name in ["Makefile", "scenarios", "sim", "actors", "book"] {
-            std::os::unix::fs::symlink(Path::new(ROOT).join(name), current.join(name)).unwrap();
-        }
         Shell { scratch, current, executed: 0 }
     }
 
@@ -66,11 +63,9 @@ impl Shell {
                 self.current = self.current.join(folder).canonicalize().map_err(|error| error.to_string())?;
                 Ok(())
             }
-            // The rest compile for minutes, so only what they refer to is checked. `starter.rs` tests a new project.
-            ["make", target] => self.require("Makefile", &format!("\n{target}:")),
-            ["cargo", "install", "--locked", "--path", package] => {
-                self.require(&format!("{package}/Cargo.toml"), "[[bin]]\nname = \"stormproof\"")
-            }
+            // The rest compile for minutes, so only what they refer to is checked. `make installed` runs them.
+            ["make", target] => require("Makefile", &format!("\n{target}:")),
+            ["cargo", "install", "--locked", "--git", "URL", env!("CARGO_PKG_NAME")] => Ok(()),
             ["cargo", "test"] => {
                 self.execute(env!("CARGO"), &["metadata", "--no-deps", "--manifest-path", "Cargo.toml"], 0)
             }
@@ -87,11 +82,12 @@ impl Shell {
         let printed = [output.stdout, output.stderr].concat();
         Err(format!("{}, expected {code}\n{}", output.status, String::from_utf8_lossy(&printed)))
     }
+}
 
-    fn require(&self, file: &str, text: &str) -> Result<(), String> {
-        let found = fs::read_to_string(self.current.join(file)).is_ok_and(|content| content.contains(text));
-        found.then_some(()).ok_or_else(|| format!("{file} does not contain {text:?}"))
-    }
+/// Checks that a file of the checkout contains a text.
+fn require(file: &str, text: &str) -> Result<(), String> {
+    let found = fs::read_to_string(Path::new(ROOT).join(file)).is_ok_and(|content| content.contains(text));
+    found.then_some(()).ok_or_else(|| format!("{file} does not contain {text:?}"))
 }
 
 impl Drop for Shell {
@@ -132,4 +128,28 @@ fn wrong_and_unknown_commands_are_rejected() {
         let error = shell.run_page(&format!("```{block}\n```\n")).unwrap_err();
         assert!(error.starts_with("2: ") && error.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn a_missing_scenario_points_to_the_examples_which_equal_the_repository_and_overwrite_nothing() {
+    let mut shell = Shell::new("examples");
+    for command in ["sweep scenarios/fast", "run ./scenarios/fast/edge_custody.toml", "defects P01"] {
+        let error = shell.run_line(&format!("stormproof {command}")).unwrap_err();
+        assert!(error.contains("stormproof examples` writes"), "{error}");
+    }
+    assert!(!shell.run_line("stormproof run mine.toml").unwrap_err().contains("examples` writes"));
+    shell.run_line("stormproof examples here").unwrap();
+    let here = shell.current.join("here");
+    for folder in ["scenarios/fast", "scenarios/negative", "scenarios/regress", "scenarios/slow", "deploy/outbound"] {
+        for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap().map(Result::unwrap) {
+            let written = fs::read(here.join(folder).join(entry.file_name())).ok();
+            assert!(written == fs::read(entry.path()).ok(), "{entry:?} differs");
+        }
+    }
+    let (edited, deleted) = (here.join("deploy/cluster.toml"), here.join("deploy/secure.toml"));
+    fs::write(&edited, "mine").unwrap();
+    fs::remove_file(&deleted).unwrap();
+    shell.run_line("stormproof examples here").unwrap();
+    assert!(fs::read(edited).unwrap() == b"mine" && deleted.exists());
+    shell.run_line("stormproof examples here/deploy/cluster.toml # exits with 7").unwrap();
 }

@@ -124,3 +124,34 @@ fn a_new_project_has_its_name_and_never_overwrites_another() {
     assert!(code == Some(2) && said.contains("cannot be the name"), "{said}");
     std::fs::remove_dir_all(&folder).unwrap();
 }
+
+#[test]
+fn a_new_project_depends_on_a_copy_unless_a_flag_names_another_source() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("sources-{}", std::process::id()));
+    let new = |name: &str, flags: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
+        let output = command.arg("new").arg(folder.join(name)).args(flags).output().unwrap();
+        let manifest = std::fs::read_to_string(folder.join(name).join("Cargo.toml"));
+        manifest.map_err(|_| output.status.code())
+    };
+    assert!(new("copy", &[]).unwrap().contains("stormproof = { path = \"stormproof/sim\", "));
+    // Cargo reads every manifest of the copy, and finds no crate of the framework outside it.
+    std::fs::rename(folder.join("copy"), folder.join("moved")).unwrap();
+    std::fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/../Cargo.lock"), folder.join("moved/Cargo.lock")).unwrap();
+    let mut tree = Command::new(env!("CARGO"));
+    let tree = tree.current_dir(folder.join("moved")).args(["tree", "--offline", "--prefix=none"]).output().unwrap();
+    let crates = String::from_utf8_lossy(&tree.stdout);
+    assert!(crates.contains("stormproof-kernel"), "{tree:?}");
+    let mut ours = crates.lines().filter(|line| line.starts_with("stormproof"));
+    assert!(ours.all(|line| line.contains("/moved/stormproof/sim")), "{crates}");
+
+    let manifest = new("git", &["--git", "https://example.org/a.git", "--rev", "v1\""]).unwrap();
+    assert!(manifest.contains(r#"{ git = "https://example.org/a.git", rev = 'v1"', "#), "{manifest}");
+    assert!(!folder.join("git/stormproof").exists());
+    let sim = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim").canonicalize().unwrap();
+    assert!(new("path", &["--source", sim.to_str().unwrap()]).unwrap().contains(&format!("{{ path = {sim:?}, ")));
+    for flags in [&["--git", "git@example.org:a"][..], &["--rev", "v1"], &["--copy", "--rev", "v1"]] {
+        assert_eq!(new("refused", flags), Err(Some(2)), "{flags:?}");
+    }
+    std::fs::remove_dir_all(&folder).unwrap();
+}

@@ -23,7 +23,7 @@ fn links(text: &str) -> Vec<String> {
 }
 
 /// Resolves a link in the file `path` to a path from the repository's top.
-fn resolve(path: &str, target: &str) -> String {
+pub fn resolve(path: &str, target: &str) -> String {
     let mut parts: Vec<&str> = path.split('/').collect();
     parts.pop();
     for part in target.split('/') {

@@ -42,6 +42,7 @@ const EVERYONE: &[&str] = &[
     "net",
     "service",
     "shared",
+    "sources",
     "stormproof",
     "stormproof-node",
     "trail",
@@ -94,6 +95,7 @@ const LAYERS: [Layer; 28] = [
     Layer { folder: "sim/input", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/output", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/triage", may_know: &["input", "output"], tests_may_know: &[], real: true },
+    Layer { folder: "sim/sources", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "sim/trail", may_know: &[], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/scenario",
@@ -115,7 +117,7 @@ const LAYERS: [Layer; 28] = [
     },
     Layer {
         folder: "sim/runner",
-        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search"],
+        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search", "sources"],
         tests_may_know: &["triage"],
         real: false,
     },

@@ -10,6 +10,7 @@ mod house;
 mod judges;
 mod layering;
 mod manifests;
+mod packages;
 mod planted;
 mod scenarios;
 mod sizes;

@@ -72,10 +72,7 @@ fn not_inherited(members: &[Manifest]) -> Vec<String> {
         if !inherits(member.table.get("lints")) {
             complaints.push(format!("{}/Cargo.toml: [lints]", member.folder));
         }
-        // Other projects use the framework's crates; the rest is not published.
-        let is_framework = member.folder == "sim" || member.folder.starts_with("sim/");
-        let publish = ["publish"].into_iter().filter(|_| !is_framework);
-        for key in ["version", "edition", "rust-version", "license"].into_iter().chain(publish) {
+        for key in ["version", "edition", "rust-version", "license"] {
             if !inherits(member.table.get("package").and_then(|package| package.get(key))) {
                 complaints.push(format!("{}/Cargo.toml: {key}", member.folder));
             }

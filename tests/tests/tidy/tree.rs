@@ -70,6 +70,10 @@ fn walk(folder: &Path, prefix: &str, files: &mut Vec<TextFile>) {
     names.sort();
     for name in names {
         let (path, relative) = (folder.join(&name), format!("{prefix}{name}"));
+        // A link only brings a file into a package; the walk finds the file in its own place.
+        if path.is_symlink() {
+            continue;
+        }
         if path.is_dir() {
             if !SKIPPED.contains(&name.as_str()) {
                 walk(&path, &format!("{relative}/"), files);

@@ -33,6 +33,7 @@ const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads 
 const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of commands");
 const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
 const EDGE_LIST: (&str, &str) = ("actors/territory/real/src/edge_list/", "orders names by their first appearance");
+const SOURCES: (&str, &str) = ("sim/sources/", "reads the sources of a build");
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
@@ -80,6 +81,7 @@ const BANS: [Ban; 7] = [
             PRODUCTION_TEST,
             TESTS,
             DETECTION,
+            SOURCES,
         ],
     },
     Ban {

@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use tokio::time::{interval, sleep};
 
 /// The cluster file of a gateway that has none.
-const CLUSTER: &str = include_str!("../../../../deploy/outbound.toml");
+const CLUSTER: &str = include_str!("../cluster.toml");
 /// Connections at a time; more are closed. Each may need a second socket, and the nodes must still be able to open
 /// their files under the usual limit of 1,024.
 const CONNECTIONS: usize = 400;

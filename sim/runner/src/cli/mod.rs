@@ -7,10 +7,12 @@ mod compare;
 mod crash_points;
 mod debug;
 mod defects;
+mod dependency;
 mod describe;
 mod destinations;
 mod exhaust;
 mod explain;
+mod explore;
 mod history;
 mod new;
 mod overview;
@@ -23,6 +25,8 @@ mod run;
 mod shrink;
 mod sweep;
 mod worker;
+
+pub use dependency::carry_framework;
 
 use crate::console::Console;
 use crate::real::RealWorld;
@@ -192,7 +196,14 @@ Exit 6 if states were left out: that certificate is not complete."
 Exit 1 if one is missed in some range, or first caught by another oracle than stated.")]
     Defects(defects::DefectsArgs),
     /// Makes a project with an actor, an oracle, scenarios and tests.
-    #[command(after_help = "Examples:\n  stormproof new counter")]
+    #[command(
+        after_help = "It depends on the git URL and revision from which this program was installed, if other machines
+can fetch them. Otherwise it gets a copy of the framework.
+
+Examples:
+  stormproof new counter
+  stormproof new counter --git https://example.com/stormproof.git --rev v0.1.0"
+    )]
     New(new::NewArgs),
     /// Prints a shell completion script.
     #[cfg(feature = "terminal")]
@@ -230,6 +241,9 @@ Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema expla
         #[arg(long)]
         json: bool,
     },
+    /// Deprecated: runs `sweep --strategy` with `--events` or `--time`.
+    #[command(hide = true)]
+    Explore(explore::ExploreArgs),
     /// Runs one process of a scenario. `run --real` starts it and passes it its addresses on standard input.
     #[command(hide = true)]
     RealProcess {
@@ -332,6 +346,7 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::Check { paths, json } => describe::check(session, &paths, json),
         Command::Schema { command } => describe::schema(session, command.as_deref()),
         Command::List { json } => describe::list(session, json),
+        Command::Explore(args) => explore::explore(session, &args),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),
     }
@@ -392,11 +407,23 @@ impl Session<'_, '_> {
     /// Reads a scenario; prints its errors if it is invalid.
     fn load(&mut self, path: &str) -> Result<Scenario, Exit> {
         let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
-            LoadError::Unreadable(why) => self.refused(why),
+            LoadError::Unreadable(why) => self.unreadable(path, why),
             LoadError::Wrong(errors) => self.wrong(&errors),
         })?;
         destinations::sources(&scenario).try_for_each(|file| self.protect(file))?;
         Ok(scenario)
+    }
+
+    /// Reports a scenario that cannot be read, and how to get the shipped ones if the program carries them.
+    fn unreadable(&mut self, path: &str, why: impl std::fmt::Display) -> Exit {
+        let exit = self.refused(why);
+        let path = Path::new(path.trim_start_matches("./"));
+        let is_missing = path.starts_with("scenarios") && !path.exists();
+        if is_missing && self.registry.extras.iter().any(|extra| extra.name == "examples") {
+            let examples = program::command("examples");
+            self.console.note(format!("help: `{examples}` writes the shipped scenarios into this folder"));
+        }
+        exit
     }
 
     /// Reports errors in a scenario's text.

@@ -2,10 +2,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
+use super::dependency::{COPY, Dependency, DependencyArgs};
 use super::{Outcome, Session};
 use clap::Args;
 use scenario::exit::Exit;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The project's files: paths and contents.
 const FILES: [(&str, &str); 9] = [
@@ -26,10 +27,8 @@ const NAME: &str = "starter";
 pub struct NewArgs {
     /// The folder of the project. Its last part is the name.
     path: PathBuf,
-    /// The folder of the `stormproof` crate; by default that of the checkout from which this program was built, or a
-    /// released version if that is gone.
-    #[arg(long, value_name = "DIR")]
-    source: Option<PathBuf>,
+    #[command(flatten)]
+    dependency: DependencyArgs,
 }
 
 /// Writes the project and says what to do next.
@@ -43,25 +42,16 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
     if args.path.exists() {
         return Err(session.refused(format!("{} exists already: name another folder", args.path.display())));
     }
-    let source = source(args.source.as_deref()).map_err(|why| session.refused(why))?;
+    let Dependency { keys, about, files } = Dependency::choose(&args.dependency).map_err(|why| session.refused(why))?;
     for (file, text) in FILES {
         // Cargo.toml and the readme have the package's name; Rust code has the crate's, in which `-` becomes `_`.
         let name = if file.ends_with(".rs") { name.replace('-', "_") } else { name.to_owned() };
         let path = args.path.join(file);
-        session.write(&path, text.replace(NAME, &name).replace("SOURCE", &source).as_bytes())?;
+        session.write(&path, text.replace(NAME, &name).replace("SOURCE", &keys).as_bytes())?;
     }
+    files.iter().try_for_each(|(file, text)| session.write(&args.path.join(COPY).join(file), text.as_bytes()))?;
     let folder = args.path.display();
-    session
-        .console
-        .say(format!("made {folder}: a counter, its oracle and two scenarios. Next:\n  cd {folder}\n  cargo test"));
+    session.console.say(format!("made {folder}: a counter, its oracle and two scenarios\nIt depends on {about}."));
+    session.console.say(format!("Next:\n  cd {folder}\n  cargo test"));
     Ok(Exit::Passed)
-}
-
-/// Where the manifest takes the crate from.
-fn source(given: Option<&Path>) -> Result<String, String> {
-    let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).parent().filter(|folder| folder.join("src/lib.rs").exists());
-    let Some(folder) = given.or(checkout) else { return Ok(format!("version = {:?}", env!("CARGO_PKG_VERSION"))) };
-    let found = folder.join("Cargo.toml").canonicalize();
-    let manifest = found.map_err(|error| format!("{} has no crate ({error}): see --source", folder.display()))?;
-    Ok(format!("path = {:?}", manifest.parent().unwrap_or(folder)))
 }

@@ -4,7 +4,7 @@ use clap::Command;
 
 /// The groups in their order, each with the names of its commands. All other commands go into [`OTHERS`].
 const GROUPS: [Group; 4] = [
-    Group { heading: "Get started", names: &["new", "check", "list", "schema", "completions", "help"] },
+    Group { heading: "Get started", names: &["examples", "new", "check", "list", "schema", "completions", "help"] },
     Group { heading: "Find bugs", names: &["run", "sweep", "worker", "crash-points", "exhaust", "compare", "defects"] },
     Group {
         heading: "Understand a failure",

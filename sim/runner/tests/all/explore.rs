@@ -191,3 +191,26 @@ fn forks_in_a_file_are_checked() {
     let budget = command(&registry(), &["sweep", &wrong, "--events", "soon"]);
     assert!(budget.exit == Exit::Usage && budget.err.contains("invalid value 'soon'"), "{}", budget.err);
 }
+
+#[test]
+fn the_old_command_explore_runs_the_sweep_that_it_names() {
+    let folder = Folder::new("explore-forward");
+    let file = folder.write("rare.toml", &rare());
+    let run = |command_line: &str| {
+        let args: Vec<&str> = command_line.split(' ').chain([&*file]).collect();
+        command(&registry(), &args)
+    };
+    let old = run("explore --budget 20000events --seed 7 --jobs 1 --all --json");
+    let sweep = "sweep --strategy=pct --events=20000 --seeds=7..8 --jobs=1 --all --json";
+    assert!(old.err.replace('\'', "").contains(&format!("deprecated; running stormproof {sweep} ")), "{}", old.err);
+    let new = run(sweep);
+    let (ours, theirs) = (report(&old.out), report(&new.out));
+    assert!(ours["runs"].as_u64() > Some(1), "{ours}");
+    assert_eq!((old.exit, &ours["runs"], &ours["events"]), (new.exit, &theirs["runs"], &theirs["events"]));
+    assert!(run("explore --strategy biased --budget 10ms").err.contains("--time=10ms"));
+    for (wrong, why) in [("explore --strategy multiverse", "was removed"), ("explore --budget 0events", "--events")] {
+        let printed = run(wrong);
+        assert!(printed.exit == Exit::Usage && printed.err.contains(why), "{}", printed.err);
+    }
+    assert!(!command(&registry(), &["--help"]).out.contains("explore"));
+}

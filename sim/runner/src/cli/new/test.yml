@@ -12,6 +12,7 @@ jobs:
       STORMPROOF_TIME: ${{ github.event_name == 'schedule' && '30m' || '' }}
     steps:
       - uses: actions/checkout@v4
+      - run: rustup update stable && rustup default stable
       - run: cargo test
       - uses: actions/upload-artifact@v4
         if: failure()
