@@ -114,11 +114,11 @@ pub fn plain(function: &str) -> String {
 }
 
 fn owner(file: &Path) -> Owner {
-    let file = format!("/{}", file.display());
+    let file = as_in_repository(file);
     // The template of a new project lies in the framework's folder, and our tests run it there.
     let is_framework = FRAMEWORK.iter().any(|own| file.contains(own)) && !file.ends_with("/cli/new/lib.rs");
     match file.contains("/rustc/") || file.contains("/registry/src/") || is_framework {
-        true if file.contains(KERNEL) || file.contains("/stormproof-kernel-") => Owner::Kernel,
+        true if file.contains(KERNEL) => Owner::Kernel,
         true => Owner::Other,
         false => Owner::Component,
     }
@@ -133,7 +133,18 @@ pub fn is_component(file: &Path) -> bool {
 
 /// Whether a file is of the framework's code for children. It decides what becomes of them, so it can be the cause.
 pub fn is_supervision(file: &Path) -> bool {
-    format!("/{}", file.display()).contains("/sim/component/src/family/")
+    as_in_repository(file).contains("/sim/component/src/family/")
+}
+
+/// The path with a leading slash. A file of our package `stormproof-NAME-VERSION` counts as one of `sim/NAME`, wherever
+/// it was unpacked. The shipped systems are then in no folder of [`FRAMEWORK`], and so count as components.
+fn as_in_repository(file: &Path) -> String {
+    let file = format!("/{}", file.display());
+    let unpacked = file.split_once(concat!("-", env!("CARGO_PKG_VERSION"), "/src/")).and_then(|(package, rest)| {
+        let name = package.rsplit('/').next()?.strip_prefix("stormproof-")?;
+        Some(format!("/sim/{name}/src/{rest}"))
+    });
+    unpacked.unwrap_or(file)
 }
 
 /// The path relative to the current folder if it is inside it, so that an editor started here can open it.
@@ -142,4 +153,24 @@ pub fn shown(file: &Path) -> String {
     let below = std::env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok().map(Path::to_owned));
     let path = below.as_deref().unwrap_or(file);
     path.components().filter(|part| *part != Component::CurDir).collect::<PathBuf>().display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Owner, owner};
+
+    #[test]
+    fn a_file_has_the_same_owner_in_a_checkout_a_copy_and_a_package() {
+        for (file, expected) in [
+            ("sim/kernel/src/lib.rs", Owner::Kernel),
+            ("/counter/stormproof/sim/contract/src/lib.rs", Owner::Other),
+            ("/counter/src/lib.rs", Owner::Component),
+            ("/unpacked/stormproof-contract-VERSION/src/lib.rs", Owner::Other),
+            ("/registry/src/index/stormproof-kernel-VERSION/src/lib.rs", Owner::Kernel),
+            ("/registry/src/index/stormproof-edge-VERSION/src/lib.rs", Owner::Component),
+            ("/registry/src/index/serde-VERSION/src/lib.rs", Owner::Other),
+        ] {
+            assert_eq!(owner(file.replace("VERSION", env!("CARGO_PKG_VERSION")).as_ref()), expected, "{file}");
+        }
+    }
 }
