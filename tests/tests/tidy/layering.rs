@@ -77,7 +77,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 28] = [
+const LAYERS: [Layer; 29] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
