@@ -2,6 +2,9 @@
 
 use crate::wire::Cid;
 
+/// Who has [refused](Fact::Refused) a commit that its own server no longer sends.
+pub(crate) const BY_SERVER: &str = "server";
+
 /// The commits of a run, by the first bytes of their hashes.
 pub fn id(commit: &Cid) -> u64 {
     let hash = commit.as_bytes().last_chunk::<8>().copied();
@@ -21,7 +24,7 @@ component::facts! {
         Forged { server: u32, seq: u64, did: String, commit: u64 } = "server.forged",
         /// The mesh has verified a commit, and passes it on as that sighting.
         Seen { number: u64, did: String, rev: String, commit: u64 } = "mesh.seen",
-        /// A consumer does not pass on a commit that came from that server.
+        /// A consumer does not pass on a commit that came from that server, or the server has removed it from its stream.
         Refused { by: String, server: String, did: String, rev: String, commit: u64, why: String } = "intake.refused",
         /// The relay passes a commit on.
         Relayed { seq: u64, did: String, rev: String, commit: u64 } = "relay.sent",

@@ -204,7 +204,8 @@ impl Mesh {
     fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let next = self.log.next();
         let oldest = self.sightings.front().map_or(next, |sighting| sighting.number);
-        if oldest - self.log.start() > (next - oldest).max(self.config.sightings as u64) {
+        let needless = oldest - self.log.start();
+        if needless > (next - oldest).max(self.config.sightings as u64) || needless > 0 && ctx.choose("mesh.cut_soon") {
             self.intake.checkpoint(next - 1, ctx)?;
             ctx.mark(mark!("mesh.log_cut", start = oldest));
             self.log.cut_before(oldest, &mut ctx.disk())?;

@@ -12,8 +12,10 @@ mod tests;
 mod window;
 
 use crate::fact::{Fact, id};
+use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
+use crate::stream::standing::{CommitRequest, THROTTLED};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
 use crate::wire::{Cid, Frame};
@@ -28,8 +30,6 @@ use window::{Recovered, Window};
 const PAGE: usize = 1_000;
 /// Servers, at most. Others are not followed.
 const SERVERS_MAX: usize = 200_000;
-/// The status of an account beyond `server_accounts`.
-const THROTTLED: &str = "throttled";
 
 component::config! {
     /// Configuration of a relay.
@@ -103,6 +103,7 @@ impl Service for Relay {
         let (unwritten, watchdog) = Default::default();
         let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog };
         relay.intake.attach(ctx)?;
+        relay.intake.record_omissions(relay.window.next() > 1, ctx)?;
         for entry in entries {
             match entry {
                 Recovered::Event(event, progress) => {
@@ -129,7 +130,6 @@ impl Service for Relay {
             Heard::Standing(Ask { call, question }) => {
                 // What the relay has dealt with is on its stream by then.
                 self.write_all(ctx)?;
-                self.intake.fetch(&question.did, ctx)?;
                 call.answer(self.standing(&question, ctx)?, ctx);
                 return Ok(());
             }
@@ -263,12 +263,12 @@ impl Relay {
     }
 
     /// Whether the relay passes an event on.
-    fn passes(&mut self, Arrival { server, did, what, .. }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
+    fn passes(&mut self, Arrival { server, did, what, message }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
         let new = if let What::Commit(new) = what { Some(new) } else { None };
         if let Some(why) = self.bars(server.0, did) {
             if why == THROTTLED {
-                if new.is_some() {
-                    self.intake.note_throttled(server.0, did);
+                if let Some(New { head, .. }) = new {
+                    self.intake.note_throttled(server.0, did, since(message), head.rev);
                 }
                 let server = self.intake.address(server.0).to_owned();
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
@@ -301,6 +301,12 @@ impl Relay {
     }
 }
 
+/// The revision before a commit, as its server states it.
+fn since(message: &[u8]) -> Option<Tid> {
+    let Ok(Frame::Commit(event)) = Frame::decode(message) else { return None };
+    Tid::parse(event.since?).ok()
+}
+
 fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) {
     if let What::Commit(New { head, .. }) = what {
         ctx.state(Fact::Relayed { seq, did, rev: head.rev.to_string(), commit: id(&head.commit) });
@@ -309,15 +315,24 @@ fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) 
 
 /// What the relay says about itself.
 impl Relay {
-    fn standing(&self, question: &message::Ask, ctx: &mut Ctx<'_, Self>) -> Result<Standing, Halt> {
+    fn standing(&mut self, question: &message::Ask, ctx: &mut Ctx<'_, Self>) -> Result<Standing, Halt> {
+        let commit = CommitRequest::of(question);
+        let did = commit.map_or(&*question.did, |commit| commit.did);
+        self.intake.fetch(did, ctx)?;
         let server = self.intake.find(&question.server);
-        let was_throttled = self.intake.was_throttled(&question.server, &question.did, &mut ctx.disk())?;
-        let barred = server.and_then(|server| self.bars(server, &question.did)).filter(|why| *why != THROTTLED);
+        let barred = server.and_then(|server| self.bars(server, did));
+        let status = match commit {
+            None => barred.map(str::to_owned),
+            Some(commit) => {
+                let omission = self.intake.omission(commit, barred == Some(THROTTLED), &mut ctx.disk())?;
+                Some(CommitRequest::reply(barred.filter(|why| *why != THROTTLED).or(omission)))
+            }
+        };
         Ok(Standing {
-            server_seq: server.map_or(0, |server| self.intake.dealt(server, &question.did)),
+            server_seq: server.map_or(0, |server| self.intake.dealt(server, did)),
             is_slowed: server.is_some_and(|server| self.intake.is_slowed(server, ctx.now())),
             seq: self.window.seq(),
-            status: barred.or(was_throttled.then_some(THROTTLED)).map(str::to_owned),
+            status,
         })
     }
 

@@ -1,6 +1,5 @@
 //! Decides which HTTP requests may start: no duplicates, a bounded number, and none to a host that has said to wait.
 
-use atproto::identity::syntax::Datetime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -68,20 +67,6 @@ pub(crate) fn wall() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_micros() as i64)
 }
 
-/// Reads `Retry-After`: seconds, or a date such as `Sun, 06 Nov 1994 08:49:37 GMT`.
-pub(crate) fn retry_after(header: &str, wall: i64) -> Option<Duration> {
-    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    match header.split_whitespace().collect::<Vec<_>>()[..] {
-        [seconds] => seconds.parse().ok().map(Duration::from_secs),
-        [_, day, month, year, time, "GMT"] => {
-            let month = MONTHS.iter().position(|name| *name == month)? + 1;
-            let date = Datetime::parse(&format!("{year}-{month:02}-{day}T{time}Z")).ok()?;
-            u64::try_from(date.microseconds() - wall).ok().map(Duration::from_micros)
-        }
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,9 +84,6 @@ mod tests {
 
     #[test]
     fn a_host_is_left_alone_for_as_long_as_it_says() {
-        let eight = Some(Duration::from_secs(8));
-        let headers = ["8", "Thu, 01 Jan 1970 00:00:09 GMT", "Thu, 01 Jan 1970 00:00:00 GMT", "-1", ""];
-        assert_eq!(headers.map(|header| retry_after(header, 1_000_000)), [eight, eight, None, None, None]);
         let (waits, now) = (Waits::default(), Instant::now());
         waits.extend("a", Duration::MAX, now);
         waits.extend("a", Duration::ZERO, now);

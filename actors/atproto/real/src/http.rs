@@ -1,7 +1,8 @@
 //! `GET` requests that honour `Retry-After`.
 
-use crate::admission::{Waits, retry_after, wall};
+use crate::admission::{Waits, wall};
 use crate::dial::Dialer;
+use atproto::wire::retry_after;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::header::RETRY_AFTER;

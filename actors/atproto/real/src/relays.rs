@@ -152,8 +152,10 @@ async fn hosts(relay: &Directory, Hosts { from, .. }: &Hosts) -> Result<Vec<Host
 
 async fn standing(relay: &Directory, dialer: &Dialer, address: String, question: &Ask) -> Result<Standing, String> {
     let name = question.server.split_once("://").map_or(&*question.server, |(_, name)| name);
+    // A fragment names a commit, about which the protocol cannot ask.
+    let did = question.did.split_once('#').map_or(&*question.did, |(did, _)| did);
     let host = relay.at(&format!("/xrpc/com.atproto.sync.getHostStatus?hostname={name}")).await?;
-    let repo = relay.at(&format!("/xrpc/com.atproto.sync.getRepoStatus?did={}", question.did)).await?;
+    let repo = relay.at(&format!("/xrpc/com.atproto.sync.getRepoStatus?did={did}")).await?;
     let read = |json: Option<hyper::body::Bytes>| json.map(|json| serde_json::from_slice::<Value>(&json)).transpose();
     let (host, repo) = (read(host).map_err(|error| error.to_string())?, read(repo).map_err(|error| error.to_string())?);
     let status = match repo {

@@ -5,6 +5,7 @@
 //! - In the end, it has decided about every commit. It has also passed on every such event, unless the account has moved or
 //!   its server has gone back.
 
+use crate::fact::BY_SERVER;
 use crate::wire::Frame;
 use component::Judge;
 use component::oracle::Violation;
@@ -96,7 +97,7 @@ impl Judge for Accounts {
             }
             Fact::Sent { commit } => _ = self.sent.insert(commit),
             Fact::Relayed { commit } | Fact::Hidden { commit } => _ = self.decided.insert(commit),
-            Fact::Refused { by, commit } if by == "relay" => _ = self.decided.insert(commit),
+            Fact::Refused { by, commit } if by == "relay" || by == BY_SERVER => _ = self.decided.insert(commit),
             Fact::Refused { .. } | Fact::Listed { .. } => {}
         }
         Ok(())

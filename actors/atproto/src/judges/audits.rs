@@ -1,12 +1,13 @@
 //! Compares the audit's verdicts with what the relay has really done (M3).
 //!
-//! - What is called hidden was never passed on, nor refused with a reason.
+//! - What is called hidden, the relay had hidden by then.
 //! - What was hidden is called hidden, unless the audit could not know it: because it was restarted, because the relay no longer
-//!   had everything, or because the account has a new key or server since.
+//!   had everything, because the server has removed the commit, or because the account has a new key or server since.
 //! - What the relay does not pass on by its policy is called that.
 //! - Every commit that the mesh has seen gets a verdict.
 
-use crate::fact::Fact;
+use crate::fact::{BY_SERVER, Fact};
+use crate::stream::standing::THROTTLED;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
@@ -20,6 +21,10 @@ pub struct Audits {
     relayed: BTreeSet<u64>,
     hidden: BTreeSet<u64>,
     barred: BTreeSet<u64>,
+    /// The barred commits for whose account there was no room.
+    throttled: BTreeSet<u64>,
+    /// What servers have removed from their streams.
+    purged: BTreeSet<u64>,
     /// The last verdict on each commit, and the event that said so.
     verdicts: BTreeMap<u64, (String, u64)>,
     /// Accounts whose identity has changed.
@@ -38,6 +43,7 @@ impl Audits {
             "hidden" if self.hidden.contains(&commit) => return Ok(()),
             "hidden" if self.relayed.contains(&commit) => "called hidden, and the relay has passed it on",
             "hidden" if self.barred.contains(&commit) => "called hidden, and the relay has a reason",
+            "hidden" => "called hidden, and the relay has not had it",
             "throttled" | "policy" if !self.barred.contains(&commit) => "called a matter of policy, and is none",
             "arrived sooner" | "arrived later" if !self.relayed.contains(&commit) => "called arrived, and never was",
             _ => return Ok(()),
@@ -66,7 +72,10 @@ impl Judge for Audits {
                 return self.check(commit);
             }
             Fact::Hidden { commit, .. } => _ = self.hidden.insert(commit),
-            Fact::Barred { commit, .. } => _ = self.barred.insert(commit),
+            Fact::Barred { commit, why, .. } => {
+                self.barred.insert(commit);
+                self.throttled.extend((why == THROTTLED).then_some(commit));
+            }
             Fact::Gap {} => self.has_gap = true,
             Fact::Verdict { commit, verdict, .. } => {
                 self.auditor = Some(seen.process);
@@ -75,6 +84,7 @@ impl Judge for Audits {
             }
             // The relay may come to bar the account later.
             Fact::Refused { by, commit, .. } if by == "relay" => _ = self.barred.insert(commit),
+            Fact::Refused { by, commit, .. } if by == BY_SERVER => _ = self.purged.insert(commit),
             Fact::Sent { .. } | Fact::Forged { .. } | Fact::Refused { .. } => {}
         }
         Ok(())
@@ -93,7 +103,11 @@ impl Judge for Audits {
             let Some((verdict, event)) = self.verdicts.get(commit) else { continue };
             let may_be_unknown = self.has_gap || self.seen.get(commit).is_some_and(|did| self.changed.contains(did));
             let has_arrived = self.relayed.contains(commit) && verdict.starts_with("arrived");
-            if verdict != "hidden" && !has_arrived && !may_be_unknown {
+            // After a restart, the relay reads again what it has hidden, and may then find it gone.
+            let is_lost = self.purged.contains(commit) && verdict == "unverifiable";
+            // A commit that is read twice can be throttled once and hidden once. Both verdicts are then true.
+            let was_throttled = self.throttled.contains(commit) && verdict == THROTTLED;
+            if verdict != "hidden" && !has_arrived && !is_lost && !was_throttled && !may_be_unknown {
                 let facts = format!("the relay has hidden commit {commit}, and the audit says: {verdict}");
                 return Err(Self::broken("M3", "a hidden commit is not found", facts).seen_in(&[*event]));
             }

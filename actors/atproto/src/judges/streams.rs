@@ -7,7 +7,7 @@
 //! A commit may be refused if its account has got another key or another server since, even if it has gone back to the old
 //! ones: then nobody can know any more that it was right, and later commits may have come first. That a consumer notices dead servers (M5) shows in the end: it waits for their commits.
 
-use crate::fact::Fact;
+use crate::fact::{BY_SERVER, Fact};
 use crate::server::address;
 use component::Judge;
 use component::oracle::Violation;
@@ -161,6 +161,7 @@ impl Judge for Streams {
                 self.must_be_true(commit, &did)?;
                 self.pass(Passed { number: seq, did, rev, commit }, seen)?;
             }
+            Fact::Refused { by, commit, .. } if by == BY_SERVER => _ = self.missing.remove(&commit),
             Fact::Refused { by, server, did, commit, why, .. } => self.refused(&by, &server, &did, commit, &why)?,
             Fact::Hidden { .. } | Fact::Barred { .. } | Fact::Gap {} | Fact::Verdict { .. } => {}
         }

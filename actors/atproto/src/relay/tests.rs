@@ -11,6 +11,9 @@ use crate::server::repository::Envelope;
 use crate::stream::intake::{self, Progress, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
+use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
+use crate::stream::store::Store;
+use crate::stream::store::records::{OnceThrottled, Record, Throttled, Upgrade};
 use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
 use component::config::defaults;
@@ -18,7 +21,7 @@ use component::metrics::Meter;
 use component::{Answered, Ask, Asked, Ctx, Question, Service, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
-use contract::{Blob, Duration, Halt, ProcessId};
+use contract::{Blob, Disk, Duration, Halt, ProcessId};
 use kit::FakeHost;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -198,21 +201,69 @@ fn the_relay_waits_for_an_archive_while_that_advances_and_also_after_a_restart()
     assert_eq!([1, 1, 1, 2, 3].map(|cursor| waits_at(&mut rig, 15, cursor)), [true, true, false, true, false]);
 }
 
+/// Serves as the relay's server, directory and worker.
+const PEER: ProcessId = ProcessId(1);
+const SERVER: &str = "https://a.test";
+
+impl Rig {
+    fn boot_relay(&mut self) {
+        let intake = Arc::new(intake::Config {
+            servers: vec![Directory::known(PEER)],
+            directory: Directory::known(PEER),
+            workers: vec![Directory::known(PEER)],
+            patience: Duration::from_secs(5),
+            again: defaults().unwrap(),
+            planted: Planted::default(),
+        });
+        let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
+        let config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
+        self.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut self.host).unwrap();
+    }
+
+    /// Replies to the relay's last subscription with no events.
+    fn advance_server(&mut self, cursor: u64) {
+        let (_, request) = self.host.take::<Asked<Subscribe>>().pop().unwrap();
+        let reply = Answered::<Subscribe> { id: request.id, answer: Batch { messages: Vec::new(), cursor } };
+        self.cell.deliver(PEER, Box::new(reply), &mut self.host).unwrap();
+    }
+
+    /// The relay's reason for omitting a commit of that number and time.
+    fn omission(&mut self, did: &str, seq: u64, microseconds: u64) -> Option<String> {
+        let commit = CommitRequest { did, server: SERVER, seq, rev: Tid::new(microseconds, 0).unwrap() };
+        CommitRequest::read(self.ask(commit.request()).unwrap().status.as_deref()).unwrap()
+    }
+}
+
+#[test]
+fn numbers_that_a_server_skipped_are_remembered_through_a_power_loss() {
+    let mut rig = Rig::new();
+    rig.boot_relay();
+    rig.ask(Crawl { servers: vec![SERVER.to_owned()] });
+    // The request that `ask` has dropped is repeated at boot.
+    rig.boot_relay();
+    rig.advance_server(5);
+    for _ in 0..2 {
+        assert_eq!([5, 6].map(|seq| rig.omission("did:web:a", seq, 1)), [Some(UNKNOWN.to_owned()), None]);
+        rig.host.disk.power_loss();
+        rig.boot_relay();
+    }
+}
+
+#[test]
+fn an_older_record_of_throttling_counts_only_for_commits_before_the_upgrade() {
+    let mut rig = Rig::new();
+    let disk = &mut Disk::new(&mut rig.host.disk);
+    let rows = vec![OnceThrottled.row(&Throttled::key("did:web:a", SERVER)), Upgrade { microseconds: 100 }.row("")];
+    Store::open(7, disk).unwrap().put_durably(rows, disk).unwrap();
+    rig.boot_relay();
+    assert_eq!([99, 100].map(|time| rig.omission("did:web:a", 1, time)), [Some(THROTTLED.to_owned()), None]);
+    assert_eq!(rig.omission("did:web:b", 1, 99), None);
+}
+
 #[test]
 fn a_relay_is_not_ready_while_no_server_replies() {
-    let peer = ProcessId(1);
-    let intake = Arc::new(intake::Config {
-        servers: vec![Directory::known(peer)],
-        directory: Directory::known(peer),
-        workers: vec![Directory::known(peer)],
-        patience: Duration::from_secs(5),
-        again: defaults().unwrap(),
-        planted: Planted::default(),
-    });
-    let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
-    let config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
     let mut rig = Rig::new();
-    rig.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut rig.host).unwrap();
+    rig.boot_relay();
     let is_ready_after = |rig: &mut Rig, seconds| {
         let end = rig.host.now + Duration::from_secs(seconds);
         while let Some(alarm) = rig.host.next_alarm(end) {
@@ -223,10 +274,8 @@ fn a_relay_is_not_ready_while_no_server_replies() {
         meter.is_ready()
     };
     assert!(is_ready_after(&mut rig, 60), "it has no server yet");
-    rig.ask(Crawl { servers: vec!["https://a.test".to_owned()] });
+    rig.ask(Crawl { servers: vec![SERVER.to_owned()] });
     assert!(is_ready_after(&mut rig, 20) && !is_ready_after(&mut rig, 12));
-    let (_, request) = rig.host.take::<Asked<Subscribe>>().pop().unwrap();
-    let reply = Answered::<Subscribe> { id: request.id, answer: Batch { messages: Vec::new(), cursor: 0 } };
-    rig.cell.deliver(peer, Box::new(reply), &mut rig.host).unwrap();
+    rig.advance_server(0);
     assert!(is_ready_after(&mut rig, 1));
 }

@@ -2,6 +2,7 @@
 
 use super::account::Status;
 use super::{Entry, ServerV2, address, date};
+use crate::fact::{self, BY_SERVER, id};
 use crate::judges::accounts::{Fact, Notice};
 use crate::message::{Batch, Change, Write};
 use crate::stream::status::StatusRequest;
@@ -42,6 +43,13 @@ impl ServerV2 {
                 self.write(vec![Entry::Sent(off(&own, "deactivated")), Entry::Activated(own.clone())], ctx)?;
                 self.post(account, &[0], ctx)?;
             }
+            Mishap::Purge if !self.revived.contains(&own) => {
+                self.post(account, &[0], ctx)?;
+                // Another account's commit may come between the purged one and the deletion.
+                self.post(account + 1, &[0], ctx)?;
+                self.announce(&own, false, Some("deleted"), ctx)?;
+                self.write(vec![Entry::Purged(own.clone())], ctx)?;
+            }
             Mishap::Restore => {
                 ctx.state(Fact::WentBack { server: address(self.config.index) });
                 self.backup = Some(self.outlet.clone());
@@ -62,6 +70,20 @@ impl ServerV2 {
         };
         let change = Change::Records(sizes.iter().map(record).collect());
         self.change(Write { account, change }, ctx).map(drop)
+    }
+
+    /// Removes an account's commits from the stream, as the reference server does after a deletion.
+    pub(super) fn purge(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
+        let server = address(self.config.index);
+        self.outlet.retain(|message| match Frame::decode(message) {
+            Ok(Frame::Commit(event)) if event.repo == did => {
+                let (by, server, why) = (BY_SERVER.to_owned(), server.clone(), "deleted".to_owned());
+                let (did, rev, commit) = (did.to_owned(), event.rev.to_owned(), id(&event.commit));
+                ctx.state(fact::Fact::Refused { by, server, did, rev, commit, why });
+                false
+            }
+            _ => true,
+        });
     }
 
     /// Loses what was sent since the backup, if there is one.

@@ -119,6 +119,8 @@ enum Entry {
     Part { offset: usize, bytes: Blob },
     /// The parts are complete, and stand for `Sent` or `Noise`.
     Joined { is_true: bool },
+    /// The commits of a deleted account leave the stream.
+    Purged(String),
 }
 
 /// A server.
@@ -296,6 +298,7 @@ impl ServerV2 {
                 let message = std::mem::take(&mut self.parts);
                 self.sent(message.into(), is_true, ctx);
             }
+            Entry::Purged(did) => self.purge(&did, ctx),
             Entry::Sent(message) => self.sent(message, true, ctx),
             Entry::Noise(message) => self.sent(message, false, ctx),
         }

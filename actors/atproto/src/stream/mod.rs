@@ -14,6 +14,7 @@ pub mod intake;
 pub mod limits;
 pub mod outlet;
 pub mod parts;
+pub(crate) mod standing;
 pub mod status;
 pub mod store;
 pub(crate) mod watchdog;

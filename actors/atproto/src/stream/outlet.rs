@@ -111,6 +111,12 @@ impl Outlet {
         self.trim(config);
     }
 
+    /// Removes events without a notice to consumers.
+    pub(crate) fn retain(&mut self, mut keeps: impl FnMut(&Blob) -> bool) {
+        self.events.retain(|(_, message)| keeps(message));
+        self.bytes = self.events.iter().map(|(_, message)| message.len()).sum();
+    }
+
     fn trim(&mut self, config: &Config) {
         let bytes_max = window_bytes(config);
         while let Some((seq, message)) = self.events.front() {

@@ -15,10 +15,13 @@ pub mod commit;
 pub mod frame;
 pub mod inversion;
 pub mod mst;
+mod retry_after;
 pub mod verify;
 
 pub use car::{Blocks, Store};
 pub use cid::{Cid, CidError};
 pub use commit::Commit;
 pub use frame::Frame;
+#[doc(hidden)]
+pub use retry_after::retry_after;
 pub use verify::{verify_commit, verify_sync};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub(crate) const UNRESOLVABLE: &str = ".invalid";
 
 component::config! {
-    /// How often each mishap is chosen. If all weights are 0, all are equally likely.
+    /// How often each mishap is chosen. If all weights are 0, all but `purge` are equally likely.
     #[non_exhaustive]
     pub struct Config {
         servers: Vec<To<Mishap>> = at("pds", "server"),
@@ -27,6 +27,7 @@ component::config! {
         restore: u64 = count(0, 0..=100, "weight of servers that lose their last event, and use lower numbers again"),
         foreign: u64 = count(0, 0..=100, "weight of events about accounts of other servers"),
         reactivation: u64 = count(0, 0..=100, "weight of accounts that are reactivated without an event"),
+        purge: u64 = count(0, 0..=100, "weight of accounts that write and are deleted, and whose commits then leave their server's stream"),
     }
 }
 
@@ -43,6 +44,7 @@ pub enum Mishap {
     Restore,
     Foreign { did: Option<String> },
     Reactivation,
+    Purge,
 }
 // A server replies with one of its accounts.
 component::question!(Mishap => Option<String> = "atproto.mishap/1");
@@ -100,9 +102,9 @@ impl Mishaps {
             (config.foreign, Mishap::Foreign { did: self.did.clone() }),
             (config.reactivation, Mishap::Reactivation),
         ];
-        let least = u64::from(all.iter().all(|(weight, _)| *weight == 0));
+        let least = u64::from(config.purge == 0 && all.iter().all(|(weight, _)| *weight == 0));
         let lots = all.iter().flat_map(|(weight, mishap)| std::iter::repeat_n(mishap, least.max(*weight) as usize));
-        let lots: Vec<_> = lots.collect();
+        let lots: Vec<_> = lots.chain(std::iter::repeat_n(&Mishap::Purge, config.purge as usize)).collect();
         match lots[ctx.random_below(lots.len() as u64) as usize].clone() {
             mishap @ (Mishap::Slow(_) | Mishap::Refusing(_)) => (config.directory, mishap),
             mishap => (config.servers[ctx.random_below(config.servers.len() as u64) as usize], mishap),

@@ -47,8 +47,8 @@ const REASONS: [Reason; 5] = [
     Reason {
         verdict: "unverifiable",
         title: "Cannot be judged",
-        text: "These changes are missing, but there may be a harmless reason: the account has moved or has a new key since, or the \
-            relay dealt with them before this audit began to read it.",
+        text: "These changes are missing, but there may be a harmless reason: the account has moved or has a new key since, its \
+            server removed them before the relay came to them, or the relay dealt with them before this audit began to read it.",
     },
 ];
 

@@ -26,9 +26,8 @@ fn only_what_was_hidden_is_called_that() {
     );
     after_a_sighting(
         "
-        audit audit.verdict commit=11 verdict=hidden after_us=5
-        # It was only late.
-        relay relay.sent seq=1 did=anna rev=r1 commit=11      <- M3",
+        # It may only be late, or gone from its server.
+        audit audit.verdict commit=11 verdict=hidden after_us=5      <- M3",
     );
     after_a_sighting(
         "
@@ -44,6 +43,31 @@ fn a_verdict_stays_true_when_the_relay_stops_hiding() {
     let verdict = |word: &str| format!("audit audit.verdict commit=11 verdict={word} after_us=5");
     after_a_sighting(&format!("{hidden}\n{}\n{sent}\nfinish", verdict("hidden")));
     after_a_sighting(&format!("{hidden}\n{sent}\n{}\nfinish   <- M3", verdict("unverifiable")));
+}
+
+#[test]
+fn a_purge_excuses_only_the_verdict_unverifiable() {
+    let purged = "
+        relay relay.hidden did=anna commit=11
+        pds intake.refused by=server server=https://pds-0.test did=anna rev=r1 commit=11 why=deleted
+        audit audit.verdict commit=11 after_us=5 verdict=";
+    after_a_sighting(&format!("{purged}unverifiable\nfinish"));
+    after_a_sighting(&format!("{purged}throttled   <- M3"));
+}
+
+#[test]
+fn a_hidden_commit_may_be_called_throttled_only_if_it_was_that_too() {
+    let story = |why: &str, verdict: &str| {
+        format!(
+            "relay relay.barred did=anna commit=11 why={why}
+            relay relay.hidden did=anna commit=11
+            audit audit.verdict commit=11 verdict={verdict} after_us=5
+            finish"
+        )
+    };
+    after_a_sighting(&story("throttled", "throttled"));
+    after_a_sighting(&(story("takendown", "throttled") + "   <- M3"));
+    after_a_sighting(&(story("throttled", "unverifiable") + "   <- M3"));
 }
 
 #[test]

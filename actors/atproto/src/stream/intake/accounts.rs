@@ -9,11 +9,12 @@
 #[cfg(test)]
 mod tests;
 
+use super::omissions::Omissions;
 use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
 use crate::stream::store::Store;
 use crate::stream::store::keys::{self, Keys};
-use crate::stream::store::records::{Account, Record, Server, Throttled, Trust};
+use crate::stream::store::records::{Account, Record, Server, Trust};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,12 +26,12 @@ const CACHED_MAX: usize = 40_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Accounts {
     cached: BTreeMap<String, Box<Known>>,
-    store: Option<Store>,
+    pub(super) store: Option<Store>,
     keys: Keys,
     /// Accounts whose identity is not durable yet.
     resolved: BTreeSet<String>,
-    /// The keys of [`Throttled`] records that may not be durable yet.
-    throttled: BTreeSet<String>,
+    /// Only a relay has them.
+    pub(super) omissions: Option<Omissions>,
     /// The servers as the store has them, by number.
     servers: Vec<Server>,
     uses: u64,
@@ -102,7 +103,8 @@ impl Accounts {
 
     /// Whether the owner must write even without an event.
     pub(super) fn needs_write(&self) -> bool {
-        self.failure.is_some() || !self.resolved.is_empty() || !self.throttled.is_empty() || self.is_full()
+        let has_omitted = self.omissions.as_ref().is_some_and(Omissions::needs_write);
+        self.failure.is_some() || !self.resolved.is_empty() || has_omitted || self.is_full()
     }
 
     /// The last event that the store covers.
@@ -203,22 +205,13 @@ impl Intake {
         Ok(())
     }
 
-    /// Remembers that a commit was barred for lack of room, since the server may have room by the time an audit asks.
-    pub(crate) fn note_throttled(&mut self, server: u32, did: &str) {
-        self.accounts.throttled.insert(Throttled::key(did, self.address(server)));
-    }
-
-    /// Whether that was noted before the last write.
-    pub(crate) fn was_throttled(&self, server: &str, did: &str, disk: &mut Disk<'_>) -> Result<bool, Halt> {
-        let Some(store) = &self.accounts.store else { return Ok(false) };
-        Ok(Throttled::get(&Throttled::key(did, server), store, disk)?.is_some())
-    }
-
-    /// Makes changed identities and throttled accounts durable. The owner calls it before it writes events.
+    /// Makes changed identities and omissions durable. The owner calls it before it writes events.
     pub(crate) fn before_write<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         self.accounts.failure.clone().map_or(Ok(()), Err)?;
-        let mut rows: Vec<_> =
-            std::mem::take(&mut self.accounts.throttled).iter().map(|key| Throttled.row(key)).collect();
+        let mut rows = match (&mut self.accounts.omissions, &self.accounts.store) {
+            (Some(omissions), Some(store)) => omissions.rows(store, &mut ctx.disk())?,
+            _ => Vec::new(),
+        };
         for did in std::mem::take(&mut self.accounts.resolved) {
             let known = self.accounts.known_mut(&did);
             let trust = Trust::new(known.identity.as_ref(), ctx.wall());

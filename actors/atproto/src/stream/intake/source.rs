@@ -123,12 +123,22 @@ impl Intake {
             return source.end_reread();
         };
         let Batch { messages, cursor } = source.joiner.join(batch);
-        *source.reread.as_mut().unwrap_or(&mut source.cursor) = cursor;
+        let mut before = std::mem::replace(source.reread.as_mut().unwrap_or(&mut source.cursor), cursor);
+        let omissions = &mut self.accounts.omissions;
+        if source.reread.is_none() {
+            omissions.iter_mut().for_each(|it| it.resume(&source.address, before));
+        }
         for message in &messages {
             match if message.len() > MESSAGE_BYTES { Err(FrameError::Length) } else { Frame::decode(message) } {
                 Ok(Frame::Error(error)) => return source.fail(error.error, ctx),
                 Ok(frame) if source.doubts(&frame, message) => return source.end_reread(),
-                Ok(frame) => source.admit(&frame, message, self.lookups.begun, ctx),
+                Ok(frame) => {
+                    if let Some(seq) = frame.seq().filter(|seq| *seq > before) {
+                        omissions.iter_mut().for_each(|it| it.skip(&source.address, before, seq - 1, ctx));
+                        before = seq;
+                    }
+                    source.admit(&frame, message, self.lookups.begun, ctx);
+                }
                 // The batch says where the stream goes on, so one broken message does not end it.
                 Err(error) => {
                     source.skip(&error.to_string(), ctx);
@@ -136,6 +146,7 @@ impl Intake {
                 }
             }
         }
+        omissions.iter_mut().for_each(|it| it.skip(&source.address, before, cursor, ctx));
         let is_idle = messages.is_empty() && !source.joiner.is_joining();
         source.is_replaying &= !(is_idle && source.queue.is_empty());
         if cursor >= source.seq || is_idle || source.held.bytes >= SERVER_MESSAGES * ctx.message_bytes_max() {

@@ -8,6 +8,7 @@ mod import;
 pub mod keys;
 pub(crate) mod records;
 mod run;
+mod spans;
 #[cfg(test)]
 mod tests;
 
@@ -108,6 +109,15 @@ impl Store {
         let mut scan = Scan::new(&self.runs, from);
         while scan.next(disk)?.map_or(Ok(false), &mut each)? {}
         Ok(())
+    }
+
+    /// All rows whose keys start with `prefix`, including those since the last checkpoint. The keys lose the prefix.
+    pub fn with_prefix(&self, prefix: &[u8], disk: &mut Disk<'_>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, Halt> {
+        let mut rows = BTreeMap::new();
+        let mut add = |key: &[u8], value| key.strip_prefix(prefix).map(|name| rows.insert(name.to_vec(), value));
+        self.scan(prefix, disk, |row| Ok(add(&row.key, row.value).is_some()))?;
+        self.memtable.range(prefix.to_vec()..).all(|(key, value)| add(key, value.clone()).is_some());
+        Ok(rows)
     }
 
     /// Stores a row, which becomes durable with the next checkpoint and no sooner.

@@ -1,5 +1,6 @@
 //! The rows of the store. A key is a tag, followed by a DID or a server's address.
 
+use super::spans::Spans;
 use super::{Row, Store, keys};
 use crate::message::Repo;
 use crate::stream::intake::{ADDRESS_BYTES_MAX, Head, Progress};
@@ -90,9 +91,9 @@ impl Account {
     }
 }
 
-/// A server had no room for an account when one of its commits came. The key is [`Throttled::key`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Throttled;
+/// The revisions of an account for which a server had no room. The key is [`Throttled::key`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Throttled(pub Spans);
 
 impl Throttled {
     pub fn key(did: &str, server: &str) -> String {
@@ -101,7 +102,33 @@ impl Throttled {
 }
 
 impl Record for Throttled {
+    const TAG: u8 = b't';
+}
+
+/// An older form of [`Throttled`], without the revisions. It is only read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OnceThrottled;
+
+impl Record for OnceThrottled {
     const TAG: u8 = b'x';
+}
+
+/// Commits before this time, in microseconds since 1970, may have been throttled without a [`Throttled`] record.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Upgrade {
+    pub microseconds: u64,
+}
+
+impl Record for Upgrade {
+    const TAG: u8 = b'u';
+}
+
+/// The sequence numbers for which a server has sent no readable event.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Skipped(pub Spans);
+
+impl Record for Skipped {
+    const TAG: u8 = b'g';
 }
 
 impl Record for Account {

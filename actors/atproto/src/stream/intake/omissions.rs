@@ -1,0 +1,121 @@
+//! What a relay remembers about commits that it did not pass on, because its present state no longer explains them.
+//!
+//! A move or a deletion makes room for an account that was throttled. And a server that deletes an account also removes the
+//! account's events from its stream, so a relay that lags passes their numbers without ever getting them.
+
+use super::Intake;
+use crate::identity::syntax::Tid;
+use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
+use crate::stream::store::records::{OnceThrottled, Record, Skipped, Throttled, Upgrade};
+use crate::stream::store::{Row, Store};
+use component::{Ctx, Service};
+use contract::{Disk, Halt, mark};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Omissions {
+    upgrade: Upgrade,
+    is_upgrade_new: bool,
+    /// By the server's address.
+    skipped: BTreeMap<String, Skipped>,
+    /// The servers in `skipped` that have changed since the last write.
+    changed: BTreeSet<String>,
+    /// Commits that were throttled since the last write, by [`Throttled::key`].
+    throttled: BTreeMap<String, Vec<Link>>,
+}
+
+/// A commit's revision, and that of the commit before it.
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    since: Option<Tid>,
+    rev: Tid,
+}
+
+impl Omissions {
+    pub(super) fn needs_write(&self) -> bool {
+        !self.changed.is_empty() || !self.throttled.is_empty()
+    }
+
+    /// The rows that have changed since the last call.
+    pub(super) fn rows(&mut self, store: &Store, disk: &mut Disk<'_>) -> Result<Vec<Row>, Halt> {
+        let mut rows = Vec::from_iter(std::mem::take(&mut self.is_upgrade_new).then(|| self.upgrade.row("")));
+        rows.extend(std::mem::take(&mut self.changed).iter().map(|server| self.skipped[server].row(server)));
+        for (key, links) in std::mem::take(&mut self.throttled) {
+            let Throttled(mut revs) = Throttled::get(&key, store, disk)?.unwrap_or_default();
+            for Link { since, rev } in links {
+                // Only consecutive commits share a range, so none that had room is in one.
+                let since = since.filter(|since| *since < rev && revs.contains(number(*since)) == Some(true));
+                revs.add(number(since.unwrap_or(rev))..=number(rev));
+            }
+            rows.push(Throttled(revs).row(&key));
+        }
+        Ok(rows)
+    }
+
+    /// A server's stream has nothing after event `before` up to event `last`.
+    pub(super) fn skip<S: Service>(&mut self, server: &str, before: u64, last: u64, ctx: &mut Ctx<'_, S>) {
+        if last > before {
+            ctx.mark(mark!("intake.numbers_skipped", first = before + 1, last = last));
+            self.skipped.entry(server.to_owned()).or_default().0.add(before + 1..=last);
+            self.changed.insert(server.to_owned());
+        }
+    }
+
+    /// Everything after `cursor` is about to be read. A server that has gone back uses those numbers again.
+    pub(super) fn resume(&mut self, server: &str, cursor: u64) {
+        if self.skipped.get_mut(server).is_some_and(|skipped| skipped.0.truncate(cursor)) {
+            self.changed.insert(server.to_owned());
+        }
+    }
+}
+
+/// What the relay calls.
+impl Intake {
+    /// Begins to record omissions, after [`Self::attach`]. `has_past` says whether the relay has ever passed on an event.
+    pub(crate) fn record_omissions<S: Service>(&mut self, has_past: bool, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        let Some(store) = &self.accounts.store else { return Ok(()) };
+        let microseconds = if has_past { u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) } else { 0 };
+        let stored = Upgrade::get("", store, &mut ctx.disk())?;
+        let (upgrade, is_upgrade_new) = (stored.unwrap_or(Upgrade { microseconds }), stored.is_none());
+        let mut skipped = BTreeMap::new();
+        for (server, row) in store.with_prefix(&Skipped::key(""), &mut ctx.disk())? {
+            skipped.insert(String::from_utf8_lossy(&server).into_owned(), Skipped::decode(&row)?);
+        }
+        self.accounts.omissions = Some(Omissions { upgrade, is_upgrade_new, skipped, ..Omissions::default() });
+        Ok(())
+    }
+
+    /// Remembers that a commit was barred for lack of room. `since` is the revision before it.
+    pub(crate) fn note_throttled(&mut self, server: u32, did: &str, since: Option<Tid>, rev: Tid) {
+        let key = Throttled::key(did, self.address(server));
+        if let Some(omissions) = &mut self.accounts.omissions {
+            omissions.throttled.entry(key).or_default().push(Link { since, rev });
+        }
+    }
+
+    /// Why a commit was omitted, as of the last write. `is_full` says whether its account is throttled now.
+    pub(crate) fn omission(
+        &self,
+        commit: CommitRequest<'_>,
+        is_full: bool,
+        disk: &mut Disk<'_>,
+    ) -> Result<Option<&'static str>, Halt> {
+        let (Some(store), Some(omissions)) = (&self.accounts.store, &self.accounts.omissions) else { return Ok(None) };
+        let key = Throttled::key(commit.did, commit.server);
+        let was_throttled = Throttled::get(&key, store, disk)?.unwrap_or_default().0.contains(number(commit.rev));
+        let was_read = omissions.skipped.get(commit.server).is_none_or(|it| it.0.contains(commit.seq) == Some(false));
+        let is_unrecorded = commit.rev.microseconds() < omissions.upgrade.microseconds;
+        Ok(match was_throttled {
+            Some(true) => Some(THROTTLED),
+            Some(false) if was_read => {
+                (is_unrecorded && (is_full || OnceThrottled::get(&key, store, disk)?.is_some())).then_some(THROTTLED)
+            }
+            _ => Some(UNKNOWN),
+        })
+    }
+}
+
+/// Keeps the order of revisions.
+fn number(rev: Tid) -> u64 {
+    rev.microseconds() << 10 | u64::from(rev.clock())
+}

@@ -1,0 +1,82 @@
+//! A bounded set of numbers, kept as ranges.
+
+use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
+
+/// With more ranges, the lowest two are merged.
+const SPANS_MAX: usize = 32;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spans {
+    /// Ascending and disjoint.
+    ranges: Vec<RangeInclusive<u64>>,
+    /// Below this number, the ranges also cover numbers that were never added.
+    exact_from: u64,
+}
+
+impl Spans {
+    /// `None` if that is no longer known.
+    pub fn contains(&self, number: u64) -> Option<bool> {
+        let is_covered = self.ranges.iter().any(|range| range.contains(&number));
+        (!is_covered || number >= self.exact_from).then_some(is_covered)
+    }
+
+    pub fn add(&mut self, range: RangeInclusive<u64>) {
+        let (mut first, mut last) = range.into_inner();
+        let from = self.ranges.partition_point(|it| it.end().saturating_add(1) < first);
+        let touched = self.ranges[from..].iter().take_while(|it| *it.start() <= last.saturating_add(1)).count();
+        for it in self.ranges.drain(from..from + touched) {
+            (first, last) = (first.min(*it.start()), last.max(*it.end()));
+        }
+        self.ranges.insert(from, first..=last);
+        if self.ranges.len() > SPANS_MAX {
+            let lowest = self.ranges.remove(0);
+            self.exact_from = self.exact_from.max(*self.ranges[0].start());
+            self.ranges[0] = *lowest.start()..=*self.ranges[0].end();
+        }
+    }
+
+    /// Removes the numbers after `last`, and returns whether there were any.
+    pub fn truncate(&mut self, last: u64) -> bool {
+        let has_more = self.ranges.last().is_some_and(|range| *range.end() > last);
+        if has_more {
+            self.ranges.retain(|range| *range.start() <= last);
+            self.ranges.iter_mut().for_each(|range| *range = *range.start()..=last.min(*range.end()));
+            self.exact_from = self.exact_from.min(last + 1);
+        }
+        has_more
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+    use std::collections::BTreeSet;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+
+        #[test]
+        fn answers_are_true_or_unknown(steps in prop::collection::vec((0..400_u64, 0..4_u64, 0..50_u8), 0..120)) {
+            let (mut spans, mut model) = (Spans::default(), BTreeSet::new());
+            for (first, more, kind) in steps.iter().copied() {
+                if kind == 0 {
+                    spans.truncate(first);
+                    model.retain(|number| *number <= first);
+                } else {
+                    spans.add(first..=first + more);
+                    model.extend(first..=first + more);
+                }
+                prop_assert!(spans.ranges.len() <= SPANS_MAX);
+            }
+            for number in 0..410 {
+                match spans.contains(number) {
+                    Some(answer) => prop_assert_eq!(answer, model.contains(&number)),
+                    None => prop_assert!(steps.len() > SPANS_MAX),
+                }
+            }
+        }
+    }
+}
