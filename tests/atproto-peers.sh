@@ -68,7 +68,7 @@ echo "Followers:"
 node "$peers/compare.js" "$folder/all" "$folder/parts" "$(cat "$folder/commits")" || fail "$folder/errors"
 
 echo "The protocol's client behind our relay, which was killed $kills times:"
-timeout 5 node "$peers/consume.js" ws://localhost:2583 $directory > "$folder/served" 2> "$folder/consumer2" || true
+timeout 120 node "$peers/consume.js" ws://localhost:2583 $directory 5 > "$folder/served" 2> "$folder/consumer2" || true
 node "$peers/relayed.js" "$folder/relayed" "$folder/served" || fail "$folder/consumer"
 
 echo "Deletions, seen in replays:"
