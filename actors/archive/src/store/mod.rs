@@ -27,6 +27,7 @@ use crate::segment::{
     self, AddError, Builder, Dictionary, Folder, Message, Place, Segment, SegmentError, SegmentId, Subject,
 };
 use crate::tombstones::{self, PlainEpochs, Tombstones};
+use atproto::front::partial_commit;
 use atproto::wire::Frame;
 use contract::{Blob, Disk, DiskError, Halt, Open};
 use entries::{Entry, Erased, Recovered};
@@ -295,7 +296,7 @@ impl Store {
     }
 
     /// Takes the next messages of the stream. Leaves out those that it has, and what is no event. Records
-    /// `OutdatedCursor` as a [gap](Store::last_gap).
+    /// `OutdatedCursor` as a [gap](Store::last_gap). Of a `#sync` that stands for a [commit](partial_commit), it keeps the commit.
     ///
     /// # Errors
     /// Some of the messages may be in the log, and then they count.
@@ -306,6 +307,7 @@ impl Store {
         }
         let mut new = Vec::new();
         for bytes in messages {
+            let bytes = partial_commit(&bytes).unwrap_or(bytes);
             match event(&bytes) {
                 Some(seq) if seq > self.standing.cursor => {
                     self.standing.cursor = seq;

@@ -1,6 +1,6 @@
 //! A consumer of the relay behind a front of its own. It connects with various cursors, and reads at its own pace.
 
-use crate::front::{Feed, INCOMPLETE, Session, Step};
+use crate::front::{Feed, INCOMPLETE, Session, Step, partial_commit};
 use crate::judges::replays::Fact;
 use crate::message::{Replay, Subscribe};
 use crate::wire::frame::{CommitEvent, RecordOp};
@@ -159,7 +159,12 @@ impl Consumer {
             ctx.state(Fact::Got { seq });
         }
         match frame {
-            Frame::Commit(event) => ctx.state(contents(&event)),
+            Frame::Commit(event) => ctx.state(contents(&event, false)),
+            Frame::Sync(_) => {
+                if let Some(Ok(Frame::Commit(event))) = partial_commit(message).as_deref().map(Frame::decode) {
+                    ctx.state(contents(&event, true));
+                }
+            }
             Frame::Account(event) if event.status == Some("deleted") => {
                 ctx.state(Fact::AccountDeleted { seq: event.seq, did: event.did.to_owned() });
             }
@@ -171,15 +176,16 @@ impl Consumer {
     }
 }
 
-fn contents(event: &CommitEvent<'_>) -> Fact {
+fn contents(event: &CommitEvent<'_>, is_partial: bool) -> Fact {
     let blocks = Blocks::read(event.blocks);
-    let mut named = event.ops.iter().filter_map(|op| op.cid).chain([event.commit]);
-    let is_whole = blocks.is_ok_and(|blocks| named.all(|cid| blocks.get(&cid).is_some()));
+    let has_block = |cid| blocks.as_ref().is_ok_and(|blocks| blocks.get(&cid).is_some());
+    let is_whole = is_partial || event.ops.iter().filter_map(|op| op.cid).chain([event.commit]).all(has_block);
     let paths = |has: &dyn Fn(&RecordOp<'_>) -> bool| {
         event.ops.iter().filter(|op| has(op)).map(|op| op.path.to_owned()).collect()
     };
     // A block that two records share stays until both are deleted.
-    let written = paths(&|op| op.cid.is_some() && event.ops.iter().filter(|other| other.cid == op.cid).count() == 1);
+    let written =
+        paths(&|op| op.cid.is_some_and(has_block) && event.ops.iter().filter(|other| other.cid == op.cid).count() == 1);
     Fact::Commit {
         seq: event.seq,
         did: event.repo.to_owned(),

@@ -3,6 +3,7 @@
 
 mod bounds;
 mod erasure;
+mod replays;
 
 use crate::segments::stream::{DIDS, Stream};
 use archive::keeper::{self, Keeper};
