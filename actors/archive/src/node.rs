@@ -4,6 +4,7 @@ use crate::erasure::inspect;
 use crate::keeper::{self, Keeper, Keeping};
 use crate::message::Read;
 use crate::paging::{self, Fetch};
+use crate::planted::leaks;
 use crate::replay;
 use atproto::message::{Replay, Subscribe};
 use component::{Answer, Ask, Ctx, Service};
@@ -19,6 +20,7 @@ component::config! {
         keeper: Arc<keeper::Config> = part(),
         erase_every: Duration = millis(86_400_000, 1_000..=2_592_000_000, "time between two erasures of all deleted records from the disk"),
         inspect_files: bool = flag(false, "for the oracle `erasure`: report the records in all files after each erasure"),
+        leaks: leaks::Planted = planted(),
     }
 }
 
@@ -70,7 +72,9 @@ impl Service for Node {
             ctx.mark(mark!("archive.inspecting"));
         }
         ctx.set_timer(Timer::Erase, PAUSE);
-        Ok(Node { config: Arc::clone(config), keeper: Keeper::start(&config.keeper, ctx)?, reported: 0 })
+        let mut keeper = Keeper::start(&config.keeper, ctx)?;
+        keeper.store.leaks = config.leaks;
+        Ok(Node { config: Arc::clone(config), keeper, reported: 0 })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {

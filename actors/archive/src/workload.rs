@@ -64,15 +64,20 @@ component::config! {
     pub struct PagingConfig {
         pages: To<Fetch> = at("archive", "archive"),
         reader: Arc<Config> = part(),
+        proofs: u64 = count(0, 0..=100, "percentage of questions that ask for the proof of a message that was seen to lack records"),
     }
 }
 
 /// A [`Reader`] that asks through a [`Pager`].
 #[derive(Clone, Debug)]
 pub(crate) struct PagingReader {
-    archive: To<Fetch>,
+    config: Arc<PagingConfig>,
     reader: Reader,
     pager: Option<Pager>,
+    /// The messages that were missing from the stream, or lacked a record.
+    hidden: BTreeSet<u64>,
+    /// Those whose proof is still to be asked for. The last one is the least likely to be erased by now.
+    unproven: Vec<u64>,
 }
 
 impl Service for PagingReader {
@@ -81,13 +86,14 @@ impl Service for PagingReader {
     type Timer = ();
 
     fn boot(config: &Arc<PagingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(PagingReader { archive: config.pages, reader: Reader::start(&config.reader, ctx), pager: None })
+        let (reader, (hidden, unproven)) = (Reader::start(&config.reader, ctx), Default::default());
+        Ok(PagingReader { config: Arc::clone(config), reader, pager: None, hidden, unproven })
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.pager = self.reader.next(ctx).map(Pager::new);
+        self.pager = self.reader.next(ctx).map(|read| Pager::new(self.proof(ctx).unwrap_or(read)));
         if let Some(pager) = &self.pager {
-            ctx.ask(self.archive, pager.request(), RETRY);
+            ctx.ask(self.config.pages, pager.request(), RETRY);
         }
         Ok(())
     }
@@ -96,9 +102,33 @@ impl Service for PagingReader {
         let (Some(reply), Some(pager)) = (answer, &mut self.pager) else { unreachable!("readers never give up") };
         let page = pager.push(reply);
         if page.as_ref().is_none_or(|page| page.more_after.is_some()) {
-            ctx.ask(self.archive, pager.request(), RETRY);
+            ctx.ask(self.config.pages, pager.request(), RETRY);
         }
-        page.map_or(Ok(()), |page| self.reader.report(pager.read().clone(), page, ctx))
+        let (read, Some(page)) = (pager.read().clone(), page) else { return Ok(()) };
+        self.note_hidden(&read, &page);
+        self.reader.report(read, page, ctx)
+    }
+}
+
+impl PagingReader {
+    /// Sometimes, a question for a proof that the archive must refuse.
+    fn proof(&mut self, ctx: &mut Ctx<'_, Self>) -> Option<Read> {
+        let is_due = self.config.proofs > 0 && ctx.random_below(100) < self.config.proofs;
+        self.unproven.pop_if(|_| is_due).map(|seq| Read::Proof { seq })
+    }
+
+    fn note_hidden(&mut self, read: &Read, page: &Page) {
+        let (Read::Stream { after, count }, What::Messages(messages)) = (read, &page.shown.what) else { return };
+        let is_whole = |frame: Frame<'_>| {
+            rules::changes(&frame).iter().filter(|(_, cid)| cid.is_some()).count() == rules::records(&frame).len()
+        };
+        let last = page.more_after.unwrap_or(page.shown.as_of).min(after + u64::from(*count));
+        for seq in page.after.max(*after) + 1..=last {
+            let message = messages.iter().find(|(it, _)| *it == seq);
+            if !message.is_some_and(|(_, bytes)| Frame::decode(bytes).is_ok_and(is_whole)) && self.hidden.insert(seq) {
+                self.unproven.push(seq);
+            }
+        }
     }
 }
 

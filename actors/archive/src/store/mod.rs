@@ -21,7 +21,7 @@ mod serving;
 mod shelf;
 mod window;
 
-use crate::planted::Planted;
+use crate::planted::{Planted, leaks};
 use crate::rules::{self, Head};
 use crate::segment::{
     self, AddError, Builder, Dictionary, Folder, Message, Place, Segment, SegmentError, SegmentId, Subject,
@@ -157,6 +157,7 @@ pub struct Store {
     packed: Cache,
     news: Vec<News>,
     planted: Planted,
+    pub(crate) leaks: leaks::Planted,
 }
 
 impl Store {
@@ -203,6 +204,7 @@ impl Store {
             packed: Cache::new(),
             news: Vec::new(),
             planted,
+            leaks: leaks::Planted::default(),
         };
         store.remove_draft(begun, disk)?;
         store.candidates.extend(0..store.shelf.len());

@@ -3,7 +3,7 @@
 use super::window::visible;
 use super::{Cache, PAGE, Store, StoreError};
 use crate::message::{Packed, Proven, Read, Shown, What};
-use crate::planted::{Defect, Planted};
+use crate::planted::{Defect, Planted, leaks};
 use crate::rules;
 use crate::segment::{AddError, Message, Place, Segment, SegmentError, Subject};
 use crate::tombstones::{PlainEpochs, Tombstones};
@@ -280,7 +280,8 @@ impl Store {
         let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.shelf.seqs(index)])) };
         let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
-        let is_hidden = self.tombstones.any(first..first + subject.paths.len() as u64);
+        let is_hidden =
+            self.tombstones.any(first..first + subject.paths.len() as u64) && !self.leaks.has(leaks::Defect::P81);
         let is_visible = !is_hidden && !self.standing.off.contains(subject.did);
         Ok((is_visible.then(|| Box::new(proven)), Vec::new()))
     }
