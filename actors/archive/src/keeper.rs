@@ -217,9 +217,11 @@ pub(crate) fn tell(news: &[News], ctx: &mut Ctx<'_, impl Service>) {
 fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let Ok(frame) = Frame::decode(bytes) else { unreachable!("the store takes only events") };
     let did = Subject::in_frame(&frame).did.to_owned();
-    let (commit, tree) = rules::head(&frame).map_or((0, 0), |head| (id(&head.commit), id(&head.tree)));
+    let blocks = rules::blocks(&frame);
+    let head = blocks.as_ref().and_then(|blocks| rules::head_in(&frame, blocks));
+    let (commit, tree) = head.map_or((0, 0), |head| (id(&head.commit), id(&head.tree)));
     // A relay cuts deleted records out of the commits that it replays.
-    let present = rules::records(&frame);
+    let present = blocks.map_or_else(Vec::new, |blocks| rules::records_in(&frame, &blocks));
     let changes =
         rules::changes(&frame).into_iter().map(|(path, cid)| (path, cid.filter(|cid| present.contains(&(path, *cid)))));
     let records = changes.map(|(path, cid)| format!("{path}:{}", cid.map_or(0, |cid| id(&cid)))).collect();

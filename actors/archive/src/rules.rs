@@ -7,7 +7,7 @@
 //! | `#account`, switched off for another reason | anything from the account but `#account`, until it is switched on |
 //! | `#sync` of another tree than the last commit's | anything that came before: nobody can say which records are left |
 
-use atproto::wire::frame::Action;
+use atproto::wire::frame::{Action, CommitEvent, SyncEvent};
 use atproto::wire::{Blocks, Cid, Commit, Frame};
 
 /// What a message does to earlier messages of its account.
@@ -52,14 +52,21 @@ pub struct Head {
 
 /// How an account stands after a message, if the message says so.
 pub fn head(frame: &Frame<'_>) -> Option<Head> {
-    let (rev, blocks) = match frame {
-        Frame::Commit(event) => (event.rev, event.blocks),
-        Frame::Sync(event) => (event.rev, event.blocks),
-        _ => return None,
-    };
-    let blocks = Blocks::read(blocks).ok()?;
+    head_in(frame, &blocks(frame)?)
+}
+
+/// The blocks of a commit or a `#sync`. Reading hashes them all, so callers that need them twice keep them.
+pub(crate) fn blocks<'f>(frame: &Frame<'f>) -> Option<Blocks<'f>> {
+    match frame {
+        Frame::Commit(CommitEvent { blocks, .. }) | Frame::Sync(SyncEvent { blocks, .. }) => Blocks::read(blocks).ok(),
+        _ => None,
+    }
+}
+
+pub(crate) fn head_in(frame: &Frame<'_>, blocks: &Blocks<'_>) -> Option<Head> {
+    let (Frame::Commit(CommitEvent { rev, .. }) | Frame::Sync(SyncEvent { rev, .. })) = frame else { return None };
     let tree = Commit::read(blocks.get(&blocks.root())?).ok()?.data;
-    Some(Head { rev: rev.to_owned(), commit: blocks.root(), tree })
+    Some(Head { rev: (*rev).to_owned(), commit: blocks.root(), tree })
 }
 
 /// Whether readers see a message although its account is switched off.
@@ -75,8 +82,11 @@ pub fn changes<'f>(frame: &Frame<'f>) -> Vec<(&'f str, Option<Cid>)> {
 
 /// The records that a message brings, by path. Those that were deleted since are missing.
 pub fn records<'f>(frame: &Frame<'f>) -> Vec<(&'f str, Cid)> {
+    blocks(frame).map_or_else(Vec::new, |blocks| records_in(frame, &blocks))
+}
+
+pub(crate) fn records_in<'f>(frame: &Frame<'f>, blocks: &Blocks<'_>) -> Vec<(&'f str, Cid)> {
     let Frame::Commit(event) = frame else { return Vec::new() };
-    let Ok(blocks) = Blocks::read(event.blocks) else { return Vec::new() };
     let written = event.ops.iter().filter(|op| op.action != Action::Delete);
     written.filter_map(|op| Some((op.path, op.cid?))).filter(|(_, cid)| blocks.get(cid).is_some()).collect()
 }

@@ -89,7 +89,7 @@ fn section_length(block_len: usize) -> Vec<u8> {
 }
 
 fn find_prefix(bytes: &[u8]) -> Option<usize> {
-    bytes.windows(PREFIX.len()).position(|it| it == PREFIX)
+    memchr::memchr_iter(PREFIX[0], bytes).find(|at| bytes[*at..].starts_with(PREFIX))
 }
 
 struct Writer<'p> {

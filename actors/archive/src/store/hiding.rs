@@ -26,11 +26,9 @@ impl Store {
             Effect::SwitchOn => _ = self.standing.off.remove(did),
             Effect::Replace(_) | Effect::Restart(_) | Effect::Nothing => {}
         }
-        for path in self.outdated(did, seq, effect, disk)? {
-            match &path {
-                Some(path) => self.window.hide(did, path, seq),
-                None => self.window.hide_account(did, seq),
-            }
+        let paths = self.outdated(did, seq, effect, disk)?;
+        self.window.hide(did, &paths, seq);
+        for path in paths {
             self.hide_sealed(0..self.shelf.len(), (did, seq), path.as_deref(), disk)?;
         }
         Ok(())

@@ -350,11 +350,12 @@ impl Store {
     fn take(&mut self, time_us: u64, bytes: &Blob, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         let seq = self.standing.next_seq;
         let Ok(frame) = Frame::decode(bytes) else { unreachable!("only events are in the log") };
-        self.hide(Subject::in_frame(&frame).did, seq, &frame, disk)?;
+        let subject = Subject::in_frame(&frame);
+        self.hide(subject.did, seq, &frame, disk)?;
         self.standing.next_seq = seq + 1;
         self.standing.cursor = frame.seq().unwrap_or(self.standing.cursor);
         if seq > self.shelf.last_seq() {
-            self.window.add(Message { seq, time_us, bytes: bytes.to_vec() });
+            self.window.add(Message { seq, time_us, bytes: bytes.to_vec() }, &subject);
         }
         self.news.push(News::Took(seq, bytes.clone()));
         Ok(())

@@ -19,12 +19,10 @@ pub struct Window {
 
 impl Window {
     /// Adds the next message.
-    pub fn add(&mut self, message: Message) {
-        let subject = Subject::of(&message.bytes);
-        let (did, records) = subject.map_or((String::new(), 1), |it| (it.did.to_owned(), it.paths.len()));
-        self.accounts.entry(did).or_default().push(self.messages.len());
+    pub fn add(&mut self, message: Message, subject: &Subject<'_>) {
+        self.accounts.entry(subject.did.to_owned()).or_default().push(self.messages.len());
         self.bytes += message.bytes.len();
-        self.messages.push((message, vec![false; records]));
+        self.messages.push((message, vec![false; subject.paths.len()]));
     }
 
     /// How many messages there are.
@@ -43,23 +41,18 @@ impl Window {
         Some(&self.messages[index].0)
     }
 
-    /// Hides earlier versions of a record.
-    pub fn hide(&mut self, did: &str, path: &str, before: u64) {
-        self.hide_all(did, before, |paths| paths.iter().map(|it| *it == path).collect());
-    }
-
-    /// Hides everything from an account.
-    pub fn hide_account(&mut self, did: &str, before: u64) {
-        self.hide_all(did, before, |paths| vec![true; paths.len()]);
-    }
-
-    fn hide_all(&mut self, did: &str, before: u64, which: impl Fn(&[&str]) -> Vec<bool>) {
+    /// Hides earlier versions of these records. `None` stands for everything from the account.
+    pub fn hide(&mut self, did: &str, paths: &[Option<String>], before: u64) {
+        if paths.is_empty() {
+            return;
+        }
+        let is_named = |path: &str| paths.iter().any(|it| it.as_ref().is_none_or(|it| it == path));
         for index in self.accounts.get(did).into_iter().flatten() {
             let (message, hidden) = &mut self.messages[*index];
             if message.seq < before
                 && let Ok(subject) = Subject::of(&message.bytes)
             {
-                hidden.iter_mut().zip(which(&subject.paths)).for_each(|(hidden, more)| *hidden |= more);
+                hidden.iter_mut().zip(subject.paths).for_each(|(hidden, path)| *hidden |= is_named(path));
             }
         }
     }
