@@ -17,10 +17,10 @@ struct Terminal {
 }
 
 impl Terminal {
-    /// Opens a terminal of that size and runs `command` in a shell. Without tmux, prints the reason and returns `None`.
+    /// Opens a terminal of that size and runs `command` in a shell. Without tmux, reports a skip and returns `None`.
     fn open(test: &str, (width, height): (u16, u16), command: &str) -> Option<Terminal> {
         if Command::new("tmux").arg("-V").output().is_err() {
-            println!("skipped: there is no tmux on this machine");
+            skip::because("tmux is not installed");
             return None;
         }
         let terminal = Terminal { socket: format!("stormproof-{test}-{}", std::process::id()) };

@@ -189,7 +189,7 @@ fn what_once_failed_passes() {
 fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
     let text = check(&["explain", "scenarios/negative/p01_teardown_unlink.toml", "--seed", "1", "--text"], 1);
     if let Some(why) = text.lines().find(|line| line.contains("traced line by line: this machine")) {
-        return println!("skipped: {why}");
+        return skip::because(why);
     }
     let (head, look) = text.split_once("look first at").unwrap_or_else(|| panic!("no place is named:\n{text}"));
     let first: Vec<&str> = look.lines().skip(1).take(3).map(str::trim).collect();

@@ -73,10 +73,10 @@ struct Server {
 }
 
 impl Server {
-    /// Starts a server. If there is none, prints that the test is skipped.
+    /// Starts a server. If there is none, reports a skip.
     fn start(test: &str) -> Option<Server> {
         let Some(program) = program() else {
-            println!("skipped: there is no nats-server on this machine; `make queue-test` installs it");
+            skip::because("there is no nats-server on this machine; `make queue-test` installs it");
             return None;
         };
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("queue-{test}-{}", std::process::id()));

@@ -79,7 +79,7 @@ fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     assert!(said.contains("small/S1: the sum is large (20 of 20 runs)"), "{said}");
     assert!(said.contains("changed the state of counter-0/main:") && said.contains("  sum: "), "{said}");
     if let Some(why) = said.lines().find(|line| line.contains("traced line by line: this machine")) {
-        println!("skipped: {why}");
+        skip::because(why);
     } else {
         // The counter is sound, and the oracle is no suspect.
         assert!(said.contains("No place in the code was found.") && !said.contains("could not be traced"), "{said}");

@@ -10,7 +10,6 @@ use logbook::blocking::Log;
 use runner::test::Test;
 use running::Running;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use territories::{Edge, table};
@@ -22,13 +21,12 @@ use territory::workload::client::{Client, Source};
 /// Nothing takes longer unless it hangs.
 const PATIENCE: Duration = Duration::from_secs(60);
 const TERRITORIES: u32 = 8;
-/// Published connectomes, which are not part of this repository.
-const LARVA: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/connectome/drosophila_larva_winding2023_edges.csv");
+/// A published connectome in the public test data.
+const LARVA: &str = "connectome/drosophila_larva_winding2023_edges.csv";
 
 /// Reading it takes a debug build more than a second.
 static LARVA_EDGES: LazyLock<Vec<Edge>> =
-    LazyLock::new(|| table::read(std::fs::File::open(LARVA).unwrap()).unwrap().edges);
+    LazyLock::new(|| table::read(std::fs::File::open(skip::public_data(LARVA).unwrap()).unwrap()).unwrap().edges);
 
 /// As in the program: simulated runs allocate a lot.
 #[global_allocator]
@@ -165,13 +163,14 @@ fn host(setup: &Running, territory: usize, after: u64) -> (String, u64) {
 #[test]
 fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     let setup = start("territory-larva");
-    let (import, expected) = if Path::new(LARVA).exists() {
+    let larva = skip::public_data(LARVA);
+    let (import, expected) = if let Some(larva) = &larva {
         (
-            vec!["territory", "import", LARVA],
+            vec!["territory", "import", larva.to_str().unwrap()],
             Some(LARVA_EDGES.iter().map(|edge| (edge.ends(), edge.weight)).collect::<Edges>()),
         )
     } else {
-        println!("the connectome of a larva is not here: a random graph takes its place");
+        // Only the comparison with the file is skipped.
         (vec!["territory", "import", "--random", "100000"], None)
     };
     setup.check(&import, 0);
@@ -246,8 +245,8 @@ mod larva {
 
 #[test]
 fn a_connectome_survives_in_the_simulator_edge_by_edge() {
-    if !Path::new(LARVA).exists() {
-        return println!("the connectome of a larva is not here: skipped");
+    if skip::public_data(LARVA).is_none() {
+        return;
     }
     let mut registry = scenarios::registry();
     registry.roles.retain(|role| role.name != "territory_client");

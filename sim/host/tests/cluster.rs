@@ -330,7 +330,7 @@ fn a_disk_is_filled_for_real_and_relieved() {
     assert_eq!(of_kind(&log.marks, "test.answered").len(), 400, "all of it went on after the relief");
     if let Some(skipped) = log.skipped.first() {
         assert!(skipped.0.contains("no privilege") || skipped.0.contains("mounts no tmpfs"), "{skipped}");
-        return println!("skipped: {skipped}");
+        return skip::because(skipped);
     }
     let (asked, fired) = tally(&log, "disk_full");
     assert!(asked >= 1 && fired >= 1, "{asked} asked, {fired} fired");

@@ -142,7 +142,7 @@ fn handles_are_bounded_and_never_mean_another_file() {
 fn a_full_disk_says_so_after_short_writes_and_can_be_relieved() {
     let mut small = match SmallDisk::new(256 * 1024) {
         Ok(small) => small,
-        Err(skipped) => return println!("skipped: {skipped}"),
+        Err(why) => return skip::because(why),
     };
     let mut disk = DirStorage::open_dir(&small.data_dir(), 8).unwrap();
     let file = disk.open("f", Open::Create).unwrap();

@@ -2,7 +2,7 @@
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 fn main() {
-    println!("skipped: programs can be followed on Linux on x86-64 only");
+    skip::because("programs can be followed on Linux on x86-64 only");
 }
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -14,7 +14,7 @@ fn main() {
         _ => {}
     }
     if let Some(why) = parent::is_refused() {
-        return println!("skipped: this machine lets nobody follow a process ({why})");
+        return skip::because(format_args!("this machine lets nobody follow a process ({why})"));
     }
     parent::the_lines_that_run_are_told_in_their_order();
     parent::a_condition_decided_the_other_way_changes_the_end();

@@ -42,6 +42,7 @@ const EVERYONE: &[&str] = &[
     "net",
     "service",
     "shared",
+    "skip",
     "sources",
     "stormproof",
     "stormproof-node",
@@ -175,7 +176,7 @@ const LAYERS: [Layer; 29] = [
         real: false,
     },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
-    Layer { folder: "tests/compat", may_know: &[], tests_may_know: &[], real: true },
+    Layer { folder: "tests/", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "tests", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
 ];
 
@@ -225,7 +226,8 @@ fn forbidden_edges(members: &[Manifest], projects: &[String], recorded: &[String
 
 fn allowed(layer: &Layer, name: &str, test: bool, projects: &[String]) -> bool {
     if projects.iter().any(|project| project == name) {
-        return layer.may_know.contains(&name) || (test && layer.tests_may_know.contains(&name));
+        // Every test may report a skip.
+        return layer.may_know.contains(&name) || (test && (name == "skip" || layer.tests_may_know.contains(&name)));
     }
     if layer.folder == "sim/contract" && !test {
         return CONTRACT_IS_BUILT_FROM.contains(&name);

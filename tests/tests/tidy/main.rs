@@ -14,6 +14,7 @@ mod packages;
 mod planted;
 mod scenarios;
 mod sizes;
+mod skips;
 mod source;
 mod tree;
 mod words;

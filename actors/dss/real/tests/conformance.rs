@@ -110,7 +110,7 @@ fn a_local_folder_conforms() {
 #[test]
 fn an_s3_conforms() {
     let Ok(bucket) = std::env::var("STORMPROOF_BUCKET") else {
-        return println!("skipped: there is no STORMPROOF_BUCKET; `make objects` starts an S3");
+        return skip::because("there is no STORMPROOF_BUCKET; `make objects` starts an S3");
     };
     examine_bucket(&format!("s3://{bucket}/conformance-{}", std::process::id()));
 }

@@ -277,7 +277,7 @@ fn the_projection_is_brought_up_to_date_and_made_again_when_it_is_not_of_this_le
 fn a_full_disk_refuses_and_relieved_it_goes_on() {
     let mut disk = match SmallDisk::new(1 << 20) {
         Ok(disk) => disk,
-        Err(skipped) => return eprintln!("skipped: {skipped}"),
+        Err(why) => return skip::because(why),
     };
     let path = disk.data_dir().join("w");
     let workspace = Workspace::init(&path).unwrap();

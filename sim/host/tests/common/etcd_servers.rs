@@ -22,10 +22,10 @@ struct Seat {
 }
 
 impl Servers {
-    /// Starts so many servers with these further options; `None`, said on the standard output, if there is no etcd.
+    /// Starts so many servers with these further options. Without etcd, reports a skip and returns `None`.
     pub fn start(folder: &Path, count: usize, options: &[&str]) -> Option<Servers> {
         let Some(program) = program() else {
-            println!("skipped: there is no etcd on this machine; `make engines` installs it");
+            skip::because("there is no etcd on this machine; `make engines` installs it");
             return None;
         };
         std::fs::create_dir_all(folder).unwrap_or_else(|error| panic!("make {}: {error}", folder.display()));

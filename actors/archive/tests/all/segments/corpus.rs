@@ -8,17 +8,10 @@ use archive::segment::mask::mask;
 use archive::segment::{Config, Dictionary, Message, Subject};
 use atproto::wire::{Blocks, Frame};
 use contract::Disk;
-use std::path::PathBuf;
 
-/// 150 messages that followed each other. Says so where there are none.
+/// 150 messages that followed each other. Reports a skip if they are missing.
 fn messages() -> Option<Vec<Message>> {
-    let shared = std::env::var("STORMPROOF_SHARED")
-        .unwrap_or_else(|_| concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared").to_owned());
-    let path = PathBuf::from(shared).join("atproto-data/jetstream-corpus/frames.bin.zst");
-    let Ok(file) = std::fs::read(&path) else {
-        eprintln!("skipped: {} does not exist", path.display());
-        return None;
-    };
+    let file = std::fs::read(skip::public_data("atproto-data/jetstream-corpus/frames.bin.zst")?).unwrap();
     let plain = zstd::decode_all(&file[..]).unwrap();
     let (mut rest, mut messages) = (&plain[..], Vec::new());
     while let Some((len, frames)) = rest.split_first_chunk() {
