@@ -25,8 +25,13 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
 LINTERS := $(TARGET)/linters
-RUFF = $(LINTERS)/bin/ruff $(1) --no-cache --config tests/lint/ruff.toml
-MYPY = $(call RUFF,check) --show-files | tr '\n' '\0' | xargs -0 $(LINTERS)/bin/mypy --config-file tests/lint/mypy.ini
+# The workspaces in tests/ that are apart from the main one.
+SIDE := fuzz guests madsim peers
+# They are only checked here, so nothing is optimised, and they share a folder.
+SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --target-dir $(abspath $(TARGET))/side \
+	--config profile.dev.opt-level=0 --config profile.dev.debug=false -- -D warnings
+# What did not run in `make test`, and why; tests/skip writes it.
+SKIPS := $(abspath $(TARGET))/skipped.txt
 
 ##@ Getting started
 
@@ -42,25 +47,38 @@ run: ## Finds a planted defect in the book's bank, shrinks it, explains it and r
 	$(BANK) explain $(TARGET)/demo/minimal.toml --out $(TARGET)/demo/report.html; test $$? -eq 1
 	$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects.
+test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects. Lists skipped tests.
 	cargo test --workspace --locked --tests --no-run
-	$(MAKE) --no-print-directory -j2 computing-tests waiting-tests
+	STORMPROOF_SKIPS=$(SKIPS) $(MAKE) --no-print-directory -j2 computing-tests waiting-tests
+	@if test -s $(SKIPS); then echo 'Skipped, which is an error when CI is set:'; sort -u $(SKIPS); else echo 'Nothing was skipped.'; fi
 
 ##@ Development
 
 fmt: ## Formats the sources.
 	cargo fmt --all
 
-lint: lint-scripts ## Checks format and lints; a warning is an error.
+lint: lint-scripts lint-features lint-side ## Checks format and lints; a warning is an error.
+
+tools: ## Installs protoc, tmux and Chromium from Debian's packages where they are missing; without root, says how to.
+	tests/install-tools.sh
+
+lint-features: tools ## Checks the format, and runs clippy with every feature.
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
+	@mkdir -p $(TARGET) && rm -f $(SKIPS)
+	@"$${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto || \
+		{ echo 'clippy with every feature: protoc or its standard imports are missing' | tee $(SKIPS); test -z "$$CI"; }
+	cargo clippy --workspace --all-targets --locked $$(test -s $(SKIPS) || echo --all-features) -- -D warnings
 
-lint-scripts: $(LINTERS)/installed ## Checks Python scripts with ruff and mypy, which it installs from PyPI; needs Python 3.11.
-	$(call RUFF,format) --check
-	$(call RUFF,check)
-	$(MYPY) --cache-dir $(LINTERS)/cache
+lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,madsim,peers}.
+	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CLIPPY)) || exit 1; done
 
-$(LINTERS)/installed: tests/lint/requirements.txt
+locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
+	for folder in . $(addprefix tests/,$(SIDE)); do (cd $$folder && cargo update --workspace) || exit 1; done
+
+lint-scripts: $(LINTERS)/installed ## Checks scripts with ruff, mypy, shellcheck and eslint, which it installs; needs Python 3.11.
+	tests/lint/scripts.sh $(LINTERS)
+
+$(LINTERS)/installed: tests/lint/requirements.txt | tools
 	python3 -m venv --clear $(LINTERS)
 	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
@@ -203,7 +221,7 @@ outbound-peers: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients th
 	cargo build --release --locked
 	python3 -B tests/outbound/peers.py $(TARGET)
 	$(TARGET)/outbound/venv/bin/python -B tests/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
-	$(MYPY) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
+	tests/lint/scripts.sh $(LINTERS) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
 
 queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
 	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server

@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Installs the Debian packages that `make test` needs and this machine lacks, or says how to if it may not.
+# A package that stays missing is no error here: what needs it reports a skip or fails.
+set -u
+
+has() { command -v "$1" >/dev/null; }
+
+missing=()
+protoc -o /dev/null google/protobuf/descriptor.proto 2>/dev/null || missing+=(protobuf-compiler libprotobuf-dev)
+has tmux || missing+=(tmux)
+has chromium || has chromium-browser || has google-chrome || missing+=(chromium)
+type -P kill >/dev/null || missing+=(procps)
+python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+((${#missing[@]} > 0)) || exit 0
+
+if ((EUID != 0)) || ! has apt-get; then
+    echo "Some checks cannot run without these Debian packages: sudo apt-get install ${missing[*]}" >&2
+    exit 0
+fi
+apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=120)
+"${apt[@]}" update
+# One by one, so that a package that this distribution lacks does not keep the others out.
+for package in "${missing[@]}"; do
+    echo "Installing $package"
+    "${apt[@]}" install -y --no-install-recommends "$package" >/dev/null || echo "$package could not be installed" >&2
+done
