@@ -28,7 +28,7 @@ LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests madsim peers
 # They are only checked here, so nothing is optimised, and they share a folder.
-SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --target-dir $(abspath $(TARGET))/side \
+SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --keep-going --target-dir $(abspath $(TARGET))/side \
 	--config profile.dev.opt-level=0 --config profile.dev.debug=false -- -D warnings
 # What did not run in `make test`, and why; tests/skip writes it.
 SKIPS := $(abspath $(TARGET))/skipped.txt

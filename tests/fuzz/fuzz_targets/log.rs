@@ -6,7 +6,9 @@ use kit::FakeDisk;
 use journal::{Failure, Log};
 use libfuzzer_sys::fuzz_target;
 
-fn open(disk: &mut FakeDisk) -> Result<(Log<Vec<u8>>, Vec<Vec<u8>>), Failure> {
+type Entry = Vec<u8>;
+
+fn open(disk: &mut FakeDisk) -> Result<(Log<Entry>, Vec<Entry>), Failure> {
     let mut entries = Vec::new();
     let log = Log::recover(("log", 200), 1 << 40, &mut Disk::new(disk), |_, entry| entries.push(entry))?;
     Ok((log, entries))

@@ -64,7 +64,7 @@ pub fn sweep(story: Story, seeds: Range<u64>, defect: Option<Defect>) -> Swept {
                 }
             }
             let done = seed + 1 - seeds.start;
-            if done % 1000 == 0 && defect.is_none() {
+            if done.is_multiple_of(1000) && defect.is_none() {
                 eprintln!("{done} seeds, {:.0?}", started.elapsed());
             }
         }
