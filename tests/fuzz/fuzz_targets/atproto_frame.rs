@@ -2,6 +2,7 @@
 //! valid without its signature.
 #![no_main]
 
+use atproto::front::partial_commit;
 use atproto::identity::key::SigningKey;
 use atproto::message::Batch;
 use atproto::stream::parts::Joiner;
@@ -14,6 +15,7 @@ fuzz_target!(|bytes: &[u8]| {
         let batch = joiner.join(Batch { messages: vec![[b"\xffpart/1", part].concat().into()], cursor: 1 });
         assert_eq!(batch.messages.is_empty(), joiner.is_joining());
     }
+    assert!(partial_commit(bytes).is_none_or(|commit| matches!(Frame::decode(&commit), Ok(Frame::Commit(_)))));
     let Ok(frame) = Frame::decode(bytes) else { return };
     assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(&frame));
     let key = SigningKey::k256(&[7; 32]).expect("it is in range").public();
