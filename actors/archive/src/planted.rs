@@ -20,6 +20,6 @@ pub(crate) fn sort_as_in_file<L: Copy, P: Copy + Ord>(leaves: &mut Vec<L>, index
 /// Defects that let deleted records out. They have a list of their own, because programs may match all of [`Defect`].
 pub mod leaks {
     component::defects! {
-        P81 = "a proof is served although its message has a deleted record",
+        P81 ProofOfDeleted = "a proof is served although its message has a deleted record",
     }
 }

@@ -280,9 +280,11 @@ impl Store {
         let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.shelf.seqs(index)])) };
         let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
-        let is_hidden =
-            self.tombstones.any(first..first + subject.paths.len() as u64) && !self.leaks.has(leaks::Defect::P81);
-        let is_visible = !is_hidden && !self.standing.off.contains(subject.did);
+        let is_active = !self.standing.off.contains(subject.did);
+        if self.leaks.has(leaks::Defect::ProofOfDeleted) {
+            return Ok((is_active.then(|| Box::new(proven)), Vec::new()));
+        }
+        let is_visible = is_active && !self.tombstones.any(first..first + subject.paths.len() as u64);
         Ok((is_visible.then(|| Box::new(proven)), Vec::new()))
     }
 }
