@@ -13,7 +13,7 @@ LOG_KILLS := 300
 IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
 RELEASE := a085d81
-COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig
+COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig,stormproof-custody/outbound
 # The framework, the program, and all crates between them.
 PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors/* actors/*/* scenarios)))
 # English text for the archive's benchmark: what the dependencies say about themselves.

@@ -107,6 +107,11 @@ impl<'a> Api<'a> {
             Value::String(name) => name.clone(),
             Value::Array(types) => join(types.iter().map(|ty| self.render(ty))),
             Value::Object(path) if path.contains_key("id") => {
+                // Rustdoc expands an alias only while it is private.
+                let alias = &self.item(&ty["id"])["inner"]["type_alias"];
+                if !alias.is_null() && list(&alias["generics"]["params"]).is_empty() {
+                    return self.render(&alias["type"]);
+                }
                 let name = list(&self.doc["paths"][ty["id"].to_string()]["path"]).last().unwrap_or(&ty["path"]);
                 format!("{}<{}>", text(name), self.render(&ty["args"])).replace("<>", "")
             }

@@ -119,6 +119,14 @@ fn an_impl_may_stay_behind_its_type() {
 }
 
 #[test]
+fn an_alias_counts_as_its_type() {
+    let load = |alias: &str| rustdoc::load(&Library::of(&[&format!("{alias} pub struct A(pub Id);")]).file).unwrap();
+    let old = load("type Id = u8;");
+    assert_eq!(signatures::changes(&old, &load("pub type Id = u8;")), [""; 0]);
+    assert_eq!(signatures::changes(&old, &load("pub type Id = u16;")), ["a::A::0 changed from `u8` to `u16`"]);
+}
+
+#[test]
 #[ignore = "needs cargo-semver-checks; `make compat` runs it"]
 fn cargo_semver_checks_sees_moved_and_hidden_items() {
     let released = Library::of(&[RELEASED]);
