@@ -85,7 +85,18 @@ pub mod testing {
 // A new name here can clash with another glob import in a user's program.
 pub mod prelude {
     #[doc(no_inline)]
-    pub use crate::testing::{DefectInfo, Registry, Test};
-    #[doc(inline)]
+    pub use crate::{
+        actor::{Answer, Ask, Call, Ctx, Duration, Halt, ProcessId, Retry, Service, Time, To},
+        actor::{config, defects, facts, hears, question, roles},
+        oracle::{Judge, Observed, Violation, judge},
+        storage::Log,
+        supervision::{Beyond, Ended, Handle, Restart, Stopping, Supervision},
+        testing::{DefectInfo, Registry, Test},
+        workload::{Client, Driver},
+    };
+    #[doc(no_inline)]
+    pub use std::sync::Arc;
+    // 0.1.0 also exported the internal modules that share a name with one of these macros and functions.
+    #[doc(hidden)]
     pub use stormproof_node::prelude::*;
 }

@@ -6,7 +6,7 @@ use client::{Client, Cluster};
 use host::ReservedPort;
 use std::path::Path;
 use std::process::{Child, Command};
-use stormproof::actor::{Duration, Retry};
+use stormproof_node::actor::{Duration, Retry};
 use tickets::Buy;
 
 /// The program with all nodes, which is killed when this is dropped.
