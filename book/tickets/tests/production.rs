@@ -58,7 +58,8 @@ async fn a_sold_seat_stays_sold_after_the_program_is_killed() {
 fn built_from(edges: &str) -> Vec<String> {
     let mut tree = Command::new(env!("CARGO"));
     tree.args(["tree", "--frozen", "--all-features", "--prefix", "none", "--edges", edges, "-p", "stormproof-tickets"]);
-    let tree = tree.output().unwrap();
+    // With features unified over the workspace, Cargo lists every member.
+    let tree = tree.env_remove("CARGO_RESOLVER_FEATURE_UNIFICATION").output().unwrap();
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
     let tree = String::from_utf8(tree.stdout).unwrap();
     tree.lines().filter_map(|line| line.strip_prefix("stormproof-")?.split(' ').next()).map(str::to_owned).collect()
