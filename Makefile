@@ -95,7 +95,7 @@ waiting-tests: ## Runs the other tests and the doc tests, and checks the build w
 	nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 compat: ## Checks the Rust API of all libraries for breaking changes since RELEASE; needs `cargo install --locked cargo-semver-checks`.
-	cargo test --quiet --locked -p stormproof-compat -- --ignored
+	cargo test --quiet --locked -p stormproof-compat --features semver-checks
 	cargo run --quiet --locked -p stormproof-compat -- $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
 
-use crate::{Side, output, rustdoc, semver_checks, signatures};
+use crate::{Side, output, rustdoc, signatures};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -127,10 +127,10 @@ fn an_alias_counts_as_its_type() {
 }
 
 #[test]
-#[ignore = "needs cargo-semver-checks; `make compat` runs it"]
+#[cfg(feature = "semver-checks")]
 fn cargo_semver_checks_sees_moved_and_hidden_items() {
     let released = Library::of(&[RELEASED]);
-    let check = |source: &str| semver_checks(&released.file, &Library::moved(source).file).unwrap();
+    let check = |source: &str| crate::semver_checks(&released.file, &Library::moved(source).file).unwrap();
     assert_eq!(check(RELEASED), None);
     let new = RELEASED.replace("x: f32", "x: f32, pub y: f32").replace("Full(u16)", "Full(u16), Empty");
     let new =
