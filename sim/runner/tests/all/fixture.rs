@@ -418,9 +418,10 @@ pub fn command(registry: &Registry, args: &[&str]) -> Printed {
     let exit = runner::cli::execute(registry, None, all, &mut console);
     let out = String::from_utf8(out).unwrap();
     if args.contains(&"--json") {
+        let schema = if args[0] == "explore" { "sweep" } else { args[0] };
         out.lines()
             .filter(|line| line.starts_with(['{', '[']))
-            .for_each(|line| runner::outputs::check(args[0], line).unwrap());
+            .for_each(|line| runner::outputs::check(schema, line).unwrap());
     }
     Printed { exit, out, err: String::from_utf8(err).unwrap() }
 }
