@@ -58,6 +58,10 @@ impl Blueprint for Monitored {
         self.blueprint.accepts(protocol)
     }
 
+    fn answer_while_down(&self, message: Box<dyn contract::Payload>) -> Option<Box<dyn contract::Payload>> {
+        self.blueprint.answer_while_down(message)
+    }
+
     fn affects_readiness(&self, kind: &str) -> bool {
         self.kinds.iter().any(|kinds| kinds.is_empty() || kinds.contains(&kind))
     }

@@ -28,6 +28,18 @@ pub trait Cell: Send {
     fn clone_cell(&self) -> Box<dyn Cell>;
     /// The actor's state as `Debug` text.
     fn inspect(&self) -> String;
+    /// What its machine sends when the process is killed, as an operating system closes a process's connections.
+    fn on_kill(&mut self) -> Vec<Farewell> {
+        Vec::new()
+    }
+}
+
+/// A message that a machine sends for a process that was killed.
+pub struct Farewell {
+    /// The receiver.
+    pub to: ProcessId,
+    /// The message.
+    pub payload: Box<dyn Payload>,
 }
 
 impl Clone for Box<dyn Cell> {
@@ -64,6 +76,10 @@ pub trait Blueprint: Send + Sync {
     /// Whether the node is ready, given such marks of its running processes, oldest first.
     fn is_ready(&self, _marks: &mut dyn Iterator<Item = &crate::Mark>) -> bool {
         true
+    }
+    /// What its machine answers while the process is down, as an operating system refuses a connection.
+    fn answer_while_down(&self, _message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
+        None
     }
 }
 

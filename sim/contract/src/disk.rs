@@ -111,6 +111,10 @@ pub trait Storage {
     fn unlink(&mut self, path: &str) -> Result<(), DiskError>;
     /// `mkdir(2)`.
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError>;
+    /// `rmdir(2)`. A host without it answers [`DiskError::Invalid`].
+    fn rmdir(&mut self, _path: &str) -> Result<(), DiskError> {
+        Err(DiskError::Invalid)
+    }
     /// Names in a directory, sorted.
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError>;
     /// `stat(2)`.

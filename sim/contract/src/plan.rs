@@ -102,12 +102,18 @@ pub struct Directory {
     uses: std::cell::RefCell<Vec<(ProcessId, crate::Protocol, &'static str)>>,
 }
 
+/// One process of a [`Directory`].
 #[derive(Clone, Debug)]
-struct Entry {
-    role: &'static str,
-    index: usize,
-    process: String,
-    id: ProcessId,
+#[non_exhaustive]
+pub struct Entry {
+    /// The role of its node.
+    pub role: &'static str,
+    /// Which node of that role it runs on, from 0.
+    pub index: usize,
+    /// Its name on its node.
+    pub process: String,
+    /// Its id.
+    pub id: ProcessId,
 }
 
 impl Directory {
@@ -129,6 +135,16 @@ impl Directory {
     /// it refuses the messages instead of misreading them.
     pub fn known<M: Message>(process: ProcessId) -> Addr<M> {
         Addr::new(process)
+    }
+
+    /// A directory with the entries of another one.
+    pub fn of(entries: Vec<Entry>) -> Directory {
+        Directory { entries, ..Directory::default() }
+    }
+
+    /// All processes, in the order of their ids.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
     }
 
     /// How many nodes `role` has.

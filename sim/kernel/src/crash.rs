@@ -1,13 +1,14 @@
 //! Crashes, power losses and pauses, and the effects that each of them undoes or delays.
 
-use crate::draw::{Identity, StreamFor, index};
-use crate::event::Event;
+use crate::draw::{Identity, Step, StreamFor, index};
+use crate::event::{Event, Message};
 use crate::fault::{FaultKind, FaultSpec, Scope};
 use crate::net::FOREVER;
 use crate::process::Ambush;
 use crate::queue::Revision;
 use crate::trace::What;
 use crate::world::World;
+use contract::cell::Farewell;
 use contract::time::nanos;
 use contract::timer::Alarm;
 use contract::{Mark, NodeId, ProcessId};
@@ -161,12 +162,41 @@ impl World {
         let incarnation = self.processes[victim.0 as usize].incarnation;
         let was_up = self.processes[victim.0 as usize].is_up();
         self.cut(victim);
+        let killed = self.processes[victim.0 as usize].cell.as_mut().filter(|_| reason == "crash");
+        let farewells = killed.map(|cell| cell.on_kill()).unwrap_or_default();
         self.release(victim);
         if was_up {
             let event = self.trace.record(What::Crash, self.now, 0, victim.0, 0, incarnation, 0);
             self.add_mark(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
+            for (nth, Farewell { to, payload }) in (0..).zip(farewells) {
+                let identity = Identity::boot(victim.0, incarnation).then(Step::Copy, to.0, nth);
+                self.send(Message {
+                    from: victim,
+                    to,
+                    sent: self.now,
+                    cause: event,
+                    identity,
+                    copied_by: None,
+                    payload,
+                });
+            }
         }
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
+    }
+
+    /// Loses a message to a process that is down. Its machine may answer, if it is running.
+    #[cold]
+    #[inline(never)]
+    pub(crate) fn bounce(&mut self, message: Message) {
+        self.lose(&message);
+        let Message { from, to, identity, payload, .. } = message;
+        let it = &self.processes[to.0 as usize];
+        if it.incarnation == 0 || it.lost || self.nodes[it.node.0 as usize].off {
+            return;
+        }
+        let Some(payload) = it.blueprint.answer_while_down(payload) else { return };
+        let (cause, identity) = (self.trace.events(), identity.then(Step::Message, from.0, 0));
+        self.send(Message { from: to, to: from, sent: self.now, cause, identity, copied_by: None, payload });
     }
 
     /// Undoes the effects of `victim` that are later than now.

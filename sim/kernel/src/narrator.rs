@@ -168,6 +168,9 @@ impl Storage for Narrator<'_, '_> {
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         self.told("mkdir", path, String::new(), |scope| scope.mkdir(path))
     }
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.told("rmdir", path, String::new(), |scope| scope.rmdir(path))
+    }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         self.told("list", path, String::new(), |scope| scope.list(path))
     }

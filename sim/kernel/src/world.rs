@@ -211,7 +211,7 @@ impl World {
             self.storm.fired(slot as usize);
         }
         if !self.processes[to.0 as usize].is_up() {
-            return self.lose(&message);
+            return self.bounce(message);
         }
         if self.must_wait(to) {
             if self.net.is_slow() && self.overflows(&message) {

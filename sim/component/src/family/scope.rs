@@ -154,6 +154,9 @@ impl Storage for Scope<'_> {
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         self.path(path).and_then(|path| self.host.storage().mkdir(&path))
     }
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.path(path).and_then(|path| self.host.storage().rmdir(&path))
+    }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         self.path(path).and_then(|path| self.host.storage().list(&path))
     }

@@ -107,6 +107,19 @@ impl FileSystem {
         Ok(())
     }
 
+    /// Removes an empty directory.
+    pub fn rmdir(&mut self, path: &str, doer: Doer) -> Result<(), DiskError> {
+        const ENOTEMPTY: i32 = 39;
+        let ino = self.resolve(path)?;
+        if !self.directory(ino)?.is_empty() {
+            return Err(DiskError::Other(ENOTEMPTY));
+        }
+        let (parent, name) = self.parent(path)?;
+        let order = self.next_order();
+        self.change_entries(parent, vec![(name.into(), Some(ino), None)], order, doer);
+        Ok(())
+    }
+
     /// The names in a directory, sorted.
     pub fn list(&self, path: &str) -> Result<Vec<String>, DiskError> {
         Ok(self.directory(self.resolve(path)?)?.keys().map(|name| name.to_string()).collect())
