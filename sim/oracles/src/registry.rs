@@ -3,7 +3,7 @@
 use crate::agreement::Agreement;
 use crate::bounded_growth::BoundedGrowth;
 use crate::causal::Causal;
-use crate::convergence::Convergence;
+use crate::convergence::Announced;
 use crate::cycles::Cycles;
 use crate::durability::Durability;
 use crate::fold::Fold;
@@ -43,6 +43,6 @@ pub fn all() -> Vec<OracleKind> {
         judge::<MutualExclusion>(),
         judge::<BoundedGrowth>(),
         judge::<Supervision>(),
-        judge::<Convergence>(),
+        judge::<Announced>(),
     ]
 }
