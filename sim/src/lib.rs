@@ -20,6 +20,7 @@
 //! | feature | adds |
 //! |---|---|
 //! | `files` | `shared`: operations on files that several processes share |
+//! | `hosted` | `hosted`: unchanged tokio programs as simulated processes |
 //! | `lines` | the condition to look at first, in the explanation of a failure |
 //! | `terminal` | colours, progress bars, and the full-screen view of `debug` |
 //! | `real` | `node`, and `run --real` |
@@ -27,6 +28,9 @@
 
 #[doc(inline)]
 pub use guest;
+#[cfg(feature = "hosted")]
+#[doc(inline)]
+pub use hosted;
 #[cfg(feature = "files")]
 #[doc(inline)]
 pub use shared;
@@ -47,6 +51,13 @@ pub use {host, service};
 pub mod real;
 
 use std::process::ExitCode;
+
+// Clippy runs with all features on every platform.
+#[cfg(all(feature = "hosted", not(clippy), not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))))]
+compile_error!(
+    "the feature `hosted` needs Linux with glibc on x86-64: run these tests in a container or virtual machine of that \
+     kind, or leave the feature out. Actors are simulated on every platform."
+);
 
 /// The command line for everything in `registry`: run, sweep, shrink, explain, debug and more.
 pub fn main(registry: &testing::Registry) -> ExitCode {

@@ -74,7 +74,8 @@ pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Caught> {
     WATCHED.with(|watched| *watched.borrow_mut() = Some(nothing.clone()));
     let result = panic::catch_unwind(AssertUnwindSafe(body));
     let seen = WATCHED.with(|watched| watched.borrow_mut().take());
-    result.map_err(|_| seen.unwrap_or(nothing))
+    // A hosted program has a panic hook of its own, and unwinds with what that found.
+    result.map_err(|payload| payload.downcast().map_or_else(|_| seen.unwrap_or(nothing), |caught| *caught))
 }
 
 fn install() {

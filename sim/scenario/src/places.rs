@@ -3,16 +3,18 @@
 //! A narrated run keeps the return addresses of each effect. They are resolved to files and lines only for the few
 //! effects that a report shows. Frames of the framework and of libraries are skipped.
 
+use crate::program;
 use kernel::Origin;
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 /// Folders of the framework's sources, in this repository and in a copy downloaded by cargo.
-const FRAMEWORK: [&str; 12] = [
+const FRAMEWORK: [&str; 13] = [
     "/sim/component/src/",
     "/sim/contract/src/",
     "/sim/explain/src/",
     "/sim/host/src/",
+    "/sim/hosted/src/",
     KERNEL,
     "/sim/log/src/",
     "/sim/oracles/src/",
@@ -53,7 +55,7 @@ impl Place {
 pub fn here() -> Origin {
     let mut frames = Vec::with_capacity(FRAMES_MAX);
     backtrace::trace(|frame| {
-        frames.push(frame.ip() as usize);
+        frames.push(program::original(frame.ip() as usize));
         frames.len() < FRAMES_MAX
     });
     Origin(frames.into())

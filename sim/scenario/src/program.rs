@@ -1,4 +1,4 @@
-//! How to call this program again, for the commands that reports contain.
+//! This program: how to call it again, for the commands that reports contain, and where its copies are in memory.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -24,4 +24,19 @@ pub fn command(arguments: &str) -> String {
 /// Whether this process is a twin.
 pub fn is_twin() -> bool {
     std::env::var_os(TWIN).is_some()
+}
+
+/// The addresses at which hosted processes have their copies of this program.
+pub const COPIES: std::ops::Range<u64> = 0x3000_0000_0000..0x5000_0000_0000;
+/// Each copy begins at a multiple of this.
+pub const COPY_SPACING: u64 = 1 << 32;
+/// Where the program itself begins; set before the first copy is made.
+pub static BASE: OnceLock<usize> = OnceLock::new();
+
+/// The address in the program itself of code that may be in a copy.
+pub fn original(address: usize) -> usize {
+    match BASE.get() {
+        Some(base) if COPIES.contains(&(address as u64)) => base + (address as u64 % COPY_SPACING) as usize,
+        _ => address,
+    }
 }

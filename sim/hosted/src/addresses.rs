@@ -1,0 +1,45 @@
+//! The IP addresses of nodes. Process `n` of a plan has `10.0.0.0` and `fd00::`, each plus `n + 1`.
+
+use contract::ProcessId;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
+
+const V4: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
+const V6: u128 = Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 1).to_bits();
+
+pub fn v4(process: ProcessId) -> Ipv4Addr {
+    Ipv4Addr::from_bits(V4 + process.0)
+}
+
+pub fn v6(process: ProcessId) -> Ipv6Addr {
+    Ipv6Addr::from_bits(V6 + u128::from(process.0))
+}
+
+/// The process that has this address, in a plan of `processes`.
+pub fn owner(address: IpAddr, processes: u32) -> Option<ProcessId> {
+    let number = match address.to_canonical() {
+        IpAddr::V4(address) => address.to_bits().checked_sub(V4)?,
+        IpAddr::V6(address) => u32::try_from(address.to_bits().checked_sub(V6)?).ok()?,
+    };
+    (number < processes).then_some(ProcessId(number))
+}
+
+/// The bytes of a `sockaddr_in` or `sockaddr_in6`.
+pub fn encode(address: SocketAddr) -> Vec<u8> {
+    let port = address.port().to_be_bytes();
+    match address.ip() {
+        IpAddr::V4(ip) => [&(libc::AF_INET as u16).to_ne_bytes()[..], &port, &ip.octets(), &[0; 8]].concat(),
+        IpAddr::V6(ip) => [&(libc::AF_INET6 as u16).to_ne_bytes()[..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat(),
+    }
+}
+
+/// Reads a `sockaddr_in` or `sockaddr_in6`; `None` if the bytes are too few or of another family.
+pub fn decode(bytes: &[u8]) -> Option<SocketAddr> {
+    let (family, rest) = bytes.split_first_chunk()?;
+    let (port, rest) = rest.split_first_chunk()?;
+    let port = u16::from_be_bytes(*port);
+    match i32::from(u16::from_ne_bytes(*family)) {
+        libc::AF_INET if rest.len() >= 12 => Some(SocketAddr::from((*rest.first_chunk::<4>()?, port))),
+        libc::AF_INET6 => Some(SocketAddrV6::new((*rest.get(4..)?.first_chunk::<16>()?).into(), port, 0, 0).into()),
+        _ => None,
+    }
+}

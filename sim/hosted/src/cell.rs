@@ -1,0 +1,178 @@
+//! A hosted program as a process of a plan.
+
+use crate::machine::Process;
+use crate::os::net::Packet;
+use crate::os::{End, Os};
+use crate::outside::{DIVERGED, Input, Outside, Tape};
+use crate::role::Setup;
+use contract::cell::{Blueprint, Cell, Farewell, Stop};
+use contract::plan::RoleKind;
+use contract::timer::Alarm;
+use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
+use scenario::panics::Caught;
+use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+
+contract::inbox! { enum Inbox { Packet(Packet) } }
+
+pub struct Program(pub Arc<Setup>);
+
+impl Blueprint for Program {
+    fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
+        let birth = Birth { setup: Arc::clone(&self.0), seed: host.random(), message_bytes: host.message_bytes_max() };
+        let life = RefCell::new(Life::Recorded(Tape::default()));
+        let mut hosted = Hosted { birth, life, generation: 0, armed: None };
+        if self.0.kind == RoleKind::Workload {
+            host.mark(Mark::new(oracles::convergence::BEGAN));
+        }
+        hosted.turn(Input::Time, host)?;
+        Ok(Box::new(hosted))
+    }
+
+    fn accepts(&self, protocol: Protocol) -> bool {
+        Inbox::accepts(protocol)
+    }
+
+    fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
+        let Inbox::Packet(packet) = Inbox::from_payload(message).ok()?;
+        Some(Box::new(packet.refusal()?))
+    }
+}
+
+/// With the tape, this determines an incarnation.
+#[derive(Clone)]
+struct Birth {
+    setup: Arc<Setup>,
+    seed: u64,
+    message_bytes: usize,
+}
+
+enum Life {
+    /// A clone that has not been used yet. Most never are.
+    Recorded(Tape),
+    Running(Process),
+}
+
+impl Life {
+    #[inline]
+    fn process(&mut self, birth: &Birth) -> &mut Process {
+        if let Life::Recorded(tape) = self {
+            *self = Life::Running(replay(birth, tape.clone()));
+        }
+        let Life::Running(process) = self else { unreachable!("it has just been replayed") };
+        process
+    }
+}
+
+#[inline(never)]
+fn replay(birth: &Birth, tape: Tape) -> Process {
+    let digest = tape.digest;
+    let mut process =
+        Process::new(&birth.setup, Os::new(&birth.setup, Outside::new(birth.seed, birth.message_bytes, tape)));
+    while let Some((now, input)) = process.os().outside.next_turn() {
+        process.turn(now, input, None);
+        if let Some(End::Unwound(payload)) = process.os().end.take() {
+            resume_unwind(payload);
+        }
+    }
+    assert!(process.os().outside.tape.digest == digest, "{DIVERGED}");
+    process
+}
+
+struct Hosted {
+    birth: Birth,
+    /// In a cell, so that looking at a clone can replay it.
+    life: RefCell<Life>,
+    /// Of the one alarm that counts.
+    generation: u32,
+    armed: Option<Time>,
+}
+
+impl Hosted {
+    fn turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
+        let process = self.life.get_mut().process(&self.birth);
+        process.turn(host.now(), input, Some(host));
+        let os = process.os();
+        if let Some(end) = os.end.take() {
+            ended(end, os, host)?;
+        }
+        // An alarm that rings too early does no harm, and saves setting one in each turn.
+        if let Some(due) = os.due().filter(|due| self.armed.is_none_or(|armed| *due < armed)) {
+            (self.armed, self.generation) = (Some(due), self.generation.wrapping_add(1));
+            // A drifting clock rounds, and the process must not spin on the rest.
+            let after = due.since(os.outside.now).max(Duration::from_micros(1));
+            host.arm(Alarm { slot: 0, generation: self.generation }, after);
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, from: ProcessId, Inbox::Packet(packet): Inbox, host: &mut dyn Host) -> Result<(), Stop> {
+        Ok(self.turn(Input::Packet { from, packet }, host)?)
+    }
+}
+
+/// After a successful end the machine stays up, and delivers what the program has written.
+#[cold]
+fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
+    match (end, os.setup.kind) {
+        (End::Unwound(payload), _) if !host.in_production() => resume_unwind(payload),
+        // A real process reports through its error output.
+        (End::Unwound(payload), _) => match payload.downcast::<Caught>() {
+            Ok(caught) => panic!("{caught}"),
+            Err(payload) => resume_unwind(payload),
+        },
+        (End::Exited(Ok(())), RoleKind::System) => {}
+        (End::Exited(Ok(())), RoleKind::Workload) => host.mark(Mark::new("workload.done")),
+        (End::Exited(Err(why)), RoleKind::System) => {
+            os.farewells().into_iter().for_each(|Farewell { to, payload }| host.send(to, payload));
+            return Err(Halt::new(why));
+        }
+        (End::Exited(Err(why)), RoleKind::Workload) => {
+            let caught =
+                Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
+            return ended(End::Unwound(Box::new(caught)), os, host);
+        }
+    }
+    Ok(())
+}
+
+impl Cell for Hosted {
+    fn deliver(&mut self, from: ProcessId, payload: Box<dyn Payload>, host: &mut dyn Host) -> Result<(), Stop> {
+        self.receive(from, Inbox::from_payload(payload).map_err(Stop::Refused)?, host)
+    }
+
+    fn deliver_bytes(&mut self, from: ProcessId, tag: Protocol, bytes: &[u8], host: &mut dyn Host) -> Result<(), Stop> {
+        self.receive(from, Inbox::from_bytes(tag, bytes).map_err(Stop::Refused)?, host)
+    }
+
+    fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
+        if !self.is_live(alarm) {
+            return Ok(false);
+        }
+        self.armed = None;
+        self.turn(Input::Time, host)?;
+        Ok(true)
+    }
+
+    fn is_live(&self, alarm: Alarm) -> bool {
+        self.armed.is_some() && alarm == Alarm { slot: 0, generation: self.generation }
+    }
+
+    fn clone_cell(&self) -> Box<dyn Cell> {
+        let tape = match &mut *self.life.borrow_mut() {
+            Life::Recorded(tape) => tape.clone(),
+            Life::Running(process) => process.os().outside.tape.clone(),
+        };
+        Box::new(Hosted { birth: self.birth.clone(), life: RefCell::new(Life::Recorded(tape)), ..*self })
+    }
+
+    fn inspect(&self) -> String {
+        let shown = || format!("{:#?}", self.life.borrow_mut().process(&self.birth).os());
+        catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())
+    }
+
+    fn on_kill(&mut self) -> Vec<Farewell> {
+        self.life.get_mut().process(&self.birth).os().farewells()
+    }
+}

@@ -1,0 +1,94 @@
+//! The functions on directories and paths that are more than one system call.
+
+use super::{call, heap, with_errno};
+use libc::{c_char, dirent64};
+use std::ffi::{CStr, OsStr};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Component, Path, PathBuf};
+use std::ptr::null_mut;
+
+const BUFFER: usize = 4096;
+const PATH_MAX: usize = libc::PATH_MAX as usize;
+
+/// `DIR`.
+#[repr(C, align(8))]
+pub(super) struct Listing {
+    /// With room for a whole `dirent64` at the last entry, for callers that copy one.
+    entries: [u8; BUFFER + size_of::<dirent64>()],
+    next: usize,
+    end: usize,
+    descriptor: i32,
+}
+
+pub(super) extern "C" fn fdopendir(descriptor: i32) -> *mut Listing {
+    Box::into_raw(Box::new(Listing { entries: [0; _], next: 0, end: 0, descriptor }))
+}
+
+pub(super) unsafe extern "C" fn opendir(path: *const c_char) -> *mut Listing {
+    // SAFETY: as for the original.
+    match with_errno(unsafe { call(libc::SYS_open, [path as usize, (libc::O_DIRECTORY | libc::O_CLOEXEC) as usize]) }) {
+        -1 => null_mut(),
+        descriptor => fdopendir(descriptor as i32),
+    }
+}
+
+pub(super) unsafe extern "C" fn readdir(listing: &mut Listing) -> *mut dirent64 {
+    let entries = listing.entries.as_mut_ptr();
+    // SAFETY: the buffer has that size, and the call fills it with whole entries.
+    unsafe {
+        if listing.next == listing.end {
+            let read = with_errno(call(libc::SYS_getdents64, [listing.descriptor as usize, entries as usize, BUFFER]));
+            (listing.next, listing.end) = (0, read.max(0) as usize);
+            if read <= 0 {
+                return null_mut();
+            }
+        }
+        let entry = entries.add(listing.next).cast::<dirent64>();
+        listing.next += usize::from((*entry).d_reclen);
+        entry
+    }
+}
+
+pub(super) extern "C" fn dirfd(listing: &Listing) -> i32 {
+    listing.descriptor
+}
+
+pub(super) unsafe extern "C" fn closedir(listing: *mut Listing) -> i32 {
+    // SAFETY: it is from `fdopendir`.
+    with_errno(unsafe { call(libc::SYS_close, [Box::from_raw(listing).descriptor as usize]) }) as i32
+}
+
+pub(super) unsafe extern "C" fn getcwd(into: *mut u8, size: usize) -> *mut u8 {
+    // SAFETY: as for the original.
+    unsafe {
+        let size = if into.is_null() && size == 0 { PATH_MAX } else { size };
+        let into = if into.is_null() { heap::malloc(size) } else { into };
+        if with_errno(call(libc::SYS_getcwd, [into as usize, size])) < 0 { null_mut() } else { into }
+    }
+}
+
+/// The simulated disk has no symbolic links, so a path that exists needs only its dots removed.
+pub(super) unsafe extern "C" fn realpath(path: *const c_char, into: *mut u8) -> *mut u8 {
+    // SAFETY: as for the original. The disk has no path longer than `PATH_MAX`.
+    unsafe {
+        if with_errno(call(libc::SYS_access, [path as usize, libc::F_OK as usize])) < 0 {
+            return null_mut();
+        }
+        let path = Path::new(OsStr::from_bytes(CStr::from_ptr(path).to_bytes()));
+        let mut plain = PathBuf::new();
+        for part in std::env::current_dir().unwrap_or_default().join(path).components() {
+            match part {
+                Component::ParentDir => _ = plain.pop(),
+                _ => plain.push(part),
+            }
+        }
+        let bytes = [plain.as_os_str().as_bytes(), &[0]].concat();
+        if bytes.len() > PATH_MAX {
+            with_errno(-libc::ENAMETOOLONG as isize);
+            return null_mut();
+        }
+        let into = if into.is_null() { heap::malloc(bytes.len()) } else { into };
+        into.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+        into
+    }
+}

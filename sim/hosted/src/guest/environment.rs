@@ -1,0 +1,61 @@
+//! Environment variables. A process starts with none, so that a run is the same on every machine.
+
+use super::heap;
+use libc::c_char;
+use std::ffi::CStr;
+use std::ptr::null_mut;
+
+static mut NONE: [*mut c_char; 1] = [null_mut()];
+/// `environ`. Its arrays and texts are never freed, because the program may still point to them.
+static mut ENVIRON: *mut *mut c_char = (&raw mut NONE).cast();
+
+pub(super) fn environ() -> usize {
+    &raw const ENVIRON as usize
+}
+
+pub(super) fn variables() -> *const *mut c_char {
+    // SAFETY: see the module `guest`.
+    unsafe { ENVIRON }
+}
+
+fn entries() -> impl Iterator<Item = *mut c_char> {
+    // SAFETY: the array ends with a null pointer.
+    (0..).map(|nth| unsafe { *variables().add(nth) }).take_while(|entry| !entry.is_null())
+}
+
+/// The value in `entry`, if it is for `name`.
+unsafe fn value(entry: *mut c_char, name: *const c_char) -> Option<*mut c_char> {
+    // SAFETY: both end with a zero byte.
+    let (entry, name) = unsafe { (CStr::from_ptr(entry).to_bytes_with_nul(), CStr::from_ptr(name).to_bytes()) };
+    Some(entry.strip_prefix(name)?.strip_prefix(b"=")?.as_ptr().cast_mut().cast())
+}
+
+unsafe fn replace(name: *const c_char, entry: Option<*mut c_char>) -> i32 {
+    // SAFETY: see the module `guest`; the name ends with a zero byte.
+    unsafe {
+        let others = entries().filter(|other| value(*other, name).is_none());
+        ENVIRON = others.chain(entry).chain([null_mut()]).collect::<Vec<_>>().leak().as_mut_ptr();
+    }
+    0
+}
+
+pub(super) unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
+    // SAFETY: as for the original.
+    entries().find_map(|entry| unsafe { value(entry, name) }).unwrap_or(null_mut())
+}
+
+pub(super) unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char, overwrites: i32) -> i32 {
+    // SAFETY: as for the original.
+    unsafe {
+        if overwrites == 0 && !getenv(name).is_null() {
+            return 0;
+        }
+        let entry = [CStr::from_ptr(name).to_bytes(), b"=", CStr::from_ptr(value).to_bytes_with_nul()].concat();
+        replace(name, Some(heap::strdup(entry.as_ptr().cast()).cast()))
+    }
+}
+
+pub(super) unsafe extern "C" fn unsetenv(name: *const c_char) -> i32 {
+    // SAFETY: as for the original.
+    unsafe { replace(name, None) }
+}

@@ -1,0 +1,60 @@
+//! What hosted code can ask of the simulator, and tell it.
+
+use crate::os::call::private;
+use crate::role::Setup;
+use component::Facts;
+use contract::{Mark, ProcessId};
+use std::sync::OnceLock;
+
+/// A node of the scenario.
+pub struct Peer {
+    pub name: String,
+    pub role: &'static str,
+    pub process: ProcessId,
+}
+
+struct Cluster {
+    me: String,
+    peers: Vec<Peer>,
+}
+
+/// Set only in a copy, whose code runs only in guest mode.
+static CLUSTER: OnceLock<Cluster> = OnceLock::new();
+
+pub(super) fn begin(setup: &Setup) {
+    let peer = |entry: &contract::plan::Entry| Peer {
+        name: format!("{}-{}", entry.role, entry.index),
+        role: entry.role,
+        process: entry.id,
+    };
+    let mut peers: Vec<Peer> = setup.processes.iter().map(peer).collect();
+    peers.dedup_by(|later, first| later.name == first.name);
+    CLUSTER.get_or_init(|| Cluster { me: setup.name.clone(), peers });
+}
+
+pub(super) fn peers() -> &'static [Peer] {
+    CLUSTER.get().map_or(&[], |cluster| &cluster.peers)
+}
+
+/// The name of this node, such as `server-0`. Empty outside the simulator.
+pub fn node() -> String {
+    CLUSTER.get().map_or_else(String::new, |cluster| cluster.me.clone())
+}
+
+/// The names of the nodes of `role`, in order. Each is a host name. Empty outside the simulator.
+pub fn nodes(role: &str) -> Vec<String> {
+    peers().iter().filter(|peer| peer.role == role).map(|peer| peer.name.clone()).collect()
+}
+
+/// Reports a fact to the oracles. Does nothing outside the simulator.
+pub fn report(fact: impl Facts) {
+    mark(&fact.into_mark());
+}
+
+/// Reports a mark to the oracles. Does nothing outside the simulator.
+pub fn mark(mark: &Mark) {
+    if CLUSTER.get().is_some() {
+        // SAFETY: this is a copy, and the call takes a reference to a mark.
+        unsafe { super::call(private::MARK, [std::ptr::from_ref(mark) as usize]) };
+    }
+}

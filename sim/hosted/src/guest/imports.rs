@@ -1,0 +1,170 @@
+//! What each function of a shared library means in a copy. A function that is not listed here is refused when called.
+
+use super::wrappers::{numbered, plain, short, zero};
+use super::{directories, environment, heap, lookup, start, threads, wrappers};
+use std::arch::naked_asm;
+use std::ffi::CStr;
+
+/// Further refused functions share the last stub.
+pub const STUBS: usize = 1024;
+const STUB_BYTES: usize = 10;
+
+pub enum Import {
+    /// By our function at this address.
+    Replaced(usize),
+    /// The original works on nothing but its arguments, and any system call that it makes is trapped.
+    Shared,
+    Refused,
+}
+
+/// Separated by spaces; `*` ends a prefix.
+const SHARED: &str = "_Unwind_* __errno_location __ctype_* __stack_chk_fail __libc_current_sigrt* __sched_cpucount \
+    memchr memcmp memcpy memmem memmove mempcpy memrchr memset bcmp bzero explicit_bzero rawmemchr __mem* __str* __stp* \
+    stpcpy strcasecmp strcat strchr strchrnul strcmp strcpy strcspn strlen strncasecmp strncat strncmp strncpy strnlen \
+    strpbrk strrchr strspn strstr strtod strtol strtoll strtoul strtoull __isoc23_strto* atoi atol tolower toupper \
+    snprintf sprintf vsnprintf __snprintf_chk __sprintf_chk __vsnprintf_chk bsearch abs labs \
+    strerror_r __xpg_strerror_r gai_strerror gnu_get_libc_version getauxval getpagesize uselocale \
+    htonl htons ntohl ntohs inet_ntop inet_pton sigaddset sigdelset sigemptyset sigfillset sigismember _setjmp longjmp \
+    pthread_attr_* pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
+    sem_destroy sem_init sem_post sem_timedwait sem_trywait sem_wait \
+    posix_spawnattr_* pidfd_getpid";
+
+pub fn import(name: &str) -> Import {
+    let matches = |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
+    // On this platform the functions for large files are the ordinary ones.
+    let ordinary = name.strip_suffix("64").unwrap_or(name);
+    match system_call(ordinary).or_else(|| function(ordinary)) {
+        Some(address) => Import::Replaced(address),
+        None if SHARED.split_whitespace().any(matches) => Import::Shared,
+        None => Import::Refused,
+    }
+}
+
+macro_rules! table {
+    ($name:expr; $($($names:literal)|+ => $function:expr,)+) => {
+        match $name {
+            $($($names)|+ => Some($function as *const () as usize),)+
+            _ => None,
+        }
+    };
+}
+
+fn system_call(name: &str) -> Option<usize> {
+    macro_rules! plain {
+        ($($call:ident)+) => {
+            [$((stringify!($call), plain::<{ libc::$call }> as *const () as usize)),+]
+        };
+    }
+    let all = plain! {
+        SYS_accept SYS_accept4 SYS_access SYS_bind SYS_chdir SYS_chmod SYS_clock_getres SYS_clock_gettime SYS_close
+        SYS_connect SYS_copy_file_range SYS_dup SYS_dup2 SYS_dup3 SYS_epoll_create SYS_epoll_create1 SYS_epoll_ctl
+        SYS_epoll_pwait SYS_epoll_wait SYS_faccessat SYS_fallocate SYS_fchdir SYS_fchmod SYS_fcntl SYS_fdatasync SYS_flock
+        SYS_fstat SYS_fstatfs SYS_fsync SYS_ftruncate SYS_getdents64 SYS_getegid SYS_geteuid SYS_getgid SYS_getpeername
+        SYS_getpid SYS_getppid SYS_getrandom SYS_getrlimit SYS_getrusage SYS_getsockname SYS_getsockopt SYS_gettid
+        SYS_gettimeofday SYS_getuid SYS_ioctl SYS_link SYS_linkat SYS_listen SYS_lseek SYS_lstat SYS_madvise SYS_mkdir
+        SYS_mkdirat SYS_mlock SYS_mmap SYS_mprotect SYS_mremap SYS_msync SYS_munlock SYS_munmap SYS_nanosleep SYS_open
+        SYS_openat SYS_pause SYS_pipe SYS_pipe2 SYS_poll SYS_ppoll SYS_prctl SYS_preadv SYS_pwritev SYS_read SYS_readlink
+        SYS_readlinkat SYS_readv SYS_recvfrom SYS_recvmmsg SYS_recvmsg SYS_rename SYS_renameat SYS_renameat2 SYS_rmdir
+        SYS_sched_yield SYS_sendfile SYS_sendmmsg SYS_sendmsg SYS_sendto SYS_setrlimit SYS_setsockopt SYS_shutdown
+        SYS_socket SYS_socketpair SYS_splice SYS_stat SYS_statfs SYS_statx SYS_symlink SYS_sync_file_range SYS_sysinfo
+        SYS_time SYS_timerfd_create SYS_timerfd_settime SYS_truncate SYS_umask SYS_uname SYS_unlink SYS_unlinkat
+        SYS_write SYS_writev
+    };
+    let found = all.iter().find(|(call, _)| call["SYS_".len()..].trim_end_matches("64") == name);
+    found.map(|(_, address)| *address).or(table! { name;
+        "_exit" | "exit" => plain::<{ libc::SYS_exit_group }>,
+        "clock_nanosleep" => numbered::<{ libc::SYS_clock_nanosleep }>,
+        "eventfd" => plain::<{ libc::SYS_eventfd2 }>,
+        "fstatat" => plain::<{ libc::SYS_newfstatat }>,
+        "posix_fadvise" => numbered::<{ libc::SYS_fadvise64 }>,
+        "pread" => plain::<{ libc::SYS_pread64 }>,
+        "pwrite" => plain::<{ libc::SYS_pwrite64 }>,
+        "recv" => short::<{ libc::SYS_recvfrom }>,
+        "send" => short::<{ libc::SYS_sendto }>,
+    })
+}
+
+fn function(name: &str) -> Option<usize> {
+    table! { name;
+        "_Unwind_Backtrace" => start::no_backtrace,
+        "_Unwind_RaiseException" => start::raise,
+        "__cxa_thread_atexit_impl" => threads::__cxa_thread_atexit_impl,
+        "abort" | "__assert_fail" => start::abort,
+        "aligned_alloc" | "memalign" => heap::aligned_alloc,
+        "calloc" => heap::calloc,
+        "closedir" => directories::closedir,
+        "dirfd" => directories::dirfd,
+        "dlsym" => dlsym,
+        "environ" | "__environ" => environment::environ(),
+        "fdopendir" => directories::fdopendir,
+        "free" => heap::free,
+        "freeaddrinfo" => lookup::freeaddrinfo,
+        "getaddrinfo" => lookup::getaddrinfo,
+        "getcwd" => directories::getcwd,
+        "getentropy" => wrappers::getentropy,
+        "getenv" | "secure_getenv" => environment::getenv,
+        "gethostname" => wrappers::gethostname,
+        "isatty" => wrappers::isatty,
+        "malloc" => heap::malloc,
+        "malloc_usable_size" => heap::malloc_usable_size,
+        "opendir" => directories::opendir,
+        "posix_fallocate" => wrappers::posix_fallocate,
+        "posix_memalign" => heap::posix_memalign,
+        "pthread_create" => threads::pthread_create,
+        "pthread_detach" => threads::pthread_detach,
+        "pthread_getspecific" => threads::pthread_getspecific,
+        "pthread_join" => threads::pthread_join,
+        "pthread_key_create" => threads::pthread_key_create,
+        "pthread_key_delete" => threads::pthread_key_delete,
+        "pthread_self" => threads::pthread_self,
+        "pthread_setname_np" => threads::pthread_setname_np,
+        "pthread_setspecific" => threads::pthread_setspecific,
+        "qsort" => wrappers::qsort,
+        "readdir" => directories::readdir,
+        "realloc" => heap::realloc,
+        "realpath" => directories::realpath,
+        "sched_getaffinity" => wrappers::sched_getaffinity,
+        "setenv" => environment::setenv,
+        "sigaction" => wrappers::sigaction,
+        "sleep" => wrappers::sleep,
+        "strdup" => heap::strdup,
+        "strndup" => heap::strndup,
+        "syscall" => wrappers::syscall,
+        "sysconf" => wrappers::sysconf,
+        "unsetenv" => environment::unsetenv,
+        "usleep" => wrappers::usleep,
+        // A process ends without exit handlers, never forks, and gets no signal.
+        "__cxa_atexit" | "__register_atfork" | "signal" | "sigprocmask" | "pthread_sigmask" | "sigaltstack" => zero,
+        "__res_init" | "sched_getcpu" | "dl_iterate_phdr" | "dladdr" | "dlerror" => zero,
+    }
+}
+
+/// Finds only our own functions. Programs look up what an old C library may lack, and can do without it.
+unsafe extern "C" fn dlsym(_: usize, name: *const libc::c_char) -> usize {
+    // SAFETY: as for the original.
+    match import(unsafe { CStr::from_ptr(name) }.to_str().unwrap_or_default()) {
+        Import::Replaced(address) => address,
+        Import::Shared | Import::Refused => 0,
+    }
+}
+
+/// The address of the code that refuses the function with this number.
+pub fn stub(number: usize) -> usize {
+    stubs as *const () as usize + number.min(STUBS - 1) * STUB_BYTES
+}
+
+#[unsafe(naked)]
+unsafe extern "C" fn stubs() {
+    naked_asm!(
+        ".set .Lhosted_stub, 0",
+        ".rept {STUBS}",
+        // `mov edi, number` and `jmp refuse`, spelled out so that each has five bytes.
+        ".byte 0xbf; .long .Lhosted_stub",
+        ".byte 0xe9; .long 2f - . - 4",
+        ".set .Lhosted_stub, .Lhosted_stub + 1",
+        ".endr",
+        "2: jmp {refuse}",
+        STUBS = const STUBS,
+        refuse = sym wrappers::refuse,
+    )
+}

@@ -1,0 +1,76 @@
+//! Name lookup. A node's name gives its addresses, and a role's name those of all its nodes.
+
+use super::handle;
+use crate::addresses;
+use libc::{addrinfo, c_char};
+use std::ffi::CStr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+/// One result, with the address that it points to.
+#[repr(C)]
+struct Found {
+    info: addrinfo,
+    address: Vec<u8>,
+}
+
+fn resolve(name: Option<&str>, flags: i32) -> Vec<IpAddr> {
+    let loopback = vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+    let Some(name) = name else {
+        let any = vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
+        return if flags & libc::AI_PASSIVE != 0 { any } else { loopback };
+    };
+    if let Ok(address) = name.parse() {
+        return vec![address];
+    }
+    let name = name.strip_suffix('.').unwrap_or(name);
+    if flags & libc::AI_NUMERICHOST != 0 {
+        return Vec::new();
+    } else if name.eq_ignore_ascii_case("localhost") {
+        return loopback;
+    }
+    let is_named = |peer: &&handle::Peer| peer.name.eq_ignore_ascii_case(name) || peer.role.eq_ignore_ascii_case(name);
+    let named = || handle::peers().iter().filter(is_named).map(|peer| peer.process);
+    named().map(|it| addresses::v4(it).into()).chain(named().map(|it| addresses::v6(it).into())).collect()
+}
+
+pub(super) unsafe extern "C" fn getaddrinfo(
+    name: *const c_char,
+    service: *const c_char,
+    hints: *const addrinfo,
+    result: *mut *mut addrinfo,
+) -> i32 {
+    // SAFETY: as for the original; zero is a valid `addrinfo`.
+    let (name, service, hints) = unsafe {
+        let text = |text: *const c_char| (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy());
+        (text(name), text(service), hints.as_ref().copied().unwrap_or(std::mem::zeroed()))
+    };
+    let Ok(port) = service.map_or(Ok(0), |service| service.parse()) else { return libc::EAI_SERVICE };
+    let mut first: *mut addrinfo = std::ptr::null_mut();
+    for ip in resolve(name.as_deref(), hints.ai_flags).into_iter().rev() {
+        let ai_family = if ip.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 };
+        if ![libc::AF_UNSPEC, ai_family].contains(&hints.ai_family) {
+            continue;
+        }
+        let mut address = addresses::encode(SocketAddr::new(ip, port));
+        let info = addrinfo {
+            ai_family,
+            ai_socktype: if hints.ai_socktype == 0 { libc::SOCK_STREAM } else { hints.ai_socktype },
+            ai_addrlen: address.len() as u32,
+            ai_addr: address.as_mut_ptr().cast(),
+            ai_canonname: std::ptr::null_mut(),
+            ai_next: first,
+            ..hints
+        };
+        first = Box::into_raw(Box::new(Found { info, address })).cast();
+    }
+    // SAFETY: as for the original.
+    unsafe { *result = first };
+    if first.is_null() { libc::EAI_NONAME } else { 0 }
+}
+
+pub(super) unsafe extern "C" fn freeaddrinfo(mut next: *mut addrinfo) {
+    while !next.is_null() {
+        // SAFETY: it is from `getaddrinfo`.
+        next = unsafe { Box::from_raw(next.cast::<Found>()) }.info.ai_next;
+    }
+}

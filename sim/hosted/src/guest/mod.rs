@@ -1,0 +1,42 @@
+//! The C library of a hosted process, and the start of its threads.
+//!
+//! This code runs inside a copy of the program, in guest mode, so each process has its own instance of every static
+//! here. Its threads take turns only at system calls, which makes plain access to those statics safe. The functions
+//! with C names have the preconditions of their originals.
+
+mod directories;
+mod environment;
+mod facts;
+pub mod handle;
+pub mod heap;
+pub mod imports;
+mod lookup;
+pub mod start;
+mod threads;
+mod wrappers;
+
+use crate::machine::gate;
+
+/// Makes a system call. A negative result is an error number.
+///
+/// # Safety
+/// The thread is in guest mode, and the arguments are as the call requires.
+#[inline]
+unsafe fn call<const N: usize>(number: i64, arguments: [usize; N]) -> isize {
+    let mut registers = [0; 7];
+    registers[0] = number as usize;
+    registers[1..=N].copy_from_slice(&arguments);
+    // SAFETY: see above.
+    unsafe { gate::call(&registers) }
+}
+
+/// Converts the result of a system call to that of the C library.
+#[inline]
+fn with_errno(result: isize) -> isize {
+    if result >= 0 {
+        return result;
+    }
+    // SAFETY: every thread has an `errno`.
+    unsafe { *libc::__errno_location() = -result as i32 };
+    -1
+}

@@ -1,0 +1,88 @@
+//! The start and the end of a process.
+
+use super::{call, environment, handle, heap, threads};
+use crate::os::call::private;
+use crate::role::{Entry, Setup};
+use libc::c_char;
+use std::ffi::CString;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// What the host tells a process. The process only reads it.
+pub struct Launch {
+    pub setup: Arc<Setup>,
+    /// [`Setup::main`] in the copy.
+    pub main: usize,
+    pub heap: Range<usize>,
+    /// An array of functions in the copy.
+    pub constructors: Range<usize>,
+}
+
+type Constructor = unsafe extern "C" fn(i32, *const *const c_char, *const *mut c_char);
+
+/// The main thread.
+pub unsafe extern "C" fn main(launch: &Launch) -> ! {
+    // SAFETY: this is the first code of a fresh copy, and the addresses are that copy's.
+    unsafe {
+        heap::begin(&launch.heap);
+        threads::begin();
+        let mut name = [0; 256];
+        let given = launch.setup.name.as_bytes();
+        name.iter_mut().zip(given).take(255).for_each(|(to, byte)| *to = *byte as c_char);
+        // This frame lasts as long as the process. A program's own allocator may need its constructor first.
+        let arguments = [name.as_ptr(), std::ptr::null()];
+        for at in launch.constructors.clone().step_by(size_of::<Constructor>()) {
+            (*(at as *const Constructor))(1, arguments.as_ptr(), environment::variables());
+        }
+        handle::begin(&launch.setup);
+        std::panic::set_hook(Box::new(on_panic));
+        let _facts = super::facts::listen();
+        let run = || std::mem::transmute::<usize, Entry>(launch.main)(&launch.setup);
+        match std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)) {
+            Ok(Ok(())) => call(libc::SYS_exit_group, [0]),
+            Ok(Err(error)) => call(private::FAIL, [text(&error).as_ptr() as usize]),
+            // The scenario expected this panic.
+            Err(_) => call(libc::SYS_exit_group, [101]),
+        };
+    }
+    unreachable!("the process has ended")
+}
+
+fn text(text: &str) -> CString {
+    CString::new(text.replace('\0', "\\0")).unwrap_or_default()
+}
+
+/// A runtime would catch the panic of a task, and the run would pass.
+fn on_panic(info: &std::panic::PanicHookInfo<'_>) {
+    let message = text(info.payload_as_str().unwrap_or("a panic without a message"));
+    let place = text(&info.location().map_or_else(String::new, |at| format!("{}:{}", at.file(), at.line())));
+    // SAFETY: the hook is installed only in a copy, and both texts end with a zero byte.
+    unsafe { call(private::PANIC, [message.as_ptr() as usize, place.as_ptr() as usize]) };
+}
+
+/// `_Unwind_RaiseException`, which every panic calls, even if the program has replaced our hook.
+pub(super) unsafe extern "C-unwind" fn raise(exception: usize) -> i32 {
+    // SAFETY: the host answers with the address of the original, or not at all.
+    unsafe {
+        let real = call(private::UNWIND, []);
+        std::mem::transmute::<isize, unsafe extern "C-unwind" fn(usize) -> i32>(real)(exception)
+    }
+}
+
+/// `_Unwind_Backtrace`. A backtrace would be empty without symbols, and its addresses differ from run to run.
+pub(super) extern "C" fn no_backtrace() -> i32 {
+    const END_OF_STACK: i32 = 5;
+    END_OF_STACK
+}
+
+pub(super) unsafe extern "C" fn abort() {
+    // SAFETY: it has no arguments.
+    unsafe { call(private::ABORT, []) };
+}
+
+/// The function that a role was made with. `Role::build` cannot capture it.
+pub fn conjure<F: Copy>() -> F {
+    assert!(size_of::<F>() == 0, "the function captures nothing");
+    // SAFETY: the type has no bytes and may be copied, and `role` was given a value of it.
+    unsafe { std::mem::zeroed() }
+}

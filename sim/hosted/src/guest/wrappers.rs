@@ -1,0 +1,136 @@
+//! Functions of the C library that make one system call, or none.
+
+use super::{call, with_errno};
+use crate::os::PROCESSORS;
+use crate::os::call::private;
+use libc::timespec;
+
+/// A function that is its system call. Registers without an argument are passed on too, and are ignored.
+pub(super) unsafe extern "C" fn plain<const CALL: i64>(
+    a: usize,
+    b: usize,
+    c: usize,
+    d: usize,
+    e: usize,
+    f: usize,
+) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(CALL, [a, b, c, d, e, f]) })
+}
+
+/// The same, for a system call whose last two arguments the function does not have.
+pub(super) unsafe extern "C" fn short<const CALL: i64>(a: usize, b: usize, c: usize, d: usize) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(CALL, [a, b, c, d]) })
+}
+
+/// The same, for a function that returns its error number.
+pub(super) unsafe extern "C" fn numbered<const CALL: i64>(a: usize, b: usize, c: usize, d: usize) -> isize {
+    // SAFETY: as for the original.
+    -unsafe { call(CALL, [a, b, c, d]) }
+}
+
+/// A function that has nothing to do in a simulated process, or nothing to find.
+pub(super) extern "C" fn zero() -> isize {
+    0
+}
+
+pub(super) unsafe extern "C" fn syscall(
+    number: i64,
+    a: usize,
+    b: usize,
+    c: usize,
+    d: usize,
+    e: usize,
+    f: usize,
+) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(number, [a, b, c, d, e, f]) })
+}
+
+/// Called by the stub of a function that is not simulated.
+pub(super) unsafe extern "C" fn refuse(stub: usize) {
+    // SAFETY: it takes a number.
+    unsafe { call(private::REFUSE, [stub]) };
+}
+
+pub(super) unsafe extern "C" fn posix_fallocate(descriptor: usize, offset: usize, len: usize) -> isize {
+    // SAFETY: it takes numbers.
+    -unsafe { call(libc::SYS_fallocate, [descriptor, 0, offset, len]) }
+}
+
+pub(super) unsafe extern "C" fn sched_getaffinity(process: usize, size: usize, set: usize) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(libc::SYS_sched_getaffinity, [process, size, set]) }).min(0)
+}
+
+pub(super) unsafe extern "C" fn getentropy(into: usize, len: usize) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(libc::SYS_getrandom, [into, len]) }).min(0)
+}
+
+pub(super) unsafe extern "C" fn usleep(micros: u32) -> isize {
+    let span = timespec { tv_sec: i64::from(micros / 1_000_000), tv_nsec: i64::from(micros % 1_000_000) * 1_000 };
+    // SAFETY: it points to a `timespec`.
+    with_errno(unsafe { call(libc::SYS_nanosleep, [&raw const span as usize]) })
+}
+
+pub(super) unsafe extern "C" fn sleep(seconds: u32) -> isize {
+    let span = timespec { tv_sec: seconds.into(), tv_nsec: 0 };
+    // SAFETY: it points to a `timespec`.
+    with_errno(unsafe { call(libc::SYS_nanosleep, [&raw const span as usize]) })
+}
+
+/// No signal is ever delivered, so every handler is accepted and none is remembered.
+pub(super) unsafe extern "C" fn sigaction(_: i32, _: usize, old: *mut libc::sigaction) -> i32 {
+    if !old.is_null() {
+        // SAFETY: as for the original; zero is the default action.
+        unsafe { old.write_bytes(0, 1) };
+    }
+    0
+}
+
+pub(super) extern "C" fn isatty() -> i32 {
+    with_errno(-libc::ENOTTY as isize);
+    0
+}
+
+pub(super) unsafe extern "C" fn gethostname(into: *mut u8, size: usize) -> isize {
+    let name = super::handle::node() + "\0";
+    if name.len() > size {
+        return with_errno(-libc::ENAMETOOLONG as isize);
+    }
+    // SAFETY: as for the original.
+    unsafe { into.copy_from_nonoverlapping(name.as_ptr(), name.len()) };
+    0
+}
+
+pub(super) extern "C" fn sysconf(name: i32) -> isize {
+    match name {
+        libc::_SC_PAGESIZE => 4096,
+        libc::_SC_NPROCESSORS_CONF | libc::_SC_NPROCESSORS_ONLN => PROCESSORS as isize,
+        libc::_SC_PHYS_PAGES | libc::_SC_AVPHYS_PAGES => 1 << 20,
+        libc::_SC_CLK_TCK => 100,
+        libc::_SC_HOST_NAME_MAX => 64,
+        libc::_SC_IOV_MAX | libc::_SC_OPEN_MAX => 1024,
+        _ => with_errno(-libc::EINVAL as isize),
+    }
+}
+
+/// glibc's own would allocate from the heap of the real process.
+pub(super) unsafe extern "C" fn qsort(
+    base: *mut u8,
+    count: usize,
+    size: usize,
+    compare: unsafe extern "C" fn(*const u8, *const u8) -> i32,
+) {
+    if count * size == 0 {
+        return;
+    }
+    // SAFETY: as for the original.
+    unsafe {
+        let mut all: Vec<&[u8]> = std::slice::from_raw_parts(base, count * size).chunks(size).collect();
+        all.sort_by(|a, b| compare(a.as_ptr(), b.as_ptr()).cmp(&0));
+        base.copy_from_nonoverlapping(all.concat().as_ptr(), count * size);
+    }
+}

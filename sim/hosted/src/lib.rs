@@ -1,0 +1,52 @@
+//! Runs unchanged tokio programs as processes of the simulator. For tests only.
+//!
+//! ```no_run
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//! use tokio::net::{TcpListener, TcpStream};
+//!
+//! hosted::Sim::new()
+//!     .server("server", || async {
+//!         let listener = TcpListener::bind("0.0.0.0:80").await?;
+//!         loop {
+//!             listener.accept().await?.0.write_u8(7).await?;
+//!         }
+//!     })
+//!     .client("client", || async {
+//!         assert_eq!(TcpStream::connect("server:80").await?.read_u8().await?, 7);
+//!         Ok(())
+//!     })
+//!     .run();
+//! ```
+//!
+//! | to | call |
+//! |---|---|
+//! | write a test in Rust alone | [`Sim`] |
+//! | name a function in scenario files | [`system`], [`client`] |
+//! | report to oracles | [`report`], [`mark`], or a `tracing` event with the field `fact` |
+//! | find the other nodes | [`node`], [`nodes`] |
+//!
+//! Each process runs in its own copy of the test program, with its own statics, heap and threads. Its calls to the C
+//! library and its system calls go to a simulated Linux. This needs Linux 5.11 with glibc on x86-64; elsewhere the
+//! crate is empty.
+
+// `machine` makes the copies and switches between them, `guest` is the C library inside a copy, and `os` answers its
+// system calls. `outside` connects that to the simulator, and `cell` makes the whole a process of a plan.
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+
+mod addresses;
+mod cell;
+#[allow(unsafe_code, reason = "it implements functions of the C library")]
+mod guest;
+#[allow(unsafe_code, reason = "it maps memory, switches stacks and handles signals")]
+mod machine;
+mod os;
+mod outside;
+mod role;
+mod sim;
+
+pub use guest::handle::{mark, node, nodes, report};
+pub use role::{Main, Outcome, client, system};
+pub use sim::Sim;
+
+/// What the functions of a [`Sim`] return.
+pub type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;

@@ -1,0 +1,121 @@
+//! A simulated thread: its stack, its thread-local variables, and the switch to it and back.
+
+use super::gate::{self, Port};
+use super::pages::PAGE;
+use super::slot::Slot;
+use crate::os::threads::Start;
+use libc::c_void;
+use std::arch::{asm, naked_asm};
+
+/// Every stack has at least as much as a main thread's on Linux. Only the pages that are used take memory.
+const STACK: usize = 8 << 20;
+/// System calls are answered on the caller's stack.
+const HOST_FRAMES: usize = 1 << 20;
+const GUARD: usize = 64 << 10;
+/// Where the port is stored above the thread pointer, beyond glibc's `struct pthread`.
+pub const PORT: usize = PAGE - 8;
+// Words of glibc's `tcbhead_t` and `struct pthread`. Its mutexes use the thread id.
+const SELF: [usize; 2] = [0, 0x10];
+const MULTIPLE_THREADS: usize = 0x18;
+const GUARDS: [usize; 2] = [0x28, 0x30];
+const THREAD_ID: usize = 0x2d0;
+
+/// Mapped memory: a guard, the stack, the thread-local variables, and one page above the thread pointer.
+pub struct Stack {
+    start: usize,
+    len: usize,
+}
+
+impl Stack {
+    fn new(len: usize) -> Stack {
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_STACK;
+        // SAFETY: a new mapping, whose lowest pages become the guard.
+        unsafe {
+            let start = libc::mmap(std::ptr::null_mut(), len, libc::PROT_READ | libc::PROT_WRITE, flags, -1, 0);
+            assert!(start != libc::MAP_FAILED, "cannot map a stack: {}", std::io::Error::last_os_error());
+            libc::mprotect(start, GUARD, libc::PROT_NONE);
+            Stack { start: start as usize, len }
+        }
+    }
+}
+
+impl Drop for Stack {
+    fn drop(&mut self) {
+        // SAFETY: its thread never runs again.
+        unsafe { libc::munmap(self.start as *mut c_void, self.len) };
+    }
+}
+
+/// A thread that is not running.
+pub struct Fiber {
+    pub stack: Stack,
+    /// Its stack pointer, for [`switch`].
+    pub resume: usize,
+}
+
+impl Fiber {
+    /// A thread that will call `start` in guest mode.
+    pub fn new(slot: &mut Slot, port: *mut Port, id: u32, start: &Start) -> Fiber {
+        let program = slot.program;
+        let len = (GUARD + start.stack.max(STACK) + HOST_FRAMES + program.tls.len() + PAGE).next_multiple_of(PAGE);
+        let stack = slot.stacks.pop_if(|stack| stack.len >= len).unwrap_or_else(|| Stack::new(len));
+        let pointer = stack.start + stack.len - PAGE;
+        let tls = pointer - program.tls.len();
+        // What `switch` pops: r15 to r12, rbx, rbp and the return address. The stack is then aligned for a call.
+        let frame = [start.argument, start.entry, pointer, port as usize, 0, 0, begin as *const () as usize];
+        let resume = tls / 16 * 16 - size_of_val(&frame);
+        // SAFETY: all writes are inside the mapping, and the image is in the slot's copy.
+        unsafe {
+            (tls as *mut u8).copy_from_nonoverlapping(program.tls.as_ptr(), program.tls.len());
+            let image = (slot.base + program.tls_image.start) as *const u8;
+            ((tls + program.tls_at) as *mut u8).copy_from_nonoverlapping(image, program.tls_image.len());
+            (pointer as *mut u8).write_bytes(0, PAGE);
+            let word = |offset: usize| (pointer + offset) as *mut usize;
+            SELF.into_iter().for_each(|offset| *word(offset) = pointer);
+            GUARDS.into_iter().for_each(|offset| *word(offset) = *((thread_pointer() + offset) as *const usize));
+            *word(MULTIPLE_THREADS) = 1;
+            *word(THREAD_ID) = id as usize;
+            *word(PORT) = port as usize;
+            (resume as *mut [usize; 7]).write(frame);
+        }
+        Fiber { stack, resume }
+    }
+}
+
+/// The address that `fs` holds.
+#[inline(always)]
+pub fn thread_pointer() -> usize {
+    let pointer;
+    // SAFETY: on x86-64 Linux the first word there is that address.
+    unsafe { asm!("mov {}, fs:0", out(reg) pointer, options(nostack, readonly, preserves_flags)) };
+    pointer
+}
+
+/// Stores the stack pointer in `save`, and continues the stack that `resume` was stored for.
+///
+/// # Safety
+/// `resume` is from [`Fiber::new`] or from an earlier switch, and is used once.
+#[unsafe(naked)]
+pub unsafe extern "C" fn switch(save: *mut usize, resume: usize) {
+    naked_asm!(
+        "push rbp; push rbx; push r12; push r13; push r14; push r15",
+        "mov [rdi], rsp",
+        "mov rsp, rsi",
+        "pop r15; pop r14; pop r13; pop r12; pop rbx; pop rbp",
+        "ret",
+    )
+}
+
+/// The outermost frame of a thread, where backtraces end.
+#[unsafe(naked)]
+unsafe extern "C" fn begin() {
+    naked_asm!(
+        ".cfi_startproc",
+        ".cfi_undefined rip",
+        "mov rdi, r12; mov rsi, r13; mov rdx, r14; mov rcx, r15",
+        "call {enter}",
+        "ud2",
+        ".cfi_endproc",
+        enter = sym gate::enter,
+    )
+}

@@ -1,0 +1,110 @@
+//! The way from guest mode to the simulated Linux and back.
+
+use super::fiber::{self, PORT};
+use super::trap::Watch;
+use crate::os::call::Call;
+use crate::os::{End, Next, Os};
+use std::arch::asm;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// The number of a system call and its six arguments.
+pub type Registers = [usize; 7];
+
+/// What the threads of one process need to reach the host.
+pub struct Port {
+    /// [`serve`] in the program itself. A copy that called it by name would get its own.
+    serve: unsafe extern "C" fn(*mut Port, &Registers) -> isize,
+    pub os: *mut Os,
+    /// Of the real thread that runs the process now.
+    pub thread_pointer: usize,
+    pub watch: *const Watch,
+    /// Stack pointers: the scheduler's while a thread runs, and the thread's once it has stopped.
+    pub scheduler: usize,
+    pub thread: usize,
+}
+
+impl Port {
+    pub fn new(os: *mut Os) -> Port {
+        Port { serve, os, thread_pointer: 0, watch: std::ptr::null(), scheduler: 0, thread: 0 }
+    }
+}
+
+/// Makes a system call. A negative result is an error number.
+///
+/// # Safety
+/// The thread is in guest mode, and the arguments are as Linux requires.
+#[inline]
+pub unsafe extern "C" fn call(registers: &Registers) -> isize {
+    let port: *mut Port;
+    // SAFETY: `Fiber::new` stored the port there, and it outlives the process's threads.
+    unsafe {
+        asm!("mov {}, fs:{PORT}", out(reg) port, PORT = const PORT, options(nostack, readonly, preserves_flags));
+        ((*port).serve)(port, registers)
+    }
+}
+
+/// Begins a thread.
+///
+/// # Safety
+/// The arguments are those that `Fiber::new` stored.
+pub unsafe extern "C" fn enter(
+    port: *mut Port,
+    pointer: usize,
+    entry: extern "C" fn(usize) -> !,
+    argument: usize,
+) -> ! {
+    // SAFETY: see above.
+    unsafe { to_guest(port, pointer) };
+    entry(argument)
+}
+
+/// # Safety
+/// `pointer` is the running fiber's, and the caller uses no thread-local variable.
+#[inline(always)]
+unsafe fn to_guest(port: *mut Port, pointer: usize) {
+    // SAFETY: see above.
+    unsafe {
+        asm!("wrfsbase {}", in(reg) pointer, options(nostack, preserves_flags));
+        (*(*port).watch).trap_calls();
+    }
+}
+
+unsafe extern "C" fn serve(port: *mut Port, registers: &Registers) -> isize {
+    let pointer = fiber::thread_pointer();
+    // SAFETY: the port describes the real thread, also after a switch has moved the process to another one. This
+    // function uses no thread-local variable, and `answer` is not inlined.
+    unsafe {
+        (*(*port).watch).allow_calls();
+        asm!("wrfsbase {}", in(reg) (*port).thread_pointer, options(nostack, preserves_flags));
+        let result = answer(port, registers);
+        to_guest(port, pointer);
+        result
+    }
+}
+
+/// Tries the call until it has a result. A process that dies is never resumed, so this frame owns nothing.
+#[inline(never)]
+unsafe fn answer(port: *mut Port, registers: &Registers) -> isize {
+    let mut call = Call::new(registers);
+    loop {
+        // SAFETY: the scheduler holds no reference to the `Os` while a thread runs, and resumes each thread once.
+        unsafe {
+            let next = attempt(&mut *(*port).os, &mut call);
+            if !matches!(next, Next::Return(_)) {
+                fiber::switch(&raw mut (*port).thread, (*port).scheduler);
+            }
+            if let Next::Return(result) | Next::Yield(result) = next {
+                return result;
+            }
+        }
+    }
+}
+
+/// Not inlined, so that no address of a thread-local variable is kept across a switch.
+#[inline(never)]
+fn attempt(os: &mut Os, call: &mut Call) -> Next {
+    catch_unwind(AssertUnwindSafe(|| os.attempt(call))).unwrap_or_else(|payload| {
+        os.end = Some(End::Unwound(payload));
+        Next::Retry
+    })
+}

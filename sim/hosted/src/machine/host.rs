@@ -1,0 +1,24 @@
+//! Lends the host of the running handler to a process, whose system calls arrive on other stacks.
+
+use contract::Host;
+use std::ptr::NonNull;
+
+/// The host, while a handler runs.
+#[derive(Default)]
+pub struct Lent(Option<NonNull<dyn Host>>);
+
+impl Lent {
+    /// # Safety
+    /// The value is dropped before `host` is used again.
+    pub(super) unsafe fn new(host: &mut dyn Host) -> Lent {
+        // SAFETY: only the lifetime changes; see above.
+        Lent(Some(unsafe { std::mem::transmute::<NonNull<dyn Host + '_>, NonNull<dyn Host>>(NonNull::from(host)) }))
+    }
+
+    /// `None` during a replay.
+    #[inline]
+    pub fn get(&mut self) -> Option<&mut (dyn Host + 'static)> {
+        // SAFETY: see `new`.
+        self.0.as_mut().map(|host| unsafe { host.as_mut() })
+    }
+}

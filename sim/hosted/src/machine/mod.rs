@@ -1,0 +1,30 @@
+//! Runs a copy of this program inside this program.
+//!
+//! A thread is in one of two modes. In *guest mode* it runs the code of a copy, with the thread-local variables of a
+//! simulated thread, and Linux traps its system calls. In *host mode* it runs the program itself. Only [`gate`] changes
+//! the mode, and stacks are switched only in host mode. Memory is freed only by the side that allocated it.
+
+mod elf;
+mod fiber;
+pub mod gate;
+pub mod host;
+pub mod memory;
+pub mod pages;
+mod process;
+mod slot;
+mod trap;
+mod unwind;
+
+pub use process::Process;
+pub use trap::SPIN_SECONDS;
+pub use unwind::raise_exception;
+
+/// Why this machine or this build cannot host programs, with the remedy.
+#[derive(Clone, Debug)]
+pub struct Unsupported(pub String);
+
+/// Checks that programs can be hosted here.
+pub fn check() -> Result<(), Unsupported> {
+    elf::program()?;
+    trap::enable().map(drop)
+}

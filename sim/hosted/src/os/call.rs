@@ -1,0 +1,118 @@
+//! A system call and its outcomes.
+
+use super::descriptors::Handle;
+use crate::machine::gate::Registers;
+use crate::machine::memory::Pointer;
+use contract::{Duration, Time};
+
+/// Calls that Linux does not have, from our C library and our signal handler.
+pub mod private {
+    /// Starts a thread: its function, its argument and the size of its stack.
+    pub const SPAWN: i64 = 0x5000;
+    /// The main function has returned this error.
+    pub const FAIL: i64 = 0x5001;
+    pub const MARK: i64 = 0x5002;
+    /// A message and a place. Returns only if the scenario expects the panic.
+    pub const PANIC: i64 = 0x5003;
+    /// A panic is about to unwind.
+    pub const UNWIND: i64 = 0x5004;
+    pub const ABORT: i64 = 0x5005;
+    /// The function with this stub was called.
+    pub const REFUSE: i64 = 0x5006;
+    /// The thread has made no call for a long time.
+    pub const SPIN: i64 = 0x5007;
+}
+
+/// A call in progress. One that has to wait is attempted again whenever its thread wakes.
+#[derive(Clone, Copy, Debug)]
+pub struct Call {
+    pub number: i64,
+    arguments: [usize; 6],
+    /// When it was first attempted.
+    pub began: Time,
+    /// Whether this is a later attempt.
+    pub has_waited: bool,
+    /// What earlier attempts have achieved, such as the bytes that they wrote.
+    pub progress: usize,
+}
+
+impl Call {
+    #[inline]
+    pub fn new(&[number, ref arguments @ ..]: &Registers) -> Call {
+        Call { number: number as i64, arguments: *arguments, began: Time::ZERO, has_waited: false, progress: 0 }
+    }
+
+    #[inline]
+    pub fn int(&self, nth: usize) -> i32 {
+        self.arguments[nth] as i32
+    }
+
+    #[inline]
+    pub fn long(&self, nth: usize) -> i64 {
+        self.arguments[nth] as i64
+    }
+
+    #[inline]
+    pub fn size(&self, nth: usize) -> usize {
+        self.arguments[nth]
+    }
+
+    #[inline]
+    pub fn pointer(&self, nth: usize) -> Pointer {
+        Pointer(self.arguments[nth])
+    }
+}
+
+pub type Reply = Result<usize, Stop>;
+
+/// Why a call has no result.
+#[derive(Debug)]
+pub enum Stop {
+    /// It fails with this error number.
+    Errno(i32),
+    /// Attempt it again when this happens, or at `until`.
+    Wait { on: Wait, until: Option<Time> },
+    /// It is not simulated, and the run ends.
+    Refused(Box<Refusal>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// A change of this description.
+    Description(Handle),
+    /// A change of any description.
+    Descriptions,
+    Futex {
+        address: usize,
+        bits: u32,
+    },
+    /// Nothing but the time.
+    Time,
+}
+
+#[derive(Debug)]
+pub struct Refusal {
+    /// Completes "… is not simulated".
+    pub what: String,
+    pub remedy: &'static str,
+}
+
+pub fn errno<T>(number: i32) -> Result<T, Stop> {
+    Err(Stop::Errno(number))
+}
+
+#[cold]
+pub fn refuse<T>(what: impl Into<String>, remedy: &'static str) -> Result<T, Stop> {
+    Err(Stop::Refused(Box::new(Refusal { what: what.into(), remedy })))
+}
+
+pub fn duration(span: libc::timespec) -> Result<Duration, Stop> {
+    match (u64::try_from(span.tv_sec), u32::try_from(span.tv_nsec)) {
+        (Ok(seconds), Ok(nanos @ ..1_000_000_000)) => Ok(Duration::new(seconds, nanos)),
+        _ => errno(libc::EINVAL),
+    }
+}
+
+pub fn timespec(span: Duration) -> libc::timespec {
+    libc::timespec { tv_sec: span.as_secs() as i64, tv_nsec: span.subsec_nanos().into() }
+}

@@ -1,0 +1,258 @@
+//! File descriptors, and the calls that work on all kinds of them.
+
+use super::call::{Call, Reply, Stop, Wait, errno, refuse};
+use super::files::FileId;
+use super::net::SocketId;
+use super::poll::{Epoll, Interest};
+use super::time::Timer;
+use super::{Os, UNLISTED};
+use crate::machine::memory::Buffers;
+
+/// The usual soft limit of Linux.
+pub const DESCRIPTORS_MAX: usize = 1024;
+pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
+pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
+
+/// Identifies an open file description, which duplicated descriptors share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Handle(usize);
+
+#[derive(Debug)]
+pub enum Object {
+    Socket(SocketId),
+    File(FileId),
+    Epoll(Epoll),
+    /// An `eventfd`.
+    Counter {
+        value: u64,
+        is_semaphore: bool,
+    },
+    Timer(Timer),
+    /// The standard output and error.
+    Output,
+    /// `/dev/null`, and the standard input.
+    Null,
+    /// `/dev/urandom`.
+    Random,
+}
+
+#[derive(Debug)]
+pub struct Description {
+    pub object: Object,
+    /// The access mode, `O_NONBLOCK` and `O_APPEND`.
+    pub flags: i32,
+    references: u32,
+    /// The epoll instances that watch it.
+    pub interests: Vec<Interest>,
+}
+
+#[derive(Debug, Default)]
+pub struct Descriptors {
+    numbers: Vec<Option<Handle>>,
+    descriptions: Vec<Option<Description>>,
+}
+
+/// A new descriptor.
+#[derive(Clone, Copy, Debug)]
+pub struct Opened {
+    pub descriptor: usize,
+    pub handle: Handle,
+}
+
+fn vacancy<T>(slots: &mut Vec<Option<T>>, least: usize) -> usize {
+    let free = (least..).find(|at| slots.get(*at).is_none_or(Option::is_none)).unwrap_or(least);
+    slots.resize_with(slots.len().max(free + 1), || None);
+    free
+}
+
+impl Descriptors {
+    /// Fails with `EMFILE` unless `count` more can be opened. Call it before making their objects.
+    pub fn check_room(&self, count: usize) -> Result<(), Stop> {
+        let is_full = self.numbers.len() + count > DESCRIPTORS_MAX
+            && self.numbers.iter().flatten().count() + count > DESCRIPTORS_MAX;
+        if is_full { errno(libc::EMFILE) } else { Ok(()) }
+    }
+
+    pub fn open(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
+        self.check_room(1)?;
+        let (descriptor, handle) = (vacancy(&mut self.numbers, 0), Handle(vacancy(&mut self.descriptions, 0)));
+        let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND);
+        self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
+        self.numbers[descriptor] = Some(handle);
+        Ok(Opened { descriptor, handle })
+    }
+
+    #[inline]
+    pub fn handle(&self, descriptor: i32) -> Result<Handle, Stop> {
+        self.numbers.get(descriptor as usize).copied().flatten().ok_or(Stop::Errno(libc::EBADF))
+    }
+
+    /// `None` if it has been closed.
+    #[inline]
+    pub fn get(&mut self, handle: Handle) -> Option<&mut Description> {
+        self.descriptions.get_mut(handle.0)?.as_mut()
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = (usize, &Description)> {
+        self.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, &self[(*handle)?])))
+    }
+
+    fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
+        self.check_room(1)?;
+        if least >= DESCRIPTORS_MAX {
+            return errno(libc::EINVAL);
+        }
+        let descriptor = vacancy(&mut self.numbers, least);
+        self.numbers[descriptor] = Some(handle);
+        self[handle].references += 1;
+        Ok(descriptor)
+    }
+}
+
+impl std::ops::Index<Handle> for Descriptors {
+    type Output = Description;
+    #[inline]
+    fn index(&self, handle: Handle) -> &Description {
+        self.descriptions[handle.0].as_ref().expect("the description is open")
+    }
+}
+
+impl std::ops::IndexMut<Handle> for Descriptors {
+    #[inline]
+    fn index_mut(&mut self, handle: Handle) -> &mut Description {
+        self.descriptions[handle.0].as_mut().expect("the description is open")
+    }
+}
+
+impl Os {
+    pub(super) fn descriptor_call(&mut self, call: &mut Call) -> Reply {
+        let handle = self.descriptors.handle(call.int(0))?;
+        let one = Buffers::One { at: call.pointer(1), len: call.size(2) };
+        match call.number {
+            libc::SYS_read => self.read(call, handle, one),
+            libc::SYS_write => self.write(call, handle, one),
+            libc::SYS_readv => self.read(call, handle, Buffers::vectored(call.pointer(1), call.int(2) as usize)?),
+            libc::SYS_writev => self.write(call, handle, Buffers::vectored(call.pointer(1), call.int(2) as usize)?),
+            libc::SYS_close => self.close(call.int(0)),
+            libc::SYS_dup => self.descriptors.duplicate(handle, 0),
+            libc::SYS_fcntl => self.fcntl(call, handle),
+            libc::SYS_ioctl => self.ioctl(call, handle),
+            _ if call.int(0) == call.int(1) => Ok(call.int(1) as usize),
+            // `dup2` and `dup3`.
+            _ => {
+                let _ = self.close(call.int(1));
+                self.descriptors.duplicate(handle, call.int(1) as usize)
+            }
+        }
+    }
+
+    /// Fails with `EAGAIN` if the description does not block, and otherwise waits for it to change.
+    pub(super) fn block<T>(&self, handle: Handle) -> Result<T, Stop> {
+        match self.descriptors[handle].flags & libc::O_NONBLOCK {
+            0 => Err(Stop::Wait { on: Wait::Description(handle), until: None }),
+            _ => errno(libc::EAGAIN),
+        }
+    }
+
+    fn read(&mut self, call: &mut Call, handle: Handle, into: Buffers) -> Reply {
+        let count = match &mut self.descriptors[handle].object {
+            &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
+            &mut Object::File(file) => return self.file_read(handle, file, into),
+            Object::Null | Object::Output => return Ok(0),
+            Object::Random => return into.scatter(0, &self.entropy(into.len())),
+            Object::Epoll(_) => return errno(libc::EINVAL),
+            _ if into.len() < size_of::<u64>() => return errno(libc::EINVAL),
+            Object::Timer(timer) => std::mem::take(&mut timer.expirations),
+            Object::Counter { value, is_semaphore } => {
+                let taken = if *is_semaphore { 1.min(*value) } else { *value };
+                *value -= taken;
+                taken
+            }
+        };
+        if count == 0 { self.block(handle) } else { into.scatter(0, &count.to_ne_bytes()) }
+    }
+
+    fn write(&mut self, call: &mut Call, handle: Handle, from: Buffers) -> Reply {
+        match &mut self.descriptors[handle].object {
+            &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
+            &mut Object::File(file) => self.file_write(handle, file, from),
+            Object::Null | Object::Random => Ok(from.len()),
+            Object::Output => {
+                self.print(&from.gather(0, usize::MAX)?);
+                Ok(from.len())
+            }
+            Object::Counter { value, .. } => {
+                let Some(&added) = from.gather(0, 8)?.first_chunk() else { return errno(libc::EINVAL) };
+                *value = value.saturating_add(u64::from_ne_bytes(added));
+                self.changed.push(handle);
+                Ok(added.len())
+            }
+            Object::Epoll(_) | Object::Timer(_) => errno(libc::EINVAL),
+        }
+    }
+
+    pub(super) fn close(&mut self, descriptor: i32) -> Reply {
+        let handle = self.descriptors.handle(descriptor)?;
+        self.descriptors.numbers[descriptor as usize] = None;
+        self.descriptors[handle].references -= 1;
+        match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
+            Some(Object::Socket(socket)) => self.socket_close(socket),
+            Some(Object::File(file)) => self.file_close(file),
+            Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
+            Some(Object::Epoll(_)) => {
+                let all = self.descriptors.descriptions.iter_mut().flatten();
+                all.for_each(|it| it.interests.retain(|interest| interest.epoll != handle));
+            }
+            _ => {}
+        }
+        Ok(0)
+    }
+
+    fn fcntl(&mut self, call: &mut Call, handle: Handle) -> Reply {
+        const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND;
+        let description = &mut self.descriptors[handle];
+        match (call.int(1), &description.object) {
+            (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => self.descriptors.duplicate(handle, call.int(2) as usize),
+            // No process starts another.
+            (libc::F_GETFD, _) => Ok(libc::FD_CLOEXEC as usize),
+            (libc::F_SETFD, _) => Ok(0),
+            (libc::F_GETFL, _) => Ok(description.flags as usize),
+            (libc::F_SETFL, _) => {
+                description.flags = description.flags & !CHANGEABLE | call.int(2) & CHANGEABLE;
+                Ok(0)
+            }
+            (_, &Object::File(file)) => self.file_fcntl(call, handle, file),
+            (command, _) => refuse(format!("the command {command} of `fcntl`"), UNLISTED),
+        }
+    }
+
+    fn ioctl(&mut self, call: &Call, handle: Handle) -> Reply {
+        let description = &mut self.descriptors[handle];
+        match (libc::Ioctl::from(call.int(1) as u32), &description.object) {
+            (libc::FIONBIO, _) => {
+                let flag = if call.pointer(2).read::<i32>()? == 0 { 0 } else { libc::O_NONBLOCK };
+                description.flags = description.flags & !libc::O_NONBLOCK | flag;
+                Ok(0)
+            }
+            (libc::FIOCLEX | libc::FIONCLEX, _) => Ok(0),
+            (libc::FIONREAD, &Object::Socket(socket)) => {
+                call.pointer(2).write(self.net.unread(socket) as i32).map(|()| 0)
+            }
+            (libc::TCGETS | libc::TIOCGWINSZ, _) => errno(libc::ENOTTY),
+            (request, _) => refuse(format!("the request {request:#x} of `ioctl`"), UNLISTED),
+        }
+    }
+
+    /// The events of `poll` that hold now.
+    #[inline]
+    pub(super) fn readiness(&self, handle: Handle) -> u32 {
+        let readable = |holds: bool| if holds { READABLE } else { 0 };
+        match &self.descriptors[handle].object {
+            Object::Socket(socket) => self.net.readiness(*socket),
+            Object::Epoll(epoll) => readable(!epoll.ready.is_empty()),
+            Object::Counter { value, .. } => readable(*value > 0) | WRITABLE,
+            Object::Timer(timer) => readable(timer.expirations > 0),
+            Object::File(_) | Object::Output | Object::Null | Object::Random => READABLE | WRITABLE,
+        }
+    }
+}

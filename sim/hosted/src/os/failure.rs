@@ -1,0 +1,170 @@
+//! How a program ends: by itself, or with a panic, a refused call, a deadlock or an endless loop.
+
+#![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
+
+use super::call::{Call, Refusal, Reply, Stop, Wait, private, refuse};
+use super::threads::ThreadId;
+use super::{Next, Os, system};
+use crate::guest::imports::STUBS;
+use crate::machine::{SPIN_SECONDS, raise_exception};
+use kernel::Origin;
+use scenario::panics::Caught;
+use scenario::places::{self, Place, Symbols};
+use std::any::Any;
+use std::cell::RefCell;
+use std::sync::LazyLock;
+
+/// So much of the latest output is kept, to explain an abort.
+const LAST_WORDS: usize = 300;
+/// Of each thread in a deadlock.
+const FRAMES_SHOWN: usize = 4;
+
+pub enum End {
+    /// The main function has returned, or called `exit`.
+    Exited(Result<(), String>),
+    /// The run ends, with this as the payload of a panic.
+    Unwound(Box<dyn Any + Send>),
+}
+
+#[derive(Default)]
+pub struct Evidence {
+    output: Vec<u8>,
+    /// Whether the output ends in the middle of a line.
+    is_in_line: bool,
+    /// Panics that the scenario expects, and that have yet to unwind.
+    expected: u32,
+    pub is_deadlocked: bool,
+    stacks: Vec<(ThreadId, Origin)>,
+}
+
+/// The program's own lines in a call stack, innermost first.
+fn lines(origin: &Origin) -> Vec<Place> {
+    thread_local! {
+        /// Finding a line takes long, and a sweep may meet the same failure thousands of times.
+        static SYMBOLS: RefCell<Symbols> = RefCell::default();
+    }
+    // A twin meets thousands of failures, and nobody reads them.
+    if scenario::program::is_twin() { Vec::new() } else { SYMBOLS.with_borrow_mut(|symbols| symbols.of(origin)) }
+}
+
+fn shown(place: &Place) -> String {
+    format!("{}:{}", place.file, place.line)
+}
+
+fn caller() -> Option<String> {
+    lines(&places::here()).first().map(shown)
+}
+
+impl Os {
+    fn fail(&mut self, caught: Caught) {
+        self.end = Some(End::Unwound(Box::new(caught)));
+    }
+
+    /// Fails at the innermost line of the program itself.
+    fn fail_here(&mut self, message: String) {
+        let place = caller().unwrap_or_else(|| format!("a library in {}", self.threads.name(self.threads.current)));
+        self.fail(Caught { message, place, caller: None });
+    }
+
+    #[cold]
+    pub(super) fn refuse(&mut self, Refusal { what, remedy }: &Refusal) -> Next {
+        self.fail_here(format!("{what} is not simulated: {remedy}"));
+        Next::Retry
+    }
+
+    pub(super) fn ending_call(&mut self, call: &Call) -> Reply {
+        let text = |nth| call.pointer(nth).string().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        match call.number {
+            libc::SYS_exit => self.threads.end_current(),
+            libc::SYS_exit_group if call.int(0) == 0 => self.end = Some(End::Exited(Ok(()))),
+            libc::SYS_exit_group => self.end = Some(End::Exited(Err(format!("exit code {}", call.int(0))))),
+            private::FAIL => self.end = Some(End::Exited(Err(text(0)?))),
+            private::PANIC if self.outside.expects_panic(&text(0)?) => {
+                self.failure.expected += 1;
+                return Ok(0);
+            }
+            private::PANIC => {
+                let place = text(1)?;
+                let file = place.rsplit_once(':').map_or("", |(file, _)| file);
+                let caller = if places::is_component(file.as_ref()) { None } else { caller() };
+                self.fail(Caught { message: text(0)?, place, caller });
+            }
+            private::UNWIND if self.failure.expected > 0 => {
+                self.failure.expected -= 1;
+                return Ok(raise_exception());
+            }
+            private::UNWIND => self.fail_here(self.with_last_words("a panic went to the program's own hook")),
+            private::ABORT => self.fail_here(self.with_last_words("the program aborted")),
+            private::REFUSE => {
+                let name = self.refused.get(call.int(0) as usize).filter(|_| (call.int(0) as usize) < STUBS - 1);
+                let what =
+                    name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
+                return refuse(what, system::remedy(name.map_or("", |name| name)));
+            }
+            _ => self.fail_here(format!(
+                "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
+                 end the loop, or call `thread::yield_now` in it"
+            )),
+        }
+        Err(Stop::Wait { on: Wait::Time, until: None })
+    }
+
+    fn with_last_words(&self, what: &str) -> String {
+        match String::from_utf8_lossy(&self.failure.output).trim() {
+            "" => what.to_owned(),
+            words => format!("{what}\nits last output: {}", words.escape_debug()),
+        }
+    }
+
+    /// Takes what the program writes to its standard output and error.
+    pub(super) fn print(&mut self, bytes: &[u8]) {
+        static IS_SHOWN: LazyLock<bool> =
+            LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
+        let Evidence { output, is_in_line, .. } = &mut self.failure;
+        output.extend(&bytes[bytes.len().saturating_sub(LAST_WORDS)..]);
+        output.drain(..output.len().saturating_sub(LAST_WORDS));
+        if !*IS_SHOWN || self.outside.is_replay() {
+            return;
+        }
+        for part in String::from_utf8_lossy(bytes).split_inclusive('\n') {
+            if !std::mem::replace(is_in_line, !part.ends_with('\n')) {
+                eprint!("{} {} | ", self.outside.now, self.setup.name);
+            }
+            eprint!("{part}");
+        }
+    }
+
+    /// Called when no thread is ready. In a deadlock each runs once more, to show its stack.
+    #[inline]
+    pub(super) fn examine_deadlock(&mut self) -> Option<ThreadId> {
+        if self.failure.is_deadlocked {
+            self.report_deadlock();
+        } else if self.threads.is_deadlocked() {
+            self.failure.is_deadlocked = true;
+            self.threads.wake(|_, _| true);
+            return self.threads.next(&mut self.outside.random);
+        }
+        None
+    }
+
+    #[cold]
+    pub(super) fn show_stack(&mut self) -> Next {
+        self.failure.stacks.push((self.threads.current, places::here()));
+        Next::Retry
+    }
+
+    #[cold]
+    fn report_deadlock(&mut self) {
+        let mut stacks = std::mem::take(&mut self.failure).stacks;
+        stacks.sort_by_key(|(thread, _)| thread.index());
+        let (mut message, mut place) = ("deadlock: every thread waits for another one".to_owned(), None);
+        for (thread, origin) in stacks {
+            let lines = lines(&origin);
+            place = place.or(lines.first().map(shown));
+            let frames: Vec<String> = lines.iter().take(FRAMES_SHOWN).map(shown).collect();
+            let frames = if frames.is_empty() { "a library".to_owned() } else { frames.join(", called from ") };
+            message += &format!("\n{} waits in {frames}", self.threads.name(thread));
+        }
+        self.fail(Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None });
+    }
+}

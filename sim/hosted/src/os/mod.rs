@@ -1,0 +1,237 @@
+//! The Linux of one process: its descriptors, sockets, files, threads and clocks. It has no `unsafe` code.
+
+pub mod call;
+mod descriptors;
+mod failure;
+mod files;
+pub mod net;
+mod poll;
+mod system;
+pub mod threads;
+mod time;
+
+use crate::machine::pages::Pages;
+use crate::outside::{Input, Outside, Random};
+use crate::role::Setup;
+use call::{Call, Reply, Stop, Wait, private};
+use contract::{Duration, Time};
+use descriptors::{Descriptors, Handle, Object};
+use std::sync::Arc;
+use threads::{ThreadId, Threads};
+
+pub use failure::End;
+
+/// How many processors a node reports.
+pub const PROCESSORS: usize = 2;
+const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
+/// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
+const IDLE_CALLS: u32 = 256;
+const FIRST_NAP: Duration = Duration::from_micros(10);
+const LONGEST_NAP: Duration = Duration::from_millis(10);
+/// And after so many calls of any kind in one turn.
+const TURN_CALLS: u32 = 20_000;
+
+/// What a thread does after an attempt at a call.
+#[derive(Clone, Copy)]
+pub enum Next {
+    Return(isize),
+    /// Return when it runs again.
+    Yield(isize),
+    /// Attempt the call again when it runs again.
+    Retry,
+}
+
+pub struct Os {
+    pub setup: Arc<Setup>,
+    pub outside: Outside,
+    pub threads: Threads,
+    /// The names of the functions that are refused, by stub.
+    pub refused: &'static [String],
+    /// Set when the program ends, until the cell takes it.
+    pub end: Option<End>,
+    descriptors: Descriptors,
+    /// Descriptions whose readiness may have grown, until they are announced.
+    changed: Vec<Handle>,
+    timers: Vec<Handle>,
+    net: net::Net,
+    files: files::Files,
+    pages: Pages,
+    /// For the program. A stream of its own, so that the choices of this Linux do not shift it.
+    entropy: Random,
+    failure: failure::Evidence,
+    idle_calls: u32,
+    turn_calls: u32,
+    nap: Duration,
+}
+
+impl Os {
+    pub fn new(setup: &Arc<Setup>, mut outside: Outside) -> Os {
+        let mut descriptors = Descriptors::default();
+        for object in [Object::Null, Object::Output, Object::Output] {
+            descriptors.open(object, libc::O_RDWR).expect("there is room");
+        }
+        Os {
+            setup: Arc::clone(setup),
+            threads: Threads::default(),
+            refused: &[],
+            end: None,
+            descriptors,
+            changed: Vec::new(),
+            timers: Vec::new(),
+            entropy: Random(outside.random.bits()),
+            net: net::Net::new(setup, &mut outside),
+            files: files::Files::default(),
+            pages: Pages::default(),
+            failure: failure::Evidence::default(),
+            idle_calls: 0,
+            turn_calls: 0,
+            nap: FIRST_NAP,
+            outside,
+        }
+    }
+
+    /// Begins a turn.
+    #[inline]
+    pub fn begin(&mut self, now: Time, input: Input) {
+        self.outside.begin(now, &input);
+        self.turn_calls = 0;
+        match input {
+            Input::Time => self.expire(),
+            Input::Packet { from, packet } => self.receive(from, packet),
+        }
+        self.announce();
+    }
+
+    /// Does what has become due.
+    fn expire(&mut self) {
+        let now = self.outside.now;
+        self.expire_sockets();
+        self.expire_timers();
+        self.threads.wake(|_, until| until.is_some_and(|until| until <= now));
+    }
+
+    /// When it needs a turn even if no packet arrives.
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        [self.threads.due(), self.net.due(), self.next_expiry()].into_iter().flatten().min()
+    }
+
+    /// The thread to run; `None` ends the turn.
+    #[inline]
+    pub fn next_thread(&mut self) -> Option<ThreadId> {
+        if self.end.is_some() {
+            return None;
+        }
+        self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())
+    }
+
+    /// Ends a turn. Returns whether the program has ended in it.
+    #[inline]
+    pub fn conclude(&mut self) -> bool {
+        if let Some(End::Exited(_)) = self.end {
+            let open: Vec<usize> = self.descriptors.all().map(|(descriptor, _)| descriptor).collect();
+            open.into_iter().for_each(|descriptor| drop(self.close(descriptor as i32)));
+            self.changed.clear();
+        }
+        if self.end.is_some() {
+            self.threads.end_all();
+            self.pages = Pages::default();
+        }
+        self.end.is_some()
+    }
+
+    #[inline]
+    pub fn attempt(&mut self, call: &mut Call) -> Next {
+        if self.failure.is_deadlocked {
+            return self.show_stack();
+        }
+        let before = self.outside.now;
+        if !call.has_waited {
+            call.began = before;
+        }
+        let reply = self.dispatch(call);
+        if self.outside.now != before {
+            self.expire();
+        }
+        self.announce();
+        let result = match reply {
+            Ok(value) => value as isize,
+            Err(Stop::Errno(number)) => -(number as isize),
+            Err(Stop::Wait { on, until }) => {
+                call.has_waited = true;
+                (self.idle_calls, self.nap) = (0, FIRST_NAP);
+                if !self.threads.has_ended(self.threads.current) {
+                    self.threads.suspend(on, until);
+                }
+                return Next::Retry;
+            }
+            Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
+        };
+        if self.gives_way(call, result, self.outside.now != before) {
+            Next::Yield(result)
+        } else {
+            Next::Return(result)
+        }
+    }
+
+    /// Decides whether the running thread goes on after a call.
+    #[inline]
+    fn gives_way(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
+        let is_clock = matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time);
+        let is_poll = matches!(call.number, libc::SYS_sched_yield | libc::SYS_epoll_wait | libc::SYS_poll);
+        let is_idle = is_clock || is_poll && result == 0 || result == -(libc::EAGAIN as isize);
+        self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
+        self.turn_calls += 1;
+        let pause = if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
+            (self.idle_calls, self.nap) = (0, LONGEST_NAP.min(2 * self.nap));
+            self.nap
+        } else if took_time && self.threads.count() > 1 && self.outside.random.one_in(2) {
+            // Lets the other threads see what has arrived during the disk call, before its result.
+            Duration::from_nanos(1)
+        } else if self.threads.is_any_ready()
+            && (call.number == libc::SYS_sched_yield || !is_clock && self.outside.random.one_in(4))
+        {
+            self.threads.requeue();
+            return true;
+        } else {
+            return false;
+        };
+        self.threads.suspend(Wait::Time, Some(self.outside.now + pause));
+        true
+    }
+
+    #[inline]
+    fn dispatch(&mut self, call: &mut Call) -> Reply {
+        use libc::*;
+        #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
+        match call.number {
+            SYS_clock_gettime => call.pointer(1).write(call::timespec(self.clock(call.int(0)))).map(|()| 0),
+            SYS_epoll_wait | SYS_epoll_pwait => self.epoll_wait(call),
+            SYS_epoll_ctl => self.epoll_ctl(call),
+            SYS_poll | SYS_ppoll => self.poll(call),
+            SYS_futex => self.futex(call),
+            SYS_read | SYS_write | SYS_readv | SYS_writev | SYS_close | SYS_dup | SYS_dup2 | SYS_dup3 | SYS_fcntl
+            | SYS_ioctl => self.descriptor_call(call),
+            SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_nanosleep | SYS_clock_nanosleep | SYS_pause
+            | SYS_timerfd_create | SYS_timerfd_settime => self.time_call(call),
+            private::SPAWN => self.spawn(call),
+            private::MARK => {
+                self.outside.mark(call.pointer(0).mark()?);
+                Ok(0)
+            }
+            SYS_exit | SYS_exit_group | private::FAIL..=private::SPIN => self.ending_call(call),
+            _ => match self.socket_call(call).or_else(|| self.file_call(call)) {
+                Some(reply) => reply,
+                None => self.system_call(call),
+            },
+        }
+    }
+}
+
+/// For the debugger. The variables of the program cannot be shown.
+impl std::fmt::Debug for Os {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Os { threads, net, files, .. } = self;
+        f.debug_struct("Hosted").field("threads", threads).field("sockets", net).field("files", files).finish()
+    }
+}

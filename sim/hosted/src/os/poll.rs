@@ -1,0 +1,162 @@
+//! `epoll` and `poll`. The seed orders the events, and with them the tasks that they wake.
+
+use super::Os;
+use super::call::{Call, Reply, Stop, Wait, duration, errno};
+use super::descriptors::{DESCRIPTORS_MAX, Handle, Object};
+use contract::{Duration, Time};
+use libc::{epoll_event, pollfd};
+
+/// Reported without being asked for.
+const ALWAYS: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
+
+#[derive(Debug, Default)]
+pub struct Epoll {
+    /// What may have events.
+    pub ready: Vec<Candidate>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate {
+    handle: Handle,
+    descriptor: i32,
+}
+
+/// A registration with an epoll instance.
+#[derive(Clone, Copy, Debug)]
+pub struct Interest {
+    pub epoll: Handle,
+    descriptor: i32,
+    /// Empty once a one-shot registration has been reported.
+    events: u32,
+    token: u64,
+    is_queued: bool,
+}
+
+impl Os {
+    /// Tells threads and epoll instances what has changed.
+    #[inline]
+    pub(super) fn announce(&mut self) {
+        while let Some(handle) = self.changed.pop() {
+            self.threads.wake_for(handle);
+            let Some(description) = self.descriptors.get(handle) else { continue };
+            for nth in 0..description.interests.len() {
+                let Interest { epoll, descriptor, events, is_queued, .. } = self.descriptors[handle].interests[nth];
+                if !is_queued && events & self.readiness(handle) != 0 {
+                    self.descriptors[handle].interests[nth].is_queued = true;
+                    self.candidates(epoll).push(Candidate { handle, descriptor });
+                    self.changed.push(epoll);
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn candidates(&mut self, epoll: Handle) -> &mut Vec<Candidate> {
+        let Object::Epoll(epoll) = &mut self.descriptors[epoll].object else { unreachable!("it is an epoll instance") };
+        &mut epoll.ready
+    }
+
+    fn epoll(&self, descriptor: i32) -> Result<Handle, Stop> {
+        let handle = self.descriptors.handle(descriptor)?;
+        if let Object::Epoll(_) = self.descriptors[handle].object { Ok(handle) } else { errno(libc::EINVAL) }
+    }
+
+    pub(super) fn epoll_ctl(&mut self, call: &Call) -> Reply {
+        let (epoll, descriptor) = (self.epoll(call.int(0))?, call.int(2));
+        let handle = self.descriptors.handle(descriptor)?;
+        let description = &mut self.descriptors[handle];
+        if handle == epoll {
+            return errno(libc::EINVAL);
+        } else if matches!(description.object, Object::File(_) | Object::Null | Object::Random | Object::Output) {
+            return errno(libc::EPERM);
+        }
+        let interests = &mut description.interests;
+        let known = interests.iter().position(|it| it.epoll == epoll && it.descriptor == descriptor);
+        let interest = || {
+            let epoll_event { events, u64: token } = call.pointer(3).read()?;
+            Ok(Interest { epoll, descriptor, events: events | ALWAYS, token, is_queued: false })
+        };
+        match (call.int(1), known) {
+            (libc::EPOLL_CTL_ADD, None) => interests.push(interest()?),
+            (libc::EPOLL_CTL_ADD, Some(_)) => return errno(libc::EEXIST),
+            (libc::EPOLL_CTL_MOD, Some(at)) => {
+                interests[at] = Interest { is_queued: interests[at].is_queued, ..interest()? };
+            }
+            (libc::EPOLL_CTL_DEL, Some(at)) => drop(interests.remove(at)),
+            (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, None) => return errno(libc::ENOENT),
+            _ => return errno(libc::EINVAL),
+        }
+        self.changed.push(handle);
+        Ok(0)
+    }
+
+    pub(super) fn epoll_wait(&mut self, call: &Call) -> Reply {
+        let epoll = self.epoll(call.int(0))?;
+        let Ok(most @ 1..) = usize::try_from(call.int(2)) else { return errno(libc::EINVAL) };
+        let mut count = 0;
+        while count < most
+            && let waiting @ 1.. = self.candidates(epoll).len()
+        {
+            let drawn = if waiting == 1 { 0 } else { self.outside.random.below(waiting) };
+            let candidate = self.candidates(epoll).swap_remove(drawn);
+            if let Some(event) = self.event(epoll, candidate) {
+                call.pointer(1).nth::<epoll_event>(count).write(event)?;
+                count += 1;
+            }
+        }
+        self.found(count, Wait::Description(epoll), after_millis(call.began, call.int(3)))
+    }
+
+    /// Takes the event of a candidate, unless it has been closed, removed or drained meanwhile.
+    #[inline]
+    fn event(&mut self, epoll: Handle, Candidate { handle, descriptor }: Candidate) -> Option<epoll_event> {
+        let is_it = |it: &Interest| it.epoll == epoll && it.descriptor == descriptor && it.is_queued;
+        let nth = self.descriptors.get(handle)?.interests.iter().position(is_it)?;
+        let readiness = self.readiness(handle);
+        let interest = &mut self.descriptors[handle].interests[nth];
+        interest.is_queued = false;
+        let event = epoll_event { events: interest.events & readiness, u64: interest.token };
+        if event.events == 0 {
+            return None;
+        } else if interest.events & libc::EPOLLONESHOT as u32 != 0 {
+            interest.events = 0;
+        } else if interest.events & libc::EPOLLET as u32 == 0 {
+            self.changed.push(handle);
+        }
+        Some(event)
+    }
+
+    pub(super) fn poll(&mut self, call: &Call) -> Reply {
+        let until = match call.number {
+            libc::SYS_poll => after_millis(call.began, call.int(2)),
+            _ => call.pointer(2).optional().map(duration).transpose()?.map(|span| call.began + span),
+        };
+        if call.size(1) > DESCRIPTORS_MAX {
+            return errno(libc::EINVAL);
+        }
+        let mut count = 0;
+        for at in (0..call.size(1)).map(|nth| call.pointer(0).nth::<pollfd>(nth)) {
+            let asked: pollfd = at.read()?;
+            let revents = match self.descriptors.handle(asked.fd) {
+                Ok(handle) => (self.readiness(handle) & (u32::from(asked.events as u16) | ALWAYS)) as i16,
+                Err(_) if asked.fd < 0 => 0,
+                Err(_) => libc::POLLNVAL,
+            };
+            at.write(pollfd { revents, ..asked })?;
+            count += usize::from(revents != 0);
+        }
+        self.found(count, Wait::Descriptions, until)
+    }
+
+    #[inline]
+    fn found(&mut self, count: usize, on: Wait, until: Option<Time>) -> Reply {
+        if count > 0 || until.is_some_and(|until| until <= self.outside.now) {
+            return Ok(count);
+        }
+        Err(Stop::Wait { on, until })
+    }
+}
+
+fn after_millis(start: Time, millis: i32) -> Option<Time> {
+    u64::try_from(millis).ok().map(|millis| start + Duration::from_millis(millis))
+}

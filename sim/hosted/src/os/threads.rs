@@ -1,0 +1,240 @@
+//! Which thread runs next, and futexes. Threads change only at system calls, and the seed decides.
+
+use super::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
+use super::descriptors::Handle;
+use super::{Os, UNLISTED};
+use crate::outside::Random;
+use contract::{Duration, Time};
+use std::fmt;
+
+/// The most threads of one process at a time.
+const THREADS_MAX: usize = 1024;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ThreadId(usize);
+
+impl ThreadId {
+    pub fn index(self) -> usize {
+        self.0
+    }
+
+    /// As `gettid` returns it. The main thread's is the process id.
+    pub fn number(self) -> u32 {
+        100 + self.0 as u32
+    }
+}
+
+pub struct Start {
+    /// A function in the copy, which never returns.
+    pub entry: usize,
+    pub argument: usize,
+    pub stack: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// Or running.
+    Ready,
+    Waiting {
+        on: Wait,
+        until: Option<Time>,
+    },
+    Ended,
+}
+
+struct Thread {
+    state: State,
+    name: String,
+    /// Until it first runs.
+    start: Option<Start>,
+    /// Whether its wait on a futex was ended by another thread.
+    is_woken: bool,
+}
+
+#[derive(Default)]
+pub struct Threads {
+    all: Vec<Thread>,
+    ready: Vec<ThreadId>,
+    pub current: ThreadId,
+}
+
+impl Threads {
+    pub fn spawn(&mut self, start: Start) -> ThreadId {
+        let thread = Thread { state: State::Ready, name: String::new(), start: Some(start), is_woken: false };
+        let id = ThreadId(self.all.iter().position(|it| it.state == State::Ended).unwrap_or(self.all.len()));
+        if id.0 == self.all.len() {
+            self.all.push(thread)
+        } else {
+            self.all[id.0] = thread
+        }
+        self.ready.push(id);
+        id
+    }
+
+    #[inline]
+    pub fn take_start(&mut self, thread: ThreadId) -> Option<Start> {
+        self.all[thread.0].start.take()
+    }
+
+    #[inline]
+    pub fn has_ended(&self, thread: ThreadId) -> bool {
+        self.all[thread.0].state == State::Ended
+    }
+
+    pub fn count(&self) -> usize {
+        self.all.iter().filter(|it| it.state != State::Ended).count()
+    }
+
+    #[inline]
+    pub fn is_any_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    #[inline]
+    pub fn next(&mut self, random: &mut Random) -> Option<ThreadId> {
+        self.current = match self.ready.len() {
+            0 | 1 => self.ready.pop()?,
+            count => self.ready.swap_remove(random.below(count)),
+        };
+        Some(self.current)
+    }
+
+    /// The running thread lets others run.
+    pub fn requeue(&mut self) {
+        self.ready.push(self.current);
+    }
+
+    #[inline]
+    pub fn suspend(&mut self, on: Wait, until: Option<Time>) {
+        self.all[self.current.0].state = State::Waiting { on, until };
+    }
+
+    pub fn end_current(&mut self) {
+        self.all[self.current.0].state = State::Ended;
+    }
+
+    pub fn end_all(&mut self) {
+        *self = Threads::default();
+    }
+
+    pub fn rename(&mut self, name: &[u8]) {
+        self.all[self.current.0].name = String::from_utf8_lossy(name).into_owned();
+    }
+
+    pub fn name(&self, thread: ThreadId) -> String {
+        match (thread.0, &*self.all[thread.0].name) {
+            (0, _) => "the main thread".to_owned(),
+            (number, "") => format!("thread {number}"),
+            (number, name) => format!("thread {number} ({name})"),
+        }
+    }
+
+    /// Makes the waiting threads ready that `wakes` selects.
+    #[inline]
+    pub fn wake(&mut self, wakes: impl Fn(Wait, Option<Time>) -> bool) {
+        for (index, thread) in self.all.iter_mut().enumerate() {
+            if matches!(thread.state, State::Waiting { on, until } if wakes(on, until)) {
+                thread.state = State::Ready;
+                self.ready.push(ThreadId(index));
+            }
+        }
+    }
+
+    #[inline]
+    pub fn wake_for(&mut self, handle: Handle) {
+        self.wake(|on, _| on == Wait::Description(handle) || on == Wait::Descriptions);
+    }
+
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        self.all.iter().filter_map(|it| if let State::Waiting { until, .. } = it.state { until } else { None }).min()
+    }
+
+    /// Whether every thread waits for another one, without a limit.
+    #[inline]
+    pub fn is_deadlocked(&self) -> bool {
+        let is_stuck = |it: &Thread| matches!(it.state, State::Waiting { on: Wait::Futex { .. }, until: None });
+        self.all.iter().all(|it| is_stuck(it) || it.state == State::Ended) && self.all.iter().any(is_stuck)
+    }
+
+    /// A thread that can go on may first wait for a processor, while messages arrive and other threads run.
+    fn release(&mut self, thread: ThreadId, now: Time, random: &mut Random) {
+        let longest = match random.below(16) {
+            0..8 => 0,
+            8..15 => 200_000,
+            _ => 5_000_000,
+        };
+        self.ready.retain(|other| *other != thread);
+        self.all[thread.0].state = match random.below(longest) as u64 {
+            0 => {
+                self.ready.push(thread);
+                State::Ready
+            }
+            delay => State::Waiting { on: Wait::Time, until: Some(now + Duration::from_nanos(delay)) },
+        };
+    }
+}
+
+impl fmt::Debug for Threads {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = |thread: &Thread| match thread.state {
+            State::Ready => Some("ready"),
+            State::Waiting { on: Wait::Futex { .. }, .. } => Some("waits for another thread"),
+            State::Waiting { on: Wait::Time, .. } => Some("sleeps"),
+            State::Waiting { .. } => Some("waits for input or output"),
+            State::Ended => None,
+        };
+        let living = self.all.iter().enumerate().filter_map(|(at, it)| Some((self.name(ThreadId(at)), state(it)?)));
+        f.debug_map().entries(living).finish()
+    }
+}
+
+impl Os {
+    pub(super) fn spawn(&mut self, call: &Call) -> Reply {
+        if self.threads.count() >= THREADS_MAX {
+            return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
+        }
+        let thread = self.threads.spawn(Start { entry: call.size(0), argument: call.size(1), stack: call.size(2) });
+        self.threads.release(thread, self.outside.now, &mut self.outside.random);
+        Ok(0)
+    }
+
+    pub(super) fn futex(&mut self, call: &Call) -> Reply {
+        match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+            libc::FUTEX_WAIT => self.futex_wait(call, u32::MAX, false),
+            libc::FUTEX_WAIT_BITSET => self.futex_wait(call, call.int(5) as u32, true),
+            libc::FUTEX_WAKE => Ok(self.futex_wake(call.size(0), u32::MAX, call.int(2))),
+            libc::FUTEX_WAKE_BITSET => Ok(self.futex_wake(call.size(0), call.int(5) as u32, call.int(2))),
+            operation => refuse(format!("the operation {operation} of `futex`"), UNLISTED),
+        }
+    }
+
+    fn futex_wait(&mut self, call: &Call, bits: u32, is_absolute: bool) -> Reply {
+        if call.has_waited {
+            let is_woken = std::mem::take(&mut self.threads.all[self.threads.current.0].is_woken);
+            return if is_woken { Ok(0) } else { errno(libc::ETIMEDOUT) };
+        } else if call.pointer(0).read::<i32>()? != call.int(2) {
+            return errno(libc::EAGAIN);
+        }
+        let is_wall = call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
+        let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
+        let limit = call.pointer(3).optional().map(duration).transpose()?;
+        let until = limit.map(|span| if is_absolute { self.when(clock, span) } else { call.began + span });
+        Err(Stop::Wait { on: Wait::Futex { address: call.size(0), bits }, until })
+    }
+
+    fn futex_wake(&mut self, word: usize, wanted: u32, most: i32) -> usize {
+        let waits = |at: &usize| match self.threads.all[*at].state {
+            State::Waiting { on: Wait::Futex { address, bits }, .. } => address == word && bits & wanted != 0,
+            _ => false,
+        };
+        let mut waiting: Vec<usize> = (0..self.threads.all.len()).filter(waits).collect();
+        let count = waiting.len().min(most.max(1) as usize);
+        for _ in 0..count {
+            let drawn = waiting.swap_remove(self.outside.random.below(waiting.len()));
+            self.threads.all[drawn].is_woken = true;
+            self.threads.release(ThreadId(drawn), self.outside.now, &mut self.outside.random);
+        }
+        count
+    }
+}

@@ -1,0 +1,281 @@
+//! All that a process learns from its host, and does to it.
+//!
+//! A running program cannot be cloned. So its inputs and the host's answers are recorded, and a clone replays them.
+
+use crate::machine::host::Lent;
+use crate::os::net::Packet;
+use contract::disk::{Stat, Storage};
+use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+/// Clones of a tape share its full chunks.
+const CHUNK: usize = 128;
+pub const DIVERGED: &str = "the program is not deterministic: it acted differently when its inputs were replayed. \
+    Look for code that depends on an address (as ahash and foldhash do), or on the instructions RDTSC or RDRAND";
+
+/// What wakes a process.
+#[derive(Clone, Debug)]
+pub enum Input {
+    Time,
+    Packet { from: ProcessId, packet: Packet },
+}
+
+#[derive(Clone, Debug)]
+enum Entry {
+    Turn { now: Time, input: Input },
+    Answer { now: Time, answer: Result<Answer, DiskError> },
+}
+
+#[derive(Clone, Debug)]
+enum Answer {
+    Number(u64),
+    Bytes(Arc<[u8]>),
+    Names(Arc<[String]>),
+    Stat(Stat),
+}
+
+/// The history of an incarnation.
+#[derive(Clone, Debug, Default)]
+pub struct Tape {
+    full: Vec<Arc<[Entry]>>,
+    last: Vec<Entry>,
+    /// A hash of what the process did.
+    pub digest: Digest,
+}
+
+impl Tape {
+    #[inline]
+    fn push(&mut self, entry: Entry) {
+        if self.last.len() == CHUNK {
+            self.full.push(self.last.drain(..).collect());
+        }
+        self.last.push(entry);
+    }
+
+    fn get(&self, at: usize) -> Option<&Entry> {
+        match self.full.get(at / CHUNK) {
+            Some(chunk) => chunk.get(at % CHUNK),
+            None => self.last.get(at - self.full.len() * CHUNK),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Digest(u64);
+
+impl Hasher for Digest {
+    fn finish(&self) -> u64 {
+        self.0
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks();
+        words.iter().for_each(|word| self.write_u64(u64::from_le_bytes(*word)));
+        self.write_u64(rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte)));
+    }
+
+    #[inline]
+    fn write_u64(&mut self, word: u64) {
+        self.0 = (self.0.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95);
+    }
+}
+
+/// SplitMix64.
+#[derive(Clone, Debug)]
+pub struct Random(pub u64);
+
+impl Random {
+    #[inline]
+    pub fn bits(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ mixed >> 31
+    }
+
+    #[inline]
+    pub fn below(&mut self, bound: usize) -> usize {
+        ((u128::from(self.bits()) * bound as u128) >> 64) as usize
+    }
+
+    #[inline]
+    pub fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+}
+
+pub struct Outside {
+    /// Absent during a replay.
+    pub host: Lent,
+    pub tape: Tape,
+    /// How many entries have been replayed.
+    replayed: usize,
+    /// The node's monotonic clock. Within a turn only disk calls advance it.
+    pub now: Time,
+    /// For the choices of the simulated Linux.
+    pub random: Random,
+    /// The largest message that the host carries.
+    pub message_bytes: usize,
+}
+
+impl Outside {
+    /// With a tape that is yet to be replayed.
+    pub fn new(seed: u64, message_bytes: usize, tape: Tape) -> Outside {
+        let tape = Tape { digest: Digest::default(), ..tape };
+        Outside { host: Lent::default(), tape, replayed: 0, now: Time::ZERO, random: Random(seed), message_bytes }
+    }
+
+    /// The next turn of a replay; `None` at its end.
+    pub fn next_turn(&mut self) -> Option<(Time, Input)> {
+        let Entry::Turn { now, input } = self.tape.get(self.replayed)? else { panic!("{DIVERGED}") };
+        self.replayed += 1;
+        Some((*now, input.clone()))
+    }
+
+    #[inline]
+    pub fn begin(&mut self, now: Time, input: &Input) {
+        self.now = now;
+        if self.host.get().is_some() {
+            self.tape.push(Entry::Turn { now, input: input.clone() });
+        }
+    }
+
+    pub fn is_replay(&mut self) -> bool {
+        self.host.get().is_none()
+    }
+
+    #[inline]
+    pub fn send(&mut self, to: ProcessId, packet: Packet) {
+        packet.hash(&mut self.tape.digest);
+        if let Some(host) = self.host.get() {
+            host.send(to, Box::new(packet));
+        }
+    }
+
+    pub fn mark(&mut self, mark: Mark) {
+        fn hash(value: &contract::Value, digest: &mut Digest) {
+            match value {
+                contract::Value::Flag(flag) => flag.hash(digest),
+                contract::Value::Number(number) => number.hash(digest),
+                contract::Value::Text(text) => text.hash(digest),
+                contract::Value::List(values) => values.iter().for_each(|value| hash(value, digest)),
+            }
+        }
+        mark.kind.hash(&mut self.tape.digest);
+        mark.facts.iter().for_each(|(_, value)| hash(value, &mut self.tape.digest));
+        if let Some(host) = self.host.get() {
+            host.mark(mark);
+        }
+    }
+
+    pub fn wall(&mut self) -> Wall {
+        Wall(self.number("wall", |host| Ok(host.wall().0 as u64)).unwrap_or_default() as i64)
+    }
+
+    pub fn expects_panic(&mut self, message: &str) -> bool {
+        self.number(message, |host| Ok(host.expects_panic(message).into())) == Ok(1)
+    }
+
+    /// Asks the host and records its answer, or replays the answer.
+    fn ask(&mut self, question: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
+        question.hash(&mut self.tape.digest);
+        let Some(host) = self.host.get() else {
+            let Some(Entry::Answer { now, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
+            (self.now, self.replayed) = (*now, self.replayed + 1);
+            return answer.clone();
+        };
+        let answer = ask(host);
+        self.now = host.now().max(self.now);
+        self.tape.push(Entry::Answer { now: self.now, answer: answer.clone() });
+        answer
+    }
+
+    fn number(
+        &mut self,
+        question: impl Hash,
+        ask: impl FnOnce(&mut dyn contract::Host) -> Result<u64, DiskError>,
+    ) -> Result<u64, DiskError> {
+        let Answer::Number(number) = self.ask(question, |host| ask(host).map(Answer::Number))? else {
+            panic!("{DIVERGED}")
+        };
+        Ok(number)
+    }
+
+    fn done(
+        &mut self,
+        question: impl Hash,
+        act: impl FnOnce(&mut dyn Storage) -> Result<(), DiskError>,
+    ) -> Result<(), DiskError> {
+        self.number(question, |host| act(host.storage()).map(|()| 0)).map(drop)
+    }
+}
+
+type Answered = Result<Answer, DiskError>;
+
+impl Storage for Outside {
+    fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
+        let opened = self.number((path, mode as u8), |host| host.storage().open(path, mode).map(|file| file.0.into()));
+        opened.map(|number| File(number as u32))
+    }
+    fn close(&mut self, file: File) {
+        if let Some(host) = self.host.get() {
+            host.storage().close(file);
+        }
+    }
+    fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
+        let count = self.number((file, bytes), |host| host.storage().append(file, bytes).map(|count| count as u64));
+        count.map(|count| count as usize)
+    }
+    fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
+        let answer = self.ask((file, offset, into.len()), |host| {
+            let count = host.storage().read_at(file, offset, into)?;
+            Ok(Answer::Bytes(into[..count].into()))
+        });
+        let Answer::Bytes(bytes) = answer? else { panic!("{DIVERGED}") };
+        into.get_mut(..bytes.len()).expect(DIVERGED).copy_from_slice(&bytes);
+        Ok(bytes.len())
+    }
+    fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
+        let write = |host: &mut dyn contract::Host| Ok(host.storage().write_at(file, offset, bytes)? as u64);
+        self.number((file, offset, bytes), write).map(|count| count as usize)
+    }
+    fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
+        self.done((file, len), |disk| disk.truncate(file, len))
+    }
+    fn len(&mut self, file: File) -> Result<u64, DiskError> {
+        self.number(file, |host| host.storage().len(file))
+    }
+    fn sync(&mut self, file: File) -> Result<(), DiskError> {
+        self.done(file, |disk| disk.sync(file))
+    }
+    fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.done(path, |disk| disk.sync_dir(path))
+    }
+    fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.done((from, to), |disk| disk.rename(from, to))
+    }
+    fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
+        self.done((existing, to), |disk| disk.link(existing, to))
+    }
+    fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
+        self.done(path, |disk| disk.unlink(path))
+    }
+    fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.done(path, |disk| disk.mkdir(path))
+    }
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.done(path, |disk| disk.rmdir(path))
+    }
+    fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
+        let answer = self.ask(path, |host| host.storage().list(path).map(|names| Answer::Names(names.into())));
+        let Answer::Names(names) = answer? else { panic!("{DIVERGED}") };
+        Ok(names.to_vec())
+    }
+    fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
+        let Answer::Stat(stat) = self.ask(path, |host| host.storage().stat(path).map(Answer::Stat))? else {
+            panic!("{DIVERGED}")
+        };
+        Ok(stat)
+    }
+}

@@ -1,0 +1,175 @@
+//! Roles whose nodes run a function.
+
+use crate::cell::Program;
+use component::Settings;
+use component::config::Place;
+use contract::ProcessId;
+use contract::cell::Blueprint;
+use contract::knobs::Knobs;
+use contract::plan::{self, Core, Directory, PlanError, Role, RoleKind, Site};
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::sync::Arc;
+
+/// The name of the one process on each node.
+const PROCESS: &str = "main";
+
+/// A system under test: each node of the role runs `main`, from the start and after every crash.
+///
+/// If it returns an error, the process exits and is restarted.
+pub fn system<F: Main<K>, K>(name: &'static str, about: &'static str, main: F) -> Role {
+    role(name, about, RoleKind::System, main)
+}
+
+/// A workload: each node of the role runs `main`, and is done when that returns. An error fails the run.
+pub fn client<F: Main<K>, K>(name: &'static str, about: &'static str, main: F) -> Role {
+    role(name, about, RoleKind::Workload, main)
+}
+
+fn role<F: Main<K>, K>(name: &'static str, about: &'static str, kind: RoleKind, _: F) -> Role {
+    const {
+        assert!(
+            size_of::<F>() == 0,
+            "a hosted function cannot capture variables, because processes share no memory: use constants or knobs"
+        );
+    }
+    Role {
+        name,
+        about,
+        kind,
+        core: Core::All,
+        knobs: F::Config::knobs().leak(),
+        processes: |_| vec![PROCESS.to_owned()],
+        build: match kind {
+            RoleKind::System => |site| build::<F, K>(site, RoleKind::System),
+            RoleKind::Workload => |site| build::<F, K>(site, RoleKind::Workload),
+        },
+        other_build: None,
+    }
+}
+
+/// What a node runs: a function without captured variables, which may take a configuration declared with `config!`.
+///
+/// An `async fn` runs on a current-thread runtime of tokio. A plain `fn` starts its own, as `#[tokio::main]` and
+/// `#[actix::main]` do. `Kind` only tells these forms apart.
+pub trait Main<Kind>: Copy + 'static {
+    #[doc(hidden)]
+    type Config: Settings;
+    #[doc(hidden)]
+    fn run(self, config: Self::Config) -> Result<(), String>;
+}
+
+/// What a hosted function may return: `()`, or a `Result` of that.
+pub trait Outcome {
+    #[doc(hidden)]
+    fn into_result(self) -> Result<(), String>;
+}
+
+impl Outcome for () {
+    fn into_result(self) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+impl<E: Debug> Outcome for Result<(), E> {
+    fn into_result(self) -> Result<(), String> {
+        self.map_err(|error| format!("{error:?}"))
+    }
+}
+
+/// The kinds of [`Main`], by their parameters.
+pub struct Plain<P>(P);
+pub struct Async<P>(P);
+
+impl<F: Fn() -> O + Copy + 'static, O: Outcome> Main<Plain<()>> for F {
+    type Config = ();
+    fn run(self, (): ()) -> Result<(), String> {
+        self().into_result()
+    }
+}
+
+impl<F: Fn(C) -> O + Copy + 'static, C: Settings, O: Outcome> Main<Plain<(C,)>> for F {
+    type Config = C;
+    fn run(self, config: C) -> Result<(), String> {
+        self(config).into_result()
+    }
+}
+
+impl<F: Fn() -> R + Copy + 'static, R: Future<Output: Outcome>> Main<Async<()>> for F {
+    type Config = ();
+    fn run(self, (): ()) -> Result<(), String> {
+        block_on(async { self().await })
+    }
+}
+
+impl<F: Fn(C) -> R + Copy + 'static, C: Settings, R: Future<Output: Outcome>> Main<Async<(C,)>> for F {
+    type Config = C;
+    fn run(self, config: C) -> Result<(), String> {
+        block_on(async { self(config).await })
+    }
+}
+
+fn block_on(main: impl Future<Output: Outcome>) -> Result<(), String> {
+    use std::hash::{BuildHasher, RandomState};
+    // tokio runs tasks in the order of their wake-ups. What it lets us vary is how often it looks for other work.
+    let draws = RandomState::new();
+    let interval = |which: u8, usual: u32| [1, 2, 7, usual][draws.hash_one(which) as usize % 4];
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_all().event_interval(interval(0, 61)).global_queue_interval(interval(1, 31));
+    let runtime = builder.build().map_err(|error| format!("cannot start tokio: {error}"))?;
+    let tasks = tokio::task::LocalSet::new();
+    tasks.block_on(&runtime, main).into_result()
+}
+
+/// The main function of a process.
+pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
+
+/// All that the plan says about a process. The process reads it across copies, and so must keep no part of it.
+pub(crate) struct Setup {
+    pub main: Entry,
+    pub kind: RoleKind,
+    pub me: ProcessId,
+    pub role: &'static str,
+    /// Of its node.
+    pub name: String,
+    pub processes: Vec<plan::Entry>,
+    index: usize,
+    knobs: Knobs,
+    defects: BTreeSet<String>,
+    requests: u64,
+}
+
+fn build<F: Main<K>, K>(site: &Site<'_>, kind: RoleKind) -> Result<Arc<dyn Blueprint>, PlanError> {
+    crate::machine::check().map_err(|why| PlanError(format!("cannot host a program: {}", why.0)))?;
+    let role = site.directory.entries()[site.me.0 as usize].role;
+    F::Config::read(&Place { site, role, number: 0, each: 1 })?;
+    Ok(Arc::new(Program(Arc::new(Setup {
+        main: enter::<F, K>,
+        kind,
+        me: site.me,
+        role,
+        name: format!("{role}-{}", site.index),
+        processes: site.directory.entries().to_vec(),
+        index: site.index,
+        knobs: site.knobs.clone(),
+        defects: site.defects.clone(),
+        requests: site.requests,
+    }))))
+}
+
+/// Runs in the copy. It reads the configuration again, so that the process owns all of it.
+fn enter<F: Main<K>, K>(setup: &Setup) -> Result<(), String> {
+    let Setup { me, role, index, requests, .. } = *setup;
+    let directory = Directory::of(setup.processes.clone());
+    let site = Site {
+        me,
+        process: PROCESS,
+        index,
+        knobs: &setup.knobs,
+        directory: &directory,
+        defects: &setup.defects,
+        requests,
+    };
+    let config = F::Config::read(&Place { site: &site, role, number: 0, each: 1 }).map_err(|error| error.0)?;
+    crate::guest::start::conjure::<F>().run(config)
+}

@@ -1,0 +1,116 @@
+//! A test in Rust alone. It writes the scenario, so a failure is shrunk and explained like any other.
+
+use crate::role::{Main, client, system};
+use component::oracle::OracleKind;
+use component::{Judge, judge};
+use contract::plan::{Role, RoleKind};
+use kernel::FaultKind;
+use runner::Registry;
+use runner::test::Test;
+use std::ops::Range;
+
+/// Servers, clients and faults. A run passes when every client has returned `Ok`, and nothing has panicked.
+#[must_use = "call `run`"]
+#[derive(Default)]
+pub struct Sim {
+    groups: Vec<Group>,
+    judges: Vec<OracleKind>,
+    faults: Vec<FaultKind>,
+    more: String,
+    seeds: Option<Range<u64>>,
+}
+
+struct Group {
+    role: Role,
+    count: usize,
+}
+
+impl Sim {
+    /// A test without nodes or faults.
+    pub fn new() -> Sim {
+        Sim::default()
+    }
+
+    /// Adds a node that runs `main`, also after each crash. Others reach it as `name`.
+    pub fn server<F, R>(self, name: &'static str, main: F) -> Sim
+    where
+        F: Fn() -> R + Copy + 'static,
+        R: Future<Output = crate::Result>,
+    {
+        self.nodes(1, system::<F, crate::role::Async<()>>(name, "a server", main))
+    }
+
+    /// Adds a node that runs `main` once. Crashes and disk faults spare it.
+    pub fn client<F, R>(self, name: &'static str, main: F) -> Sim
+    where
+        F: Fn() -> R + Copy + 'static,
+        R: Future<Output = crate::Result>,
+    {
+        self.nodes(1, client::<F, crate::role::Async<()>>(name, "a client", main))
+    }
+
+    /// Adds `count` nodes that run `main`, named `name-0`, `name-1` and so on. It may be any [`Main`].
+    pub fn servers<F: Main<K>, K>(self, name: &'static str, count: usize, main: F) -> Sim {
+        self.nodes(count, system(name, "a server", main))
+    }
+
+    /// Adds `count` nodes of a role: one from [`system`] or [`client`], or one of ordinary actors.
+    pub fn nodes(mut self, count: usize, role: Role) -> Sim {
+        self.groups.push(Group { role, count });
+        self
+    }
+
+    /// Lets the seed inject these faults.
+    pub fn faults(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Sim {
+        self.faults.extend(kinds);
+        self
+    }
+
+    /// Adds an oracle for the facts that the nodes report.
+    pub fn judge<J: Judge>(mut self) -> Sim {
+        self.judges.push(judge::<J>());
+        self
+    }
+
+    /// Adds keys and tables of a scenario file, such as `limits`, `[network]` or a `[[fault]]` with its times.
+    pub fn with(mut self, toml: &str) -> Sim {
+        self.more += &format!("{toml}\n");
+        self
+    }
+
+    /// Runs these seeds; by default 0..1000.
+    pub fn seeds(mut self, seeds: Range<u64>) -> Sim {
+        self.seeds = Some(seeds);
+        self
+    }
+
+    /// The roles and oracles, for `stormproof::main`.
+    pub fn registry(&self) -> Registry {
+        Registry::of(self.groups.iter().map(|group| group.role).collect(), self.judges.iter().copied())
+    }
+
+    /// The text of the scenario file.
+    pub fn scenario(&self) -> String {
+        let of = |kind| self.groups.iter().filter(move |group| group.role.kind == kind);
+        let nodes: Vec<String> = of(RoleKind::System).map(|it| format!("{:?} = {}", it.role.name, it.count)).collect();
+        let mut text = format!("title = \"a test\"\nnodes = {{ {} }}\n{}", nodes.join(", "), self.more);
+        for Group { role, count } in of(RoleKind::Workload) {
+            text += &format!("[[workload]]\nname = {:?}\ncount = {count}\n", role.name);
+        }
+        for kind in &self.faults {
+            text += &format!("[[fault]]\nkind = {:?}\n", kind.name());
+        }
+        let oracles: Vec<&str> = self.judges.iter().map(|it| it.name).chain(["convergence"]).collect();
+        text + &format!("[expect]\noracles = {oracles:?}\n")
+    }
+
+    /// Runs the seeds on all cores. The variables of [`Test`] apply.
+    ///
+    /// # Panics
+    /// If a run fails. The message says how, and names the shrunk scenario file.
+    #[track_caller]
+    pub fn run(self) {
+        let registry = self.registry();
+        Test::text(&registry, &self.scenario()).seeds(self.seeds.unwrap_or(0..1_000)).run();
+    }
+}

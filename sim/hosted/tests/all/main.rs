@@ -1,0 +1,8 @@
+//! Programs on the simulated Linux.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "hosted programs use the standard library")]
+#![allow(clippy::unwrap_used, reason = "these are tests")]
+
+mod harness;
+mod process;
