@@ -4,5 +4,6 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "hosted programs use the standard library")]
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
+mod conformance;
 mod harness;
 mod process;
