@@ -296,6 +296,10 @@ bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BE
 peers: ## Builds the benchmarks for the other simulators.
 	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
 
+bench-hosted: ## Runs the same TCP programs hosted, on turmoil and on madsim, and compares their processor time.
+	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --locked -p peer-tcp
+	target/peers/release/tcp
+
 faults-cost: ## Measures what each fault costs the kernel per event, alone and with all others; at most twice the quiet kernel.
 	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
 	$(TARGET)/release/bench-kernel faults
