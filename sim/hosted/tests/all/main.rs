@@ -5,5 +5,6 @@
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
 mod conformance;
+mod failures;
 mod harness;
 mod process;

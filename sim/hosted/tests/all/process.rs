@@ -1,8 +1,180 @@
-//! One process: its statics, threads, clocks and random numbers, and how it fails.
+//! What one process has: statics, threads, clocks and random numbers.
 
-use crate::harness::{alone, said, say};
+use crate::harness::{alone, ended, said, say};
+use hosted::Sim;
+use kernel::FaultKind;
+use scenario::engine::End;
+use std::collections::{BTreeSet, HashSet};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, Condvar, Mutex, mpsc};
+use std::time::{Duration, Instant, SystemTime};
+
+/// What was said over some seeds. Each seed must say the same twice, on different real threads.
+fn outcomes(sim: fn() -> Sim) -> BTreeSet<Vec<String>> {
+    let all = move || (0..20).map(|seed| said(&sim(), seed)).collect::<Vec<_>>();
+    let other = std::thread::spawn(all);
+    let here = all();
+    assert_eq!(here, other.join().unwrap());
+    here.into_iter().collect()
+}
 
 #[test]
-fn a_program_runs() {
-    assert_eq!(said(&alone(|| say(std::thread::spawn(|| 7).join().unwrap())), 0), ["7"]);
+fn each_node_and_each_restart_has_fresh_statics() {
+    static STARTS: AtomicU32 = AtomicU32::new(0);
+    STARTS.store(7, Relaxed);
+    let sim = Sim::new().servers("server", 2, || say(STARTS.fetch_add(1, Relaxed)));
+    let sim = sim.nodes(1, hosted::client("client", "waits", || std::thread::sleep(Duration::from_secs(20))));
+    let sim = sim.faults([FaultKind::ProcessCrash]);
+    let starts: Vec<String> = (0..10).flat_map(|seed| said(&sim, seed)).collect();
+    assert!(starts.len() > 20 && starts.iter().all(|start| start == "0"), "{starts:?}");
+    assert_eq!(STARTS.load(Relaxed), 7);
+}
+
+#[test]
+fn a_process_has_its_own_name_and_environment() {
+    let program =
+        || say((std::env::args().collect::<Vec<_>>(), std::env::vars().count(), hosted::node(), hosted::nodes("idle")));
+    assert_eq!(said(&alone(program), 0), [r#"(["program-0"], 0, "program-0", ["idle-0"])"#]);
+}
+
+#[test]
+fn every_source_of_chance_follows_the_seed() {
+    async fn select() {
+        let mut picks = 0_u32;
+        for _ in 0..32 {
+            picks = picks << 1 | tokio::select! { () = async {} => 0, () = async {} => 1 };
+        }
+        say((picks, tokio::spawn(async { tokio::task::id() }).await.unwrap()));
+    }
+    assert_eq!(outcomes(|| alone(select)).len(), 20);
+    assert_eq!(outcomes(|| alone(|| say((0..20).collect::<HashSet<_>>()))).len(), 20);
+    assert!(outcomes(|| alone(|| say(SystemTime::now()))).len() > 1);
+}
+
+#[test]
+fn sleep_takes_virtual_time() {
+    async fn sleeper() {
+        for millis in [1, 7, 5_000] {
+            let start = Instant::now();
+            tokio::time::sleep(Duration::from_millis(millis)).await;
+            std::thread::sleep(Duration::from_millis(millis));
+            // As on Linux, tokio rounds up twice.
+            say((2 * millis..=2 * millis + 2).contains(&(start.elapsed().as_millis() as u64)));
+        }
+    }
+    assert_eq!(said(&alone(sleeper), 0), ["true"; 3]);
+}
+
+#[test]
+fn time_passes_for_a_thread_that_only_watches_the_clock_or_yields() {
+    async fn watcher() {
+        let start = Instant::now();
+        while start.elapsed() < Duration::from_secs(1) {}
+        let sleep = tokio::spawn(tokio::time::sleep(Duration::from_secs(1)));
+        while !sleep.is_finished() {
+            tokio::task::yield_now().await;
+        }
+        say(start.elapsed().as_secs());
+    }
+    assert_eq!(said(&alone(watcher), 0), ["2"]);
+}
+
+#[test]
+fn the_seed_orders_threads() {
+    fn race() {
+        let (sender, receiver) = mpsc::channel();
+        for (number, sender) in std::iter::repeat_n(sender, 3).enumerate() {
+            std::thread::spawn(move || sender.send(number));
+        }
+        say(receiver.iter().collect::<Vec<_>>());
+    }
+    assert!(outcomes(|| alone(race)).len() >= 5);
+}
+
+#[test]
+fn threads_have_locks_timeouts_and_destructors() {
+    struct Farewell;
+    impl Drop for Farewell {
+        fn drop(&mut self) {
+            say("dropped");
+        }
+    }
+    thread_local!(static LAST: Farewell = const { Farewell });
+    fn program() {
+        let shared = Arc::new((Mutex::new(false), Condvar::new()));
+        let other = Arc::clone(&shared);
+        let thread = std::thread::spawn(move || {
+            LAST.with(|_| std::thread::sleep(Duration::from_secs(2)));
+            *other.0.lock().unwrap() = true;
+            other.1.notify_one();
+        });
+        let (guard, waited) = shared.1.wait_timeout(shared.0.lock().unwrap(), Duration::from_secs(1)).unwrap();
+        say(waited.timed_out());
+        drop(shared.1.wait_while(guard, |is_set| !*is_set).unwrap());
+        thread.join().unwrap();
+        say("joined");
+    }
+    assert_eq!(outcomes(|| alone(program)), [["true", "\"dropped\"", "\"joined\""].map(String::from).to_vec()].into());
+}
+
+#[test]
+fn a_multi_thread_runtime_repeats_its_runs() {
+    #[tokio::main]
+    async fn main() {
+        let mut tasks = tokio::task::JoinSet::new();
+        for number in 0..6 {
+            tasks.spawn(async move { tokio::task::spawn_blocking(move || number).await.unwrap() });
+        }
+        say(tasks.join_all().await);
+    }
+    assert!(outcomes(|| alone(main)).len() > 10);
+}
+
+#[test]
+fn inline_system_calls_are_simulated_and_keep_the_registers() {
+    fn program() {
+        let values = std::hint::black_box([1.5_f64, 2.5, 3.5]);
+        let sum = values.iter().map(|value| value * f64::from(rustix::process::getuid().as_raw())).sum::<f64>();
+        say((sum, rustix::system::uname().nodename()));
+    }
+    assert_eq!(said(&alone(program), 0), [r#"(7500.0, "program-0")"#]);
+}
+
+#[test]
+fn tracing_events_with_a_fact_become_marks() {
+    let program = || {
+        tracing::info!(key = 1, "no fact");
+        std::thread::spawn(|| tracing::debug!(fact = "shop.opened", keys = ?[1, 2], key = 3, name = "a"))
+            .join()
+            .unwrap();
+    };
+    let marks: Vec<String> = ended(&alone(program), 0).history.iter().map(|seen| seen.mark.to_string()).collect();
+    let facts: Vec<&String> = marks.iter().filter(|mark| mark.contains("key")).collect();
+    assert_eq!(facts, [r#"shop.opened keys=[1 2] key=3 name="a""#]);
+}
+
+#[test]
+fn a_function_gets_its_configuration() {
+    component::config! {
+        struct Config {
+            requests: u64 = share(),
+            node: String = node(),
+        }
+    }
+    let sim = alone(async |config: Config| say((config.requests, config.node))).with("limits = { requests = 5 }");
+    assert_eq!(said(&sim, 0), [r#"(5, "program-0")"#]);
+}
+
+#[test]
+fn a_run_waits_for_every_client() {
+    let sim = alone(|| ()).nodes(1, hosted::client("stuck", "never returns", std::future::pending::<()>));
+    assert_eq!(ended(&sim, 0).end, End::NotConverged);
+}
+
+#[test]
+fn a_server_that_returns_an_error_is_restarted() {
+    let sim = Sim::new().servers("server", 1, || Err::<(), _>("no luck"));
+    let sim = sim.nodes(1, hosted::client("client", "waits", || std::thread::sleep(Duration::from_secs(10))));
+    let history = ended(&sim, 0).history;
+    assert!(history.iter().filter(|seen| seen.mark.text("why") == Some("\"no luck\"")).count() > 1);
 }

@@ -1,0 +1,101 @@
+//! What ends a run, and how that is reported.
+
+use crate::harness::{alone, ended, failure, say};
+use scenario::engine::End;
+use std::sync::{Arc, Barrier, Mutex};
+use std::time::Duration;
+
+#[track_caller]
+fn assert_says(report: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| report.contains(part)), "{report}");
+}
+
+#[test]
+fn the_panic_of_a_task_that_nobody_awaits_fails_the_run() {
+    const LINE: u32 = line!() + 2;
+    async fn program() {
+        tokio::spawn(async { panic!("lost") });
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    assert_says(&failure(&alone(program)), &["lost", &format!("failures.rs:{LINE}")]);
+}
+
+#[test]
+fn so_does_a_panic_under_the_programs_own_hook() {
+    let program = || {
+        std::panic::set_hook(Box::new(|_| {}));
+        let _ = std::panic::catch_unwind(|| panic!("hidden"));
+    };
+    assert_says(&failure(&alone(program)), &["the program's own hook", "failures.rs"]);
+}
+
+#[test]
+fn an_expected_panic_unwinds() {
+    let program = || say(std::thread::spawn(|| panic!("planned")).join().is_err());
+    let sim = alone(program);
+    let registry = sim.registry();
+    let text = sim.scenario() + "panic = \"planned\"\n";
+    let scenario = scenario::Scenario::parse("test.toml", &text, &registry).unwrap();
+    let finished = scenario::run::run(&scenario, &registry, 0, scenario::run::Keep::LITTLE).unwrap();
+    assert_eq!(finished.judge.coverage().get("test.said"), Some(&1), "{:?}", finished.verdict.facts);
+}
+
+#[test]
+fn the_error_of_a_client_fails_the_run() {
+    assert_says(&failure(&alone(|| Err::<(), _>("wrong total"))), &["a client failed", "wrong total"]);
+    assert_says(&failure(&alone(|| -> () { std::process::exit(3) })), &["exit code 3"]);
+    assert_says(&failure(&alone(|| -> () { std::process::abort() })), &["aborted"]);
+}
+
+#[test]
+fn a_function_that_is_not_simulated_is_named_with_its_caller_and_a_remedy() {
+    let trace = std::path::Path::new(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped"));
+    let program = || {
+        drop(std::process::Command::new("/bin/mkdir").arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped")).status())
+    };
+    assert_says(&failure(&alone(program)), &["`posix_spawn", "is not simulated", "a node of its own", "failures.rs:"]);
+    assert!(!trace.exists());
+}
+
+#[test]
+fn so_is_an_inline_system_call() {
+    let program = || drop(rustix::fs::memfd_create("scratch", rustix::fs::MemfdFlags::empty()));
+    assert_says(&failure(&alone(program)), &["the system call `memfd_create` is not simulated", "failures.rs:"]);
+}
+
+#[test]
+fn a_deadlock_shows_where_each_thread_waits() {
+    const LINE: u32 = line!() + 4;
+    fn cross(locks: &[Mutex<()>; 2], first: usize, both: &Barrier) {
+        let _first = locks[first].lock();
+        both.wait();
+        let _second = locks[1 - first].lock();
+    }
+    fn program() {
+        let shared = Arc::new(([Mutex::new(()), Mutex::new(())], Barrier::new(2)));
+        let other = Arc::clone(&shared);
+        std::thread::Builder::new().name("other".into()).spawn(move || cross(&other.0, 1, &other.1)).unwrap();
+        cross(&shared.0, 0, &shared.1);
+    }
+    let report = failure(&alone(program));
+    assert_says(&report, &["deadlock", "the main thread waits in", "thread 1 (other) waits in"]);
+    assert_eq!(report.matches(&format!("failures.rs:{LINE},")).count(), 2, "{report}");
+}
+
+#[test]
+fn an_endless_loop_is_reported() {
+    let program = || while std::hint::black_box(true) {};
+    assert_says(&failure(&alone(program)), &["without a system call", "failures.rs:"]);
+}
+
+#[test]
+fn a_program_that_depends_on_addresses_is_caught_when_it_is_replayed() {
+    fn server() {
+        say(Box::into_raw(Box::new(0)));
+        (0..).for_each(|_: u64| std::thread::sleep(Duration::from_secs(1)));
+    }
+    let sim = alone(|| std::thread::sleep(Duration::from_secs(20))).servers("server", 1, server);
+    let is_caught =
+        |seed| matches!(ended(&sim, seed).end, End::Panicked(it) if it.message.contains("not deterministic"));
+    assert!((0..20).any(is_caught));
+}
