@@ -37,6 +37,7 @@ const EVERYONE: &[&str] = &[
     "search",
     "runner",
     "host",
+    "hosted",
     "kit",
     "names",
     "net",
@@ -78,7 +79,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 29] = [
+const LAYERS: [Layer; 30] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -122,6 +123,12 @@ const LAYERS: [Layer; 29] = [
         tests_may_know: &["triage"],
         real: false,
     },
+    Layer {
+        folder: "sim/hosted",
+        may_know: &["component", "contract", "kernel", "oracles", "runner", "scenario"],
+        tests_may_know: &[],
+        real: true,
+    },
     Layer { folder: "sim/net", may_know: &["contract", "input"], tests_may_know: &[], real: true },
     Layer {
         folder: "sim/client",
@@ -154,6 +161,7 @@ const LAYERS: [Layer; 29] = [
             "output",
             "runner",
             "host",
+            "hosted",
             "kit",
             "service",
             "shared",

@@ -14,6 +14,7 @@ struct Ban {
 }
 
 const HOST: (&str, &str) = ("sim/host/", "is the real world");
+const HOSTED: (&str, &str) = ("sim/hosted/", "simulates the operating system that these words reach");
 const NET: (&str, &str) = ("sim/net/", "is the real network");
 const CLIENT: (&str, &str) = ("sim/client/", "is for programs of the real world");
 const REAL_SIDE: (&str, &str) = ("actors/*/real/", "is a component for programs of the real world");
@@ -45,17 +46,17 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["HashMap", "HashSet", "RandomState"],
         instead: "BTreeMap, BTreeSet or an index: iteration order must be the same in every run",
-        allowed: &[CLIENT, NET, HOST, OUTSIDE, TESTS, EDGE_LIST],
+        allowed: &[CLIENT, NET, HOST, OUTSIDE, TESTS, EDGE_LIST, HOSTED],
     },
     Ban {
         words: &["Instant", "SystemTime", "thread::sleep"],
         instead: "Context::now, Context::wall and a timer",
-        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION],
+        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
-        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS],
+        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS, HOSTED],
     },
     Ban {
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],
@@ -82,12 +83,13 @@ const BANS: [Ban; 7] = [
             TESTS,
             DETECTION,
             SOURCES,
+            HOSTED,
         ],
     },
     Ban {
         words: &["thread_rng", "rand::rng", "rand::random", "OsRng", "getrandom", "from_entropy"],
         instead: "Context::random, or a stream keyed by what it is for",
-        allowed: &[NET, HOST, TESTS],
+        allowed: &[NET, HOST, TESTS, HOSTED],
     },
     Ban {
         words: &["next_u64() as usize", "random() as usize"],
@@ -107,6 +109,7 @@ const BANS: [Ban; 7] = [
             SCENARIO,
             OUTSIDE,
             BENCHES,
+            HOSTED,
             PRODUCTION_TEST,
             TESTS,
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
