@@ -72,7 +72,7 @@ impl Os {
         }
         let interests = &mut description.interests;
         let known = interests.iter().position(|it| it.epoll == epoll && it.descriptor == descriptor);
-        let interest = || {
+        let interest = || -> Result<Interest, Stop> {
             let epoll_event { events, u64: token } = call.pointer(3).read()?;
             Ok(Interest { epoll, descriptor, events: events | ALWAYS, token, is_queued: false })
         };

@@ -1,0 +1,71 @@
+//! `getdents64`. Linux promises no order, so the seed draws one.
+
+use super::Kind;
+use super::paths::{Location, join, parent};
+use crate::os::Os;
+use crate::os::call::{Call, Reply, Stop, errno};
+use contract::disk::{Stat, Storage};
+
+/// Of a `dirent64`, before the name.
+const HEADER_BYTES: usize = std::mem::offset_of!(libc::dirent64, d_name);
+
+pub struct Entry {
+    name: String,
+    stat: Stat,
+}
+
+impl Os {
+    pub(super) fn read_directory(&mut self, call: &Call) -> Reply {
+        let id = self.file_at(call.int(0), libc::ENOTDIR)?.id;
+        if let Kind::Directory(None) = self.files[id].kind {
+            let entries = self.list_directory(self.files[id].location.clone())?;
+            self.files[id].kind = Kind::Directory(Some(entries));
+        }
+        let file = &mut self.files[id];
+        let Kind::Directory(Some(entries)) = &file.kind else { return errno(libc::ENOTDIR) };
+        let mut bytes = Vec::new();
+        while let Some(entry) = entries.get(file.offset as usize) {
+            let record = entry.record(file.offset + 1);
+            if bytes.len() + record.len() <= call.int(2) as u32 as usize {
+                bytes.extend(record);
+                file.offset += 1;
+            } else if bytes.is_empty() {
+                return errno(libc::EINVAL);
+            } else {
+                break;
+            }
+        }
+        call.pointer(1).bytes_mut(bytes.len())?.copy_from_slice(&bytes);
+        Ok(bytes.len())
+    }
+
+    fn list_directory(&mut self, Location { path, is_removed }: Location) -> Result<Vec<Entry>, Stop> {
+        if is_removed {
+            return Ok(Vec::new());
+        }
+        let names = if self.is_unmade(&path) { Vec::new() } else { self.outside.list(&path)? };
+        let mut entries = vec![
+            Entry { name: ".".to_owned(), stat: self.stat_path(&path)? },
+            Entry { name: "..".to_owned(), stat: self.stat_path(parent(&path))? },
+        ];
+        for name in names {
+            entries.push(Entry { stat: self.stat_path(&join(&path, &name))?, name });
+        }
+        for last in 1..entries.len() {
+            entries.swap(last, self.outside.random.below(last + 1));
+        }
+        Ok(entries)
+    }
+}
+
+impl Entry {
+    /// A `dirent64`. `next` is the offset of the entry after it.
+    fn record(&self, next: u64) -> Vec<u8> {
+        let len = (HEADER_BYTES + self.name.len() + 1).next_multiple_of(align_of::<libc::dirent64>());
+        let kind = if self.stat.directory { libc::DT_DIR } else { libc::DT_REG };
+        let (inode, next, size) = (self.stat.inode.to_ne_bytes(), next.to_ne_bytes(), (len as u16).to_ne_bytes());
+        let mut record = [&inode[..], &next, &size, &[kind], self.name.as_bytes()].concat();
+        record.resize(len, 0);
+        record
+    }
+}

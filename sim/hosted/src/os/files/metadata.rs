@@ -1,0 +1,258 @@
+//! `stat` and its relatives.
+//!
+//! The disk stores a file's kind, length and inode number. Modes, times and link counts live in the process: after a
+//! restart a file has the usual mode, one link, and the time at which the new process first dealt with any file's times.
+//! Modes are reported but not enforced, and reading changes no time.
+
+use super::paths::{NAME_MAX, Named, device, parent};
+use crate::machine::memory::Pointer;
+use crate::os::Os;
+use crate::os::call::{Call, Reply, Stop, duration, errno};
+use crate::os::descriptors::Object;
+use contract::Duration;
+use contract::disk::Stat;
+use std::collections::BTreeMap;
+
+const BLOCK_BYTES: u64 = 4096;
+/// The unit of `st_blocks`.
+const SECTOR_BYTES: u64 = 512;
+/// What `statfs` reports as the size and as free: 1 TiB. Only a write finds out that the disk is full.
+const BLOCKS: u64 = 1 << 28;
+/// The user and the group of every process.
+const OWNER: u32 = 1000;
+const DISK_MAJOR: u32 = 8;
+const PERMISSIONS: u32 = 0o7777;
+
+pub struct Inodes {
+    known: BTreeMap<u64, Attributes>,
+    /// The times of what was on the disk when the process started.
+    inherited: Option<Duration>,
+    umask: u32,
+}
+
+#[derive(Clone, Copy)]
+struct Attributes {
+    /// `None` for the usual ones.
+    permissions: Option<u32>,
+    links: u32,
+    created: Duration,
+    accessed: Duration,
+    modified: Duration,
+}
+
+/// What a call asks about.
+#[derive(Clone, Copy)]
+enum Subject {
+    /// `is_named` if it was found by a name, and so has at least one link.
+    Stored { stat: Stat, is_named: bool },
+    /// Not on the disk; with its `S_IFMT` bits.
+    Special(u32),
+}
+
+/// What `stat` and `statx` have in common.
+struct Status {
+    mode: u32,
+    inode: u64,
+    len: u64,
+    major: u32,
+    attributes: Attributes,
+}
+
+impl Default for Inodes {
+    fn default() -> Inodes {
+        Inodes { known: BTreeMap::new(), inherited: None, umask: 0o022 }
+    }
+}
+
+impl Attributes {
+    fn new(time: Duration) -> Attributes {
+        Attributes { permissions: None, links: 1, created: time, accessed: time, modified: time }
+    }
+}
+
+impl Os {
+    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
+    pub(super) fn metadata_call(&mut self, call: &Call) -> Option<Reply> {
+        use libc::*;
+        let subject = match call.number {
+            SYS_umask => {
+                return Some(Ok(std::mem::replace(&mut self.files.inodes.umask, call.int(0) as u32 & 0o777) as usize));
+            }
+            SYS_stat | SYS_lstat | SYS_statfs | SYS_access | SYS_chmod | SYS_chown | SYS_lchown => {
+                self.subject(Named::plain(call, 0), 0)
+            }
+            SYS_fstat | SYS_fstatfs | SYS_fchmod | SYS_fchown => self.open_subject(call.int(0)),
+            SYS_utimensat if call.pointer(1).is_null() => self.open_subject(call.int(0)),
+            SYS_faccessat | SYS_fchmodat => self.subject(Named::at(call, 0), 0),
+            SYS_statx => self.subject(Named::at(call, 0), call.int(2)),
+            SYS_newfstatat | SYS_faccessat2 | SYS_utimensat => self.subject(Named::at(call, 0), call.int(3)),
+            SYS_fchownat => self.subject(Named::at(call, 0), call.int(4)),
+            _ => return None,
+        };
+        let done = subject.and_then(|subject| match call.number {
+            SYS_stat | SYS_lstat | SYS_fstat => self.status(subject).write_stat(call.pointer(1)),
+            SYS_newfstatat => self.status(subject).write_stat(call.pointer(2)),
+            SYS_statx => self.status(subject).write_statx(call.pointer(4)),
+            SYS_statfs | SYS_fstatfs => write_statfs(call.pointer(1)),
+            SYS_access => self.status(subject).check_access(call.int(1)),
+            SYS_faccessat | SYS_faccessat2 => self.status(subject).check_access(call.int(2)),
+            SYS_chmod | SYS_fchmod => self.set_permissions(subject, call.int(1)),
+            SYS_fchmodat => self.set_permissions(subject, call.int(2)),
+            SYS_utimensat => self.set_times(subject, call.pointer(2)),
+            SYS_fchownat => check_owner([call.int(2), call.int(3)]),
+            _ => check_owner([call.int(1), call.int(2)]),
+        });
+        Some(done.map(|()| 0))
+    }
+
+    fn subject(&mut self, named: Named, flags: i32) -> Result<Subject, Stop> {
+        if flags & libc::AT_EMPTY_PATH != 0 && named.text.optional::<u8>().is_none_or(|first| first == 0) {
+            if named.start != libc::AT_FDCWD {
+                return self.open_subject(named.start);
+            }
+            let path = self.files.working.path.clone();
+            return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
+        }
+        let target = self.target(named)?;
+        let stat = target.stat()?;
+        Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
+    }
+
+    fn open_subject(&mut self, descriptor: i32) -> Result<Subject, Stop> {
+        Ok(match self.descriptors[self.descriptors.handle(descriptor)?].object {
+            Object::File(id) => {
+                let (len, file) = (self.file_len(id)?, &self.files[id]);
+                let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
+                Subject::Stored { stat, is_named: !file.location.is_removed }
+            }
+            Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
+            Object::Null | Object::Random | Object::Output => Subject::Special(libc::S_IFCHR),
+            _ => Subject::Special(0),
+        })
+    }
+
+    fn status(&mut self, subject: Subject) -> Status {
+        match subject {
+            Subject::Special(kind) => {
+                Status { mode: kind | 0o666, inode: 1, len: 0, major: 0, attributes: Attributes::new(Duration::ZERO) }
+            }
+            Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
+                let mut attributes = *self.attributes(inode);
+                attributes.links = attributes.links.max(is_named.into());
+                let (kind, usual) = if directory { (libc::S_IFDIR, 0o755) } else { (libc::S_IFREG, 0o644) };
+                let len = if directory { BLOCK_BYTES } else { len };
+                Status {
+                    mode: kind | attributes.permissions.unwrap_or(usual),
+                    inode,
+                    len,
+                    major: DISK_MAJOR,
+                    attributes,
+                }
+            }
+        }
+    }
+
+    fn set_permissions(&mut self, subject: Subject, mode: i32) -> Result<(), Stop> {
+        let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
+        self.attributes(stat.inode).permissions = Some(mode as u32 & PERMISSIONS);
+        Ok(())
+    }
+
+    fn set_times(&mut self, subject: Subject, times: Pointer) -> Result<(), Stop> {
+        let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
+        let now = self.clock(libc::CLOCK_REALTIME);
+        let time = |nth, old| match times.optional::<[libc::timespec; 2]>().map(|both| both[nth]) {
+            None | Some(libc::timespec { tv_nsec: libc::UTIME_NOW, .. }) => Ok(now),
+            Some(libc::timespec { tv_nsec: libc::UTIME_OMIT, .. }) => Ok(old),
+            Some(time) => duration(libc::timespec { tv_sec: time.tv_sec.max(0), ..time }),
+        };
+        let it = self.attributes(stat.inode);
+        (it.accessed, it.modified) = (time(0_usize, it.accessed)?, time(1, it.modified)?);
+        Ok(())
+    }
+
+    fn attributes(&mut self, inode: u64) -> &mut Attributes {
+        let inherited = self.files.inodes.inherited.unwrap_or_else(|| self.clock(libc::CLOCK_REALTIME));
+        self.files.inodes.inherited = Some(inherited);
+        self.files.inodes.known.entry(inode).or_insert(Attributes::new(inherited))
+    }
+
+    /// Call it after any attempt to create `path`, since a failing disk may have created it too.
+    pub(super) fn note_created(&mut self, path: &str, mode: i32) {
+        let Ok(stat) = self.stat_path(path) else { return };
+        self.note_entry(path);
+        let permissions = Some(mode as u32 & PERMISSIONS & !self.files.inodes.umask);
+        *self.attributes(stat.inode) = Attributes { permissions, ..Attributes::new(self.clock(libc::CLOCK_REALTIME)) };
+    }
+
+    pub(super) fn note_modified(&mut self, inode: u64) {
+        self.attributes(inode).modified = self.clock(libc::CLOCK_REALTIME);
+    }
+
+    /// This name has been added to its directory, or removed.
+    pub(super) fn note_entry(&mut self, path: &str) {
+        if let Ok(directory) = self.stat_path(parent(path)) {
+            self.note_modified(directory.inode);
+        }
+    }
+
+    pub(super) fn note_links(&mut self, inode: u64, change: i32) {
+        let attributes = self.attributes(inode);
+        attributes.links = attributes.links.max(1).saturating_add_signed(change);
+    }
+}
+
+impl Status {
+    fn sectors(&self) -> u64 {
+        self.len.next_multiple_of(BLOCK_BYTES) / SECTOR_BYTES
+    }
+
+    fn write_stat(&self, to: Pointer) -> Result<(), Stop> {
+        let Attributes { links, accessed, modified, .. } = self.attributes;
+        let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
+        to.fill(|it: &mut libc::stat| {
+            (it.st_dev, it.st_ino, it.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
+            (it.st_mode, it.st_uid, it.st_gid) = (self.mode, OWNER, OWNER);
+            (it.st_size, it.st_blksize, it.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
+            (it.st_atime, it.st_atime_nsec) = split(accessed);
+            (it.st_mtime, it.st_mtime_nsec) = split(modified);
+            (it.st_ctime, it.st_ctime_nsec) = split(modified);
+        })
+    }
+
+    fn write_statx(&self, to: Pointer) -> Result<(), Stop> {
+        let Attributes { links, created, accessed, modified, .. } = self.attributes;
+        to.fill(|it: &mut libc::statx| {
+            it.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
+            (it.stx_dev_major, it.stx_ino, it.stx_nlink) = (self.major, self.inode, links);
+            (it.stx_mode, it.stx_uid, it.stx_gid) = (self.mode as u16, OWNER, OWNER);
+            (it.stx_size, it.stx_blksize, it.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
+            let stamps = [&mut it.stx_btime, &mut it.stx_atime, &mut it.stx_mtime, &mut it.stx_ctime];
+            for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
+                (stamp.tv_sec, stamp.tv_nsec) = (time.as_secs() as i64, time.subsec_nanos());
+            }
+        })
+    }
+
+    /// As for the superuser: only a file without any execute bit is refused anything.
+    fn check_access(&self, wanted: i32) -> Result<(), Stop> {
+        if wanted & !(libc::R_OK | libc::W_OK | libc::X_OK) != 0 {
+            return errno(libc::EINVAL);
+        }
+        let is_executable = self.mode & libc::S_IFMT == libc::S_IFDIR || self.mode & 0o111 != 0;
+        if wanted & libc::X_OK == 0 || is_executable { Ok(()) } else { errno(libc::EACCES) }
+    }
+}
+
+fn write_statfs(to: Pointer) -> Result<(), Stop> {
+    to.fill(|it: &mut libc::statfs| {
+        (it.f_type, it.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
+        (it.f_bsize, it.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
+        (it.f_blocks, it.f_bfree, it.f_bavail, it.f_files, it.f_ffree) = (BLOCKS, BLOCKS, BLOCKS, BLOCKS, BLOCKS);
+    })
+}
+
+/// A user and a group; -1 keeps the old one.
+fn check_owner(wanted: [i32; 2]) -> Result<(), Stop> {
+    if wanted.iter().all(|id| [-1, OWNER as i32].contains(id)) { Ok(()) } else { errno(libc::EPERM) }
+}

@@ -1,0 +1,128 @@
+//! The calls that add, move and remove names.
+//!
+//! A failing disk may report an error for a change that it has made. So what we remember follows the disk, not the result.
+
+use super::paths::{Last, Location, Named, below};
+use crate::os::Os;
+use crate::os::call::{Reply, errno};
+use contract::disk::{Stat, Storage};
+
+impl Os {
+    pub(super) fn make_directory(&mut self, named: Named, mode: i32) -> Reply {
+        let target = self.target(named)?;
+        if target.found.is_some() {
+            return errno(libc::EEXIST);
+        }
+        self.prepare_parent(&target.path)?;
+        let result = self.outside.mkdir(&target.path);
+        self.note_created(&target.path, mode);
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn remove_directory(&mut self, named: Named) -> Reply {
+        let target = self.target(named)?;
+        let stat = target.stat()?;
+        match target.last {
+            Last::Dot => return errno(libc::EINVAL),
+            Last::Dots => return errno(libc::ENOTEMPTY),
+            _ if !stat.directory => return errno(libc::ENOTDIR),
+            _ if target.is_fixed() => return errno(libc::EBUSY),
+            _ => {}
+        }
+        let result = self.outside.rmdir(&target.path);
+        if result.is_ok() || self.stat_path(&target.path).is_err() {
+            self.forget_name(&target.path, stat);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn remove_file(&mut self, named: Named) -> Reply {
+        let target = self.target(named)?;
+        let stat = target.stat()?;
+        if stat.directory {
+            return errno(libc::EISDIR);
+        } else if target.is_fixed() {
+            return errno(libc::EACCES);
+        }
+        let result = self.outside.unlink(&target.path);
+        if result.is_ok() || self.stat_path(&target.path).is_err() {
+            self.forget_name(&target.path, stat);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn link_file(&mut self, existing: Named, new: Named) -> Reply {
+        let from = self.target(existing)?;
+        let (stat, to) = (from.stat()?, self.target(new)?);
+        if to.found.is_some() {
+            return errno(libc::EEXIST);
+        } else if to.has_slash {
+            return errno(libc::ENOENT);
+        } else if stat.directory {
+            return errno(libc::EPERM);
+        } else if from.is_fixed() {
+            return errno(libc::EXDEV);
+        }
+        self.prepare_parent(&to.path)?;
+        let result = self.outside.link(&from.path, &to.path);
+        if result.is_ok() || self.stat_path(&to.path).is_ok() {
+            self.note_links(stat.inode, 1);
+            self.note_entry(&to.path);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    /// The errors come in the order in which Linux looks for them.
+    pub(super) fn rename_path(&mut self, old: Named, new: Named, flags: u32) -> Reply {
+        // As on a file system without `RENAME_EXCHANGE` and `RENAME_WHITEOUT`.
+        if flags & !libc::RENAME_NOREPLACE != 0 {
+            return errno(libc::EINVAL);
+        }
+        let (from, to) = (self.target(old)?, self.target(new)?);
+        if from.is_fixed() || to.is_fixed() && flags == 0 {
+            return errno(libc::EBUSY);
+        }
+        let Some(moved) = from.found else { return errno(libc::ENOENT) };
+        let is_inside = |path, directory| below(path, directory).is_some_and(|rest| !rest.is_empty());
+        match to.found {
+            Some(_) if flags != 0 => return errno(libc::EEXIST),
+            _ if !moved.directory && (from.has_slash || to.has_slash) => return errno(libc::ENOTDIR),
+            _ if is_inside(&to.path, &from.path) => return errno(libc::EINVAL),
+            _ if is_inside(&from.path, &to.path) => return errno(libc::ENOTEMPTY),
+            Some(replaced) if replaced.inode == moved.inode => return Ok(0),
+            Some(replaced) if moved.directory && !replaced.directory => return errno(libc::ENOTDIR),
+            Some(replaced) if !moved.directory && replaced.directory => return errno(libc::EISDIR),
+            // The disk replaces only files.
+            Some(replaced) if replaced.directory => self.outside.rmdir(&to.path)?,
+            _ => self.prepare_parent(&to.path)?,
+        }
+        let result = self.outside.rename(&from.path, &to.path);
+        if result.is_ok() || self.stat_path(&from.path).is_err() {
+            to.found.into_iter().for_each(|replaced| self.forget_name(&to.path, replaced));
+            self.move_name(&from.path, &to.path);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    fn forget_name(&mut self, path: &str, stat: Stat) {
+        self.locations().filter(|it| it.path == path).for_each(|it| it.is_removed = true);
+        self.note_links(stat.inode, -1);
+        self.note_entry(path);
+    }
+
+    fn move_name(&mut self, from: &str, to: &str) {
+        for location in self.locations() {
+            if let Some(rest) = below(&location.path, from) {
+                location.path = [to, rest].concat();
+            }
+        }
+        self.note_entry(from);
+        self.note_entry(to);
+    }
+
+    /// Of all that is open and still has its name.
+    fn locations(&mut self) -> impl Iterator<Item = &mut Location> {
+        let open = self.files.open.iter_mut().flatten().map(|file| &mut file.location);
+        open.chain([&mut self.files.working]).filter(|it| !it.is_removed)
+    }
+}
