@@ -8,4 +8,5 @@ mod conformance;
 mod failures;
 mod files;
 mod harness;
+mod network;
 mod process;

@@ -1,68 +1,264 @@
 //! Sockets and pipes.
+//!
+//! `calls`, `transfer` and `options` answer the system calls. `tcp`, `udp` and `pair` are the three kinds of socket,
+//! and `ports` gives the first two their addresses. TCP makes a reliable stream of the simulator's messages in
+//! `connection`, with a `sender` and a `receiver`.
+
+mod calls;
+mod connection;
+mod options;
+mod packet;
+mod pair;
+mod ports;
+mod queue;
+mod receiver;
+mod sender;
+mod tcp;
+mod transfer;
+mod udp;
 
 use super::Os;
-use super::call::{Call, Reply};
-use super::descriptors::Handle;
-use crate::machine::memory::Buffers;
+use super::call::{Stop, errno};
+use super::descriptors::{Handle, READABLE, WRITABLE};
 use crate::outside::Outside;
 use crate::role::Setup;
+use connection::{Connection, State};
 use contract::cell::Farewell;
 use contract::{ProcessId, Time};
-use serde::{Deserialize, Serialize};
+use options::{Options, Profile};
+use packet::Body;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::SocketAddr;
 
-/// What travels between nodes.
-#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
-pub struct Packet;
-contract::message!(Packet = "ip.packet/1");
+pub use packet::Packet;
 
-impl Packet {
-    /// What a machine answers while its process is down.
-    pub fn refusal(self) -> Option<Packet> {
-        None
+/// The most sockets of a process, with those that are half open, not yet accepted, or closing.
+const SOCKETS_MAX: usize = 1 << 16;
+/// Timers are rounded up to a multiple of this, so that one pass over the connections serves many of them.
+const TICK_NANOS: u64 = 10_000_000;
+
+const READ_CLOSED: u32 = READABLE | libc::EPOLLRDHUP as u32;
+const HUNG_UP: u32 = libc::EPOLLHUP as u32;
+const ERROR: u32 = libc::EPOLLERR as u32;
+
+/// `Os::changed`.
+type Changed = Vec<Handle>;
+
+#[inline]
+fn when(holds: bool, events: u32) -> u32 {
+    if holds { events } else { 0 }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SocketId(usize);
+
+pub struct Socket {
+    /// `AF_INET`, `AF_INET6` or `AF_UNIX`.
+    family: i32,
+    /// Absent before it is accepted, and after it is closed.
+    handle: Option<Handle>,
+    /// The address that it holds. An accepted connection holds none.
+    bound: Option<SocketAddr>,
+    options: Options,
+    kind: Kind,
+}
+
+enum Kind {
+    /// A TCP socket that neither listens nor connects.
+    Unconnected,
+    Listener(tcp::Listener),
+    Connection(Box<Connection>),
+    Udp(udp::Udp),
+    Pair(pair::End),
+}
+
+pub struct Net {
+    me: ProcessId,
+    processes: u32,
+    profile: Profile,
+    sockets: Vec<Option<Socket>>,
+    vacant: Vec<SocketId>,
+    bindings: BTreeSet<ports::Binding>,
+    /// No timer of a connection expires before this. It is not moved when a timer is cancelled.
+    due: Option<Time>,
+}
+
+impl Net {
+    pub fn new(setup: &Setup, outside: &mut Outside) -> Net {
+        Net::of(setup.me, setup.processes.len() as u32, outside)
+    }
+
+    fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
+        let profile = Profile::draw(outside);
+        Net { me, processes, profile, sockets: Vec::new(), vacant: Vec::new(), bindings: BTreeSet::new(), due: None }
+    }
+
+    /// When `Os::expire_sockets` has something to do. Called after every turn.
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        self.due
+    }
+
+    /// The events of `poll` that hold now. Whoever adds one pushes the socket's handle to `Os::changed`.
+    #[inline]
+    pub fn readiness(&self, id: SocketId) -> u32 {
+        match &self[id].kind {
+            Kind::Connection(connection) => connection.readiness(),
+            Kind::Unconnected => WRITABLE | HUNG_UP,
+            Kind::Listener(listener) => when(!listener.queue.is_empty(), READABLE),
+            Kind::Udp(udp) => udp.readiness(),
+            Kind::Pair(end) => self.pair_readiness(end),
+        }
+    }
+
+    /// `FIONREAD`.
+    pub fn unread(&self, id: SocketId) -> usize {
+        match &self[id].kind {
+            Kind::Connection(connection) => connection.receiver.input.len(),
+            Kind::Unconnected | Kind::Listener(_) => 0,
+            Kind::Udp(udp) => udp.input.next_len(),
+            Kind::Pair(end) => end.unread(),
+        }
+    }
+
+    fn insert(&mut self, family: i32, options: Options, kind: Kind) -> Result<SocketId, Stop> {
+        let id = self.vacant.pop().unwrap_or(SocketId(self.sockets.len()));
+        if id.0 == SOCKETS_MAX {
+            return errno(libc::ENOBUFS);
+        } else if id.0 == self.sockets.len() {
+            self.sockets.push(None);
+        }
+        let previous = self.sockets[id.0].replace(Socket { family, handle: None, bound: None, options, kind });
+        assert!(previous.is_none(), "the slot was vacant");
+        Ok(id)
+    }
+
+    fn remove(&mut self, id: SocketId) {
+        self.unbind(id);
+        self.sockets[id.0] = None;
+        self.vacant.push(id);
+    }
+
+    /// Follows every change of a connection: notes its timers, and removes it once nothing refers to it.
+    #[inline]
+    fn settle(&mut self, id: SocketId) {
+        let Kind::Connection(connection) = &self[id].kind else { return };
+        if connection.state == State::Closed && connection.is_orphan {
+            self.remove(id);
+        } else if let Some(due) = connection.due().filter(|due| self.due.is_none_or(|known| *due < known)) {
+            self.due = Some(Time(due.0.div_ceil(TICK_NANOS).saturating_mul(TICK_NANOS)));
+        }
+    }
+
+    #[inline]
+    fn receive(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside, changed: &mut Changed) {
+        match packet.body {
+            Body::Datagram { .. } | Body::Unreachable(_) => self.receive_udp(from, packet, outside, changed),
+            _ => self.receive_tcp(from, packet, outside, changed),
+        }
+    }
+
+    fn expire(&mut self, outside: &mut Outside, changed: &mut Changed) {
+        if self.due.take_if(|due| *due <= outside.now).is_none() {
+            return;
+        }
+        for index in 0..self.sockets.len() {
+            let Some(Socket { kind: Kind::Connection(connection), handle, .. }) = &mut self.sockets[index] else {
+                continue;
+            };
+            if connection.due().is_some_and(|due| due <= outside.now) {
+                connection.expire(outside);
+                changed.extend(handle.filter(|_| connection.state == State::Closed));
+            }
+            self.settle(SocketId(index));
+        }
+    }
+
+    fn close(&mut self, id: SocketId, outside: &mut Outside, changed: &mut Changed) {
+        let socket = &mut self[id];
+        socket.handle = None;
+        match &mut socket.kind {
+            Kind::Connection(connection) => {
+                connection.close(socket.options.is_abortive(), outside);
+                return self.settle(id);
+            }
+            Kind::Listener(_) => self.stop_listening(id, outside),
+            Kind::Pair(_) => changed.extend(self.close_end(id)),
+            Kind::Unconnected | Kind::Udp(_) => {}
+        }
+        self.remove(id);
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SocketId(usize);
+/// Answers a packet that no socket takes.
+#[cold]
+fn turn_away(from: ProcessId, packet: Packet, outside: &mut Outside) {
+    if let Some(refusal) = packet.refusal() {
+        outside.send(from, refusal);
+    }
+}
 
-#[derive(Debug)]
-pub struct Net;
+impl std::ops::Index<SocketId> for Net {
+    type Output = Socket;
+    #[inline]
+    fn index(&self, id: SocketId) -> &Socket {
+        self.sockets[id.0].as_ref().expect("the socket exists")
+    }
+}
 
-impl Net {
-    pub fn new(_: &Setup, _: &mut Outside) -> Net {
-        Net
-    }
-    /// When `Os::expire_sockets` has something to do. Called after every turn.
-    pub fn due(&self) -> Option<Time> {
-        None
-    }
-    /// The events of `poll` that hold now. Whoever adds one pushes the socket's handle to `Os::changed`.
-    pub fn readiness(&self, _: SocketId) -> u32 {
-        0
-    }
-    /// `FIONREAD`.
-    pub fn unread(&self, _: SocketId) -> usize {
-        0
+impl std::ops::IndexMut<SocketId> for Net {
+    #[inline]
+    fn index_mut(&mut self, id: SocketId) -> &mut Socket {
+        self.sockets[id.0].as_mut().expect("the socket exists")
     }
 }
 
 impl Os {
-    /// `None` for a call that is not about sockets.
-    pub(super) fn socket_call(&mut self, _: &mut Call) -> Option<Reply> {
-        None
-    }
-    pub(super) fn socket_read(&mut self, _: &mut Call, _: Handle, _: SocketId, _: Buffers) -> Reply {
-        Ok(0)
-    }
-    pub(super) fn socket_write(&mut self, _: &mut Call, _: Handle, _: SocketId, _: Buffers) -> Reply {
-        Ok(0)
-    }
     /// Its last descriptor has been closed.
-    pub(super) fn socket_close(&mut self, _: SocketId) {}
-    pub(super) fn receive(&mut self, _: ProcessId, _: Packet) {}
-    pub(super) fn expire_sockets(&mut self) {}
+    pub(super) fn socket_close(&mut self, id: SocketId) {
+        self.net.close(id, &mut self.outside, &mut self.changed);
+    }
+
+    #[inline]
+    pub(super) fn receive(&mut self, from: ProcessId, packet: Packet) {
+        self.net.receive(from, packet, &mut self.outside, &mut self.changed);
+    }
+
+    pub(super) fn expire_sockets(&mut self) {
+        self.net.expire(&mut self.outside, &mut self.changed);
+    }
+
     /// What the machine sends when the process is killed or exits with an error.
     pub fn farewells(&self) -> Vec<Farewell> {
-        Vec::new()
+        let farewell = |socket: &Socket| {
+            let Kind::Connection(connection) = &socket.kind else { return None };
+            let is_unaccepted = socket.handle.is_none() && !connection.is_orphan;
+            let packet = connection.farewell(is_unaccepted || socket.options.is_abortive())?;
+            let to = connection.path.peer;
+            (to != self.net.me).then(|| Farewell { to, payload: Box::new(packet) })
+        };
+        self.net.sockets.iter().flatten().filter_map(farewell).collect()
+    }
+}
+
+/// For the debugger, which shows what each event has changed: so there are no counters.
+impl fmt::Debug for Net {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.sockets.iter().flatten()).finish()
+    }
+}
+
+impl fmt::Debug for Socket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let local = self.local();
+        match &self.kind {
+            Kind::Unconnected => write!(f, "TCP {local} unconnected"),
+            Kind::Listener(_) => write!(f, "TCP {local} listening"),
+            Kind::Connection(it) => write!(f, "TCP {local} with {} {}", it.path.remote, it.condition()),
+            Kind::Udp(udp::Udp { path: Some(path), .. }) => write!(f, "UDP {local} with {}", path.remote),
+            Kind::Udp(_) => write!(f, "UDP {local}"),
+            Kind::Pair(end) => f.write_str(end.name()),
+        }
     }
 }

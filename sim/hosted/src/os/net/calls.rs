@@ -1,0 +1,262 @@
+//! The system calls that make, name, connect and shut sockets.
+
+use super::connection::State;
+use super::options::{Key, Options};
+use super::pair::Style;
+use super::udp::Udp;
+use super::{Kind, SocketId};
+use crate::addresses;
+use crate::machine::memory::Pointer;
+use crate::os::call::{Call, Reply, Stop, errno, refuse};
+use crate::os::descriptors::{Handle, Object};
+use crate::os::{Os, UNLISTED};
+use std::net::SocketAddr;
+
+/// The flags that may be added to the type of a socket.
+const TYPE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+const ADDRESS_BYTES_MAX: usize = size_of::<libc::sockaddr_storage>();
+const UNIX_PATHS: &str = "a Unix socket with a path";
+const USE_LOOPBACK: &str = "use TCP or UDP on 127.0.0.1, or `UnixStream::pair`";
+
+/// The socket that a call is about.
+#[derive(Clone, Copy)]
+pub struct Target {
+    pub handle: Handle,
+    pub id: SocketId,
+}
+
+impl Os {
+    /// `None` for a call that is not about sockets.
+    #[inline]
+    pub(in crate::os) fn socket_call(&mut self, call: &mut Call) -> Option<Reply> {
+        let act: fn(&mut Os, &mut Call, Target) -> Reply = match call.number {
+            libc::SYS_sendto => Os::send_to,
+            libc::SYS_recvfrom => Os::receive_from,
+            libc::SYS_sendmsg => Os::send_message,
+            libc::SYS_recvmsg => Os::receive_message,
+            libc::SYS_bind => Os::bind,
+            libc::SYS_listen => |os, call, it| os.net.listen(it.id, call.int(1), &mut os.outside.random).map(|()| 0),
+            libc::SYS_accept | libc::SYS_accept4 => Os::accept,
+            libc::SYS_connect => Os::connect,
+            libc::SYS_shutdown => Os::shutdown,
+            libc::SYS_getsockname | libc::SYS_getpeername => Os::socket_name,
+            libc::SYS_getsockopt | libc::SYS_setsockopt => Os::socket_option,
+            libc::SYS_socket => return Some(self.socket(call)),
+            libc::SYS_socketpair => return Some(self.socket_pair(call)),
+            libc::SYS_pipe => return Some(self.pipe(call.pointer(0), 0)),
+            libc::SYS_pipe2 => return Some(self.pipe(call.pointer(0), call.int(1))),
+            _ => return None,
+        };
+        Some(self.socket_of(call.int(0)).and_then(|target| act(self, call, target)))
+    }
+
+    #[inline]
+    fn socket_of(&self, descriptor: i32) -> Result<Target, Stop> {
+        let handle = self.descriptors.handle(descriptor)?;
+        match self.descriptors[handle].object {
+            Object::Socket(id) if !self.net.is_pipe(id) => Ok(Target { handle, id }),
+            _ => errno(libc::ENOTSOCK),
+        }
+    }
+
+    /// Gives a socket its descriptor, for which the caller has checked that there is room.
+    fn adopt(&mut self, id: SocketId, flags: i32) -> usize {
+        let opened = self.descriptors.open(Object::Socket(id), flags).expect("there is room");
+        self.net[id].handle = Some(opened.handle);
+        opened.descriptor
+    }
+
+    fn socket(&mut self, call: &Call) -> Reply {
+        let kind = match (call.int(0), call.int(1) & !TYPE_FLAGS, call.int(2)) {
+            (libc::AF_INET | libc::AF_INET6, style, protocol) => match (style, protocol) {
+                (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Kind::Unconnected,
+                (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Udp(Udp::default()),
+                (libc::SOCK_RAW, _) => return refuse("a raw socket", "use TCP or UDP"),
+                // Programs that try Multipath TCP fall back on this answer.
+                (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return errno(libc::EPROTONOSUPPORT),
+                _ => return refuse(format!("a socket of type {style} and protocol {protocol}"), "use TCP or UDP"),
+            },
+            (libc::AF_UNIX, ..) => return refuse(UNIX_PATHS, USE_LOOPBACK),
+            (libc::AF_PACKET, ..) => return refuse("a raw socket", "use TCP or UDP"),
+            (libc::AF_NETLINK, ..) => return refuse("a netlink socket", UNLISTED),
+            (family, ..) => return refuse(format!("a socket of the address family {family}"), "use TCP or UDP"),
+        };
+        self.descriptors.check_room(1)?;
+        let id = self.net.insert(call.int(0), Options::default(), kind)?;
+        Ok(self.adopt(id, libc::O_RDWR | call.int(1) & TYPE_FLAGS))
+    }
+
+    fn socket_pair(&mut self, call: &Call) -> Reply {
+        let style = match (call.int(0), call.int(1) & !TYPE_FLAGS) {
+            (libc::AF_UNIX, libc::SOCK_STREAM) => Style::Stream,
+            (libc::AF_UNIX, libc::SOCK_DGRAM) => Style::Datagram,
+            (libc::AF_UNIX, style) => {
+                return refuse(format!("a socket pair of type {style}"), "use `SOCK_STREAM` or `SOCK_DGRAM`");
+            }
+            _ => return errno(libc::EOPNOTSUPP),
+        };
+        self.open_pair(call.pointer(3), [style; 2], call.int(1) & TYPE_FLAGS)
+    }
+
+    fn pipe(&mut self, into: Pointer, flags: i32) -> Reply {
+        if flags & !(libc::O_NONBLOCK | libc::O_CLOEXEC) != 0 {
+            return refuse(format!("a pipe with the flags {flags:#x}"), "use `UnixDatagram::pair`");
+        }
+        self.open_pair(into, [Style::PipeReader, Style::PipeWriter], flags)
+    }
+
+    fn open_pair(&mut self, into: Pointer, styles: [Style; 2], flags: i32) -> Reply {
+        self.descriptors.check_room(2)?;
+        if into.is_null() {
+            return errno(libc::EFAULT);
+        }
+        let descriptors = self.net.pair(styles)?.map(|id| {
+            let access = match self.net.end(id).style {
+                Style::PipeReader => libc::O_RDONLY,
+                Style::PipeWriter => libc::O_WRONLY,
+                Style::Stream | Style::Datagram => libc::O_RDWR,
+            };
+            self.adopt(id, access | flags) as i32
+        });
+        into.write(descriptors).map(|()| 0)
+    }
+
+    /// Reads an address that the program gives to a socket.
+    pub(super) fn address(&self, id: SocketId, at: Pointer, len: u32) -> Result<SocketAddr, Stop> {
+        let socket = &self.net[id];
+        if socket.family == libc::AF_UNIX {
+            return refuse(UNIX_PATHS, USE_LOOPBACK);
+        } else if !(size_of::<libc::sockaddr_in>()..=ADDRESS_BYTES_MAX).contains(&(len as usize)) {
+            return errno(libc::EINVAL);
+        }
+        match (addresses::decode(at.bytes(len as usize)?), socket.family) {
+            (Some(SocketAddr::V4(_)), libc::AF_INET6) if !socket.is_datagram() => errno(libc::EINVAL),
+            (Some(SocketAddr::V6(_)), libc::AF_INET) | (None, _) => errno(libc::EAFNOSUPPORT),
+            (Some(address), _) => Ok(address),
+        }
+    }
+
+    /// An address as this socket reports it. A socket of a pair has only its family.
+    pub(super) fn encoded(&self, id: SocketId, address: SocketAddr) -> Vec<u8> {
+        match &self.net[id] {
+            socket if socket.family == libc::AF_UNIX => (libc::AF_UNIX as u16).to_ne_bytes().to_vec(),
+            socket => addresses::encode(socket.shown(address)),
+        }
+    }
+
+    fn bind(&mut self, call: &mut Call, Target { id, .. }: Target) -> Reply {
+        let address = self.address(id, call.pointer(1), call.int(2) as u32)?;
+        self.net.bind(id, address, &mut self.outside.random).map(|()| 0)
+    }
+
+    fn accept(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
+        let flags = if call.number == libc::SYS_accept4 { call.int(3) } else { 0 };
+        match self.net[id].kind {
+            Kind::Listener(_) if flags & !TYPE_FLAGS == 0 => self.descriptors.check_room(1)?,
+            Kind::Udp(_) => return errno(libc::EOPNOTSUPP),
+            _ => return errno(libc::EINVAL),
+        }
+        let Some(&accepted) = self.net.listener(id).queue.front() else {
+            return Err(self.wait(call, handle, 0, self.net[id].options.read_timeout));
+        };
+        let remote = self.net.connection(accepted).path.remote;
+        if !call.pointer(1).is_null() {
+            store(&self.encoded(accepted, remote), call.pointer(1), call.pointer(2))?;
+        }
+        self.net.listener(id).queue.pop_front();
+        Ok(self.adopt(accepted, libc::O_RDWR | flags))
+    }
+
+    fn connect(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
+        let remote = self.address(id, call.pointer(1), call.int(2) as u32);
+        let is_new = matches!(self.net[id].kind, Kind::Unconnected);
+        match self.net[id].kind {
+            Kind::Unconnected => self.net.connect(id, remote?, &mut self.outside)?,
+            Kind::Connection(_) => {}
+            Kind::Udp(_) => {
+                let dissolves = i32::from(call.pointer(1).read::<u16>()?) == libc::AF_UNSPEC;
+                let path =
+                    if dissolves { None } else { Some(self.net.route(id, remote?, &mut self.outside.random)?) };
+                self.net.udp(id).path = path;
+                return Ok(0);
+            }
+            Kind::Listener(_) | Kind::Pair(_) => return remote.and(errno(libc::EISCONN)),
+        }
+        let connection = self.net.connection(id);
+        if connection.state == State::SynSent {
+            let pending = if is_new || call.has_waited { libc::EINPROGRESS } else { libc::EALREADY };
+            return match self.wait(call, handle, 0, self.net[id].options.write_timeout) {
+                Stop::Errno(_) => errno(pending),
+                wait => Err(wait),
+            };
+        } else if !std::mem::take(&mut connection.is_unreported) {
+            return errno(libc::EISCONN);
+        } else if connection.has_connected() {
+            return Ok(0);
+        }
+        let error = connection.error.unwrap_or(libc::ECONNABORTED);
+        self.net[id].kind = Kind::Unconnected;
+        errno(error)
+    }
+
+    fn shutdown(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
+        let how @ (libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR) = call.int(1) else { return errno(libc::EINVAL) };
+        let (reading, writing) = (how != libc::SHUT_WR, how != libc::SHUT_RD);
+        self.changed.push(handle);
+        match &mut self.net[id].kind {
+            Kind::Connection(connection) if connection.state == State::Established => {
+                connection.is_read_shut |= reading;
+                if writing {
+                    connection.sender.shut();
+                    connection.transmit(&mut self.outside);
+                }
+                self.net.settle(id);
+            }
+            Kind::Connection(connection) if connection.state == State::SynSent => {
+                connection.abort(libc::ECONNRESET, &mut self.outside);
+            }
+            Kind::Connection(_) | Kind::Unconnected => return errno(libc::ENOTCONN),
+            Kind::Listener(_) if reading => self.net.stop_listening(id, &mut self.outside),
+            Kind::Listener(_) => {}
+            // Linux shuts a UDP socket even as it reports that it is not connected.
+            Kind::Udp(udp) => {
+                udp.is_read_shut |= reading;
+                udp.is_write_shut |= writing;
+                return udp.path.map_or(errno(libc::ENOTCONN), |_| Ok(0));
+            }
+            Kind::Pair(_) => self.changed.extend(self.net.shut_end(id, reading, writing)),
+        }
+        Ok(0)
+    }
+
+    fn socket_name(&mut self, call: &mut Call, Target { id, .. }: Target) -> Reply {
+        let socket = &self.net[id];
+        let is_local = call.number == libc::SYS_getsockname || socket.family == libc::AF_UNIX;
+        let address = if is_local { socket.local() } else { socket.remote().ok_or(Stop::Errno(libc::ENOTCONN))? };
+        store(&self.encoded(id, address), call.pointer(1), call.pointer(2)).map(|()| 0)
+    }
+
+    fn socket_option(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
+        let (key, value) = (Key { level: call.int(1), name: call.int(2) }, call.pointer(3));
+        if call.number == libc::SYS_setsockopt {
+            self.net.set_option(id, key, value.bytes(length(call.int(4))?)?)?;
+            // A larger send buffer may make it writable.
+            self.changed.push(handle);
+        } else {
+            let (bytes, room) = (self.net.option(id, key)?, length(call.pointer(4).read()?)?);
+            store(&bytes[..bytes.len().min(room)], value, call.pointer(4))?;
+        }
+        Ok(0)
+    }
+}
+
+fn length(len: i32) -> Result<usize, Stop> {
+    usize::try_from(len).or(errno(libc::EINVAL))
+}
+
+/// Stores as many of the bytes as `len` has room for, and their full number in `len`.
+pub fn store(bytes: &[u8], at: Pointer, len: Pointer) -> Result<(), Stop> {
+    let count = bytes.len().min(length(len.read()?)?);
+    at.bytes_mut(count)?.copy_from_slice(&bytes[..count]);
+    len.write(bytes.len() as u32)
+}
