@@ -45,6 +45,8 @@ mod role;
 mod sim;
 
 pub use guest::handle::{mark, node, nodes, report};
+#[doc(hidden)]
+pub use os::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, system};
 pub use sim::Sim;
 

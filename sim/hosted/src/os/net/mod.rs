@@ -6,6 +6,7 @@
 
 mod calls;
 mod connection;
+pub mod fuzz;
 mod options;
 mod packet;
 mod pair;

@@ -1,0 +1,10 @@
+//! Packets for a hosted program: neither decoding nor delivering them panics, and re-encoding preserves them.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|bytes: &[u8]| {
+    // Hosted programs exist only on this platform.
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    hosted::fuzz_packets(bytes);
+});
