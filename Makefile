@@ -26,7 +26,7 @@ RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
-SIDE := fuzz guests madsim peers
+SIDE := fuzz guests hosted madsim peers
 # They are only checked here, so nothing is optimised, and they share a folder.
 SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --keep-going --target-dir $(abspath $(TARGET))/side \
 	--config profile.dev.opt-level=0 --config profile.dev.debug=false -- -D warnings
@@ -69,7 +69,7 @@ lint-features: tools ## Checks the format, and runs clippy with every feature.
 		{ echo 'clippy with every feature: protoc or its standard imports are missing' | tee $(SKIPS); test -z "$$CI"; }
 	cargo clippy --workspace --all-targets --locked $$(test -s $(SKIPS) || echo --all-features) -- -D warnings
 
-lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,madsim,peers}.
+lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,peers}.
 	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CLIPPY)) || exit 1; done
 
 locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
@@ -143,6 +143,10 @@ nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); take
 
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
+
+hosted: SEEDS := 0..1000
+hosted: ## Sweeps programs on axum, tonic, actix and openraft over SEEDS (0..1000), finds and shrinks four bugs, and tries an older tokio.
+	tests/hosted/check.sh $(SEEDS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
 	cargo run --quiet --release --locked -p stormproof-tests --bin faults

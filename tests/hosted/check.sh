@@ -1,0 +1,102 @@
+#!/usr/bin/env bash
+# Checks that programs on unmodified libraries run in the simulator, repeat their runs, and have their bugs found.
+# Usage: check.sh [SEEDS [STEP]...], where a step is build, sound, bugs or older; by default 0..1000 and all steps.
+# With STORMPROOF_REWRITE=1, the newly shrunk files replace those in found/.
+set -euo pipefail
+cd "$(dirname "$0")"
+unset CARGO_TARGET_DIR
+seeds=${1:-0..1000}
+steps=("${@:2}")
+((${#steps[@]})) || steps=(build sound bugs older)
+out=../../target/hosted/check
+TIMEFORMAT='  processor time: %1U s user, %1S s system'
+
+fail() {
+    echo "$0: $*" >&2
+    exit 1
+}
+
+# Usage: expect EXIT_CODE BUILD ARGUMENT...
+expect() {
+    local code=0
+    "$out/$2/programs" "${@:3}" >"$out/said" 2>&1 || code=$?
+    ((code == $1)) || fail "$(cat "$out/said")"$'\n'"${*:2}: exit code $code instead of $1"
+}
+
+# Builds the workspace in the current folder, and keeps its program under a name.
+compile() {
+    cargo build --locked
+    mkdir -p "$out/$1"
+    cp -f ../../target/hosted/debug/programs "$out/$1"
+    echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|axum|openraft|reqwest|tokio|tonic) ' | xargs)"
+}
+
+# Cargo allows one version of a semver range in a lock, so the older versions need a copy of the workspace. It lies as
+# deep as the original, which keeps the relative paths valid and shares the target folder.
+build() {
+    compile locked
+    cargo test --locked --quiet
+    local copy=../../target/hosted-older
+    rm -rf "$copy"
+    mkdir -p "$copy"
+    cp -pR .cargo Cargo.toml Cargo.lock src "$copy"
+    (
+        cd "$copy"
+        # Later versions of tokio-util need a later tokio.
+        cargo update --quiet tokio-util --precise 0.7.17
+        cargo update --quiet tokio --precise 1.48.0
+        cargo update --quiet openraft --precise 0.9.24
+        compile older
+    )
+}
+
+# Usage: repeats BUILD SCENARIO SEEDS
+repeats() {
+    local jobs runs distinct results=$out/$1/$2
+    for jobs in 1 4; do
+        echo "$2, $1 versions, --jobs $jobs"
+        time expect 0 "$1" sweep "scenarios/$2.toml" --seeds "$3" --jobs $jobs --out "$results-$jobs"
+        tail -n 1 "$out/said" | sed 's/^/  /'
+    done
+    cmp "$results"-{1,4}/results.jsonl || fail "$2: the two sweeps differ"
+    runs=$(wc -l <"$results-1/results.jsonl")
+    distinct=$(grep -o '"fingerprint":"[0-9a-f]*"' "$results-1/results.jsonl" | sort -u | wc -l)
+    ((runs == ${3#*..} - ${3%..*} && distinct == runs)) || fail "$2: $distinct fingerprints in $runs runs of $3"
+    echo "  both sweeps have the same results, with $distinct different fingerprints"
+}
+
+# Usage: reproduces BUILD FILE. The fixed code is the locked build without a planted defect.
+reproduces() {
+    expect 1 "$1" replay "$2"
+    grep -q 'it still fails the same way' "$out/said" || fail "$2 fails in another way"
+    sed -E '/^(defect|caught_by) *=/d' "$2" >"$out/fixed.toml"
+    expect 0 locked sweep "$out/fixed.toml"
+    echo "  $2 fails with the bug and passes without it"
+}
+
+# Usage: finds BUILD SCENARIO EXIT_CODE. A sweep passes when it catches a planted defect, and fails on any other bug.
+finds() {
+    local failed seed results=$out/$1/$2
+    expect "$3" "$1" sweep "scenarios/$2.toml" --seeds 0..100 --all --shrink-time 0 --out "$results"
+    failed=$(grep '"verdict":"violated"' "$results/results.jsonl" | grep -o '"seed":[0-9]*' | cut -d : -f 2)
+    seed=${failed%%$'\n'*}
+    echo "$2, $1 versions: $(wc -l <<<"$failed") of 100 seeds fail"
+    expect 0 "$1" shrink "scenarios/$2.toml" --seed "$seed" --time 20s --out "$results.toml"
+    echo "  seed $seed shrinks: $(tr -d '#\n' <"$results.toml" | grep -oE 'events +[0-9]+ +-> +[0-9]+' | xargs)"
+    reproduces "$1" "$results.toml"
+    [[ -z ${STORMPROOF_REWRITE:-} ]] || cp "$results.toml" found/
+    reproduces "$1" "found/$2.toml"
+}
+
+for step in "${steps[@]}"; do
+    case $step in
+        build) build ;;
+        sound) for scenario in axum tonic actix openraft; do repeats locked $scenario "$seeds"; done ;;
+        bugs)
+            for scenario in again unsynced cancelled; do finds locked $scenario 0; done
+            finds older openraft 1
+            ;;
+        older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
+        *) fail "there is no step $step: name build, sound, bugs or older" ;;
+    esac
+done

@@ -1,0 +1,95 @@
+//! What is applied is durable on a majority, is the same everywhere, and is what the writer was told.
+
+use std::collections::{BTreeMap, BTreeSet};
+use stormproof::prelude::{Judge, Observed, ProcessId, Violation, facts};
+
+facts! {
+    pub enum Fact {
+        Started { voters: usize } = "raft.started",
+        Stored { index: u64, term: u64, leader: u64 } = "raft.stored",
+        Applied { index: u64, term: u64, leader: u64, value: Option<u64> } = "raft.applied",
+        Written { index: u64, value: u64 } = "raft.written",
+    }
+}
+
+/// In openraft a term can have several leaders, one after the other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Id {
+    index: u64,
+    term: u64,
+    leader: u64,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+struct Entry {
+    id: Id,
+    value: Option<u64>,
+}
+
+#[derive(Clone, Default)]
+pub struct Quorum {
+    voters: usize,
+    holders: BTreeMap<Id, BTreeSet<ProcessId>>,
+    /// By index.
+    applied: BTreeMap<u64, Entry>,
+}
+
+impl Judge for Quorum {
+    type Fact = Fact;
+    const NAME: &'static str = "quorum";
+    const ABOUT: &'static str = "an applied entry is durable on a majority, and is the same everywhere";
+    const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Started { voters } => self.voters = voters,
+            Fact::Stored { index, term, leader } => {
+                self.holders.entry(Id { index, term, leader }).or_default().insert(seen.process);
+            }
+            Fact::Applied { index, term, leader, value } => {
+                let entry = Entry { id: Id { index, term, leader }, value };
+                let holders = self.holders.get(&entry.id).map_or(0, BTreeSet::len);
+                if 2 * holders <= self.voters {
+                    let facts = format!("entry {index} of term {term} is on {holders} of {} disks", self.voters);
+                    return Err(Self::broken("Q1", "an entry was applied that no majority has", facts));
+                }
+                if *self.applied.entry(index).or_insert(entry) != entry {
+                    return Err(Self::broken("Q2", "two entries were applied at one index", format!("index {index}")));
+                }
+            }
+            Fact::Written { index, value } => {
+                if self.applied.get(&index).and_then(|entry| entry.value) != Some(value) {
+                    let facts = format!("value {value} at index {index}");
+                    return Err(Self::broken("Q3", "a write was confirmed but not applied", facts));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        matches!(fact, Fact::Applied { .. } | Fact::Written { .. })
+    }
+}
+
+#[test]
+fn bad_histories_are_rejected() {
+    let check = |story| stormproof::oracle::check(stormproof::oracle::judge::<Quorum>(), story);
+    check(
+        "member0 raft.started voters=2
+         member0 raft.stored index=1 term=1 leader=0
+         member0 raft.stored index=1 term=1 leader=0
+         member0 raft.applied index=1 term=1 leader=0 <- Q1",
+    );
+    check(
+        "member0 raft.stored index=1 term=1 leader=0
+         member0 raft.applied index=1 term=1 leader=0
+         member1 raft.stored index=1 term=1 leader=1
+         member1 raft.applied index=1 term=1 leader=1 <- Q2",
+    );
+    check(
+        "member0 raft.stored index=1 term=1 leader=0
+         member0 raft.applied index=1 term=1 leader=0 value=7
+         writer raft.written index=1 value=8 <- Q3",
+    );
+}

@@ -1,0 +1,35 @@
+//! axum, reqwest and `tokio::fs`, with three planted defects.
+
+mod app;
+mod judge;
+
+pub use judge::Once;
+use stormproof::contract::plan::Role;
+use stormproof::hosted::{client, system};
+use stormproof::prelude::{config, defects};
+
+defects! {
+    X01 BooksAgain = "a request that comes again is booked again",
+    X02 SkipsSync = "a booking is answered before it is durable",
+    X03 IsCancelled = "a handler is cancelled between its write and its note of the key",
+}
+
+config! {
+    struct Shop {
+        planted: Planted = planted(),
+    }
+}
+
+pub fn roles() -> [Role; 2] {
+    let serve = |Shop { planted }| {
+        app::serve(app::Bugs {
+            books_again: planted.has(Defect::BooksAgain),
+            skips_sync: planted.has(Defect::SkipsSync),
+            is_cancelled: planted.has(Defect::IsCancelled),
+        })
+    };
+    [
+        system("shop", "an axum server with a ledger", serve),
+        client("payer", "a reqwest client that retries", |share: crate::Share| app::pay(share.keys())),
+    ]
+}
