@@ -224,6 +224,28 @@ fn no_reader_hangs_or_misreads_whenever_the_server_is_killed() {
 }
 
 #[test]
+fn a_reset_that_a_crash_undoes_is_sent_again() {
+    let crashes = "fault = [{ kind = \"process_crash\", every = \"10ms..200ms\", lasts = \"1ms..50ms\" }]";
+    let sim = Sim::new().with(STEADY).with(crashes).server("server", || async {
+        let listener = TcpListener::bind("0.0.0.0:80").await?;
+        loop {
+            let stream = listener.accept().await?.0;
+            std::fs::File::create("log")?.sync_all()?;
+            SockRef::from(&stream).set_linger(Some(Duration::ZERO))?;
+        }
+    });
+    let sim = sim.client("client", || async {
+        for _ in 0..40 {
+            let Ok(mut stream) = TcpStream::connect("server:80").await else { continue };
+            assert!(timeout(20 * SECOND, stream.read_u8()).await?.is_err());
+        }
+        say("done");
+        Ok(())
+    });
+    check(&sim, 30, &["\"done\""]);
+}
+
+#[test]
 fn a_power_loss_is_silent_until_the_machine_is_back() {
     let sim = struck("power_loss", "20s").server("server", deaf).client("client", || async {
         let mut stream = TcpStream::connect("server:80").await?;

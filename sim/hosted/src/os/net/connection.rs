@@ -67,6 +67,7 @@ pub struct Connection {
     pub is_orphan: bool,
     /// Whether `connect` has yet to report the outcome of the handshake.
     pub is_unreported: bool,
+    has_sent_reset: bool,
     retry: Option<Retry>,
     ack_at: Option<Time>,
     /// When the peer was last heard, or the socket was orphaned.
@@ -91,6 +92,7 @@ impl Connection {
             is_read_shut: false,
             is_orphan: false,
             is_unreported: is_active,
+            has_sent_reset: false,
             retry: Some(Retry { at: now + first_retry, since: now, count: 0 }),
             ack_at: None,
             quiet_since: now,
@@ -219,6 +221,7 @@ impl Connection {
     pub fn abort(&mut self, error: i32, outside: &mut Outside) {
         if matches!(self.state, State::SynReceived | State::Established) {
             outside.send(self.path.peer, self.packet(Body::Reset(self.names)));
+            self.has_sent_reset = true;
         }
         self.end(Some(error));
     }
@@ -230,11 +233,13 @@ impl Connection {
 
     /// The one packet that it can still send if its process dies now.
     ///
-    /// A peer that lacks data before this FIN reports the gap, and is reset in answer.
+    /// A crash undoes the later sends of its turn. So a FIN or reset is repeated, and a peer that lacks data before
+    /// the FIN reports the gap, and is reset in answer.
     pub fn farewell(&self, is_abortive: bool) -> Option<Packet> {
         let is_orderly = !is_abortive && self.receiver.input.is_empty() && !self.sender.has_unsent();
         let (names, seq, ack) = (self.names, self.sender.end(), self.receiver.expected);
         Some(self.packet(match self.state {
+            State::Closed if self.has_sent_reset => Body::Reset(names),
             State::SynSent | State::Closed => return None,
             State::Established if is_orderly => {
                 Body::Segment(Segment { names, seq, ack, limit: 0, flag: Flag::Plain, content: Content::Fin })

@@ -83,6 +83,14 @@ pub struct Net {
     bindings: BTreeSet<ports::Binding>,
     /// No timer of a connection expires before this. It is not moved when a timer is cancelled.
     due: Option<Time>,
+    /// Of the connections that were removed since the last packet arrived. A crash may yet undo them.
+    resets: Vec<Addressed>,
+}
+
+#[derive(Clone)]
+struct Addressed {
+    to: ProcessId,
+    packet: Packet,
 }
 
 impl Net {
@@ -92,7 +100,8 @@ impl Net {
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
         let profile = Profile::draw(outside);
-        Net { me, processes, profile, sockets: Vec::new(), vacant: Vec::new(), bindings: BTreeSet::new(), due: None }
+        let (sockets, vacant, resets) = (Vec::new(), Vec::new(), Vec::new());
+        Net { me, processes, profile, sockets, vacant, bindings: BTreeSet::new(), due: None, resets }
     }
 
     /// When `Os::expire_sockets` has something to do. Called after every turn.
@@ -146,6 +155,7 @@ impl Net {
     fn settle(&mut self, id: SocketId) {
         let Kind::Connection(connection) = &self[id].kind else { return };
         if connection.state == State::Closed && connection.is_orphan {
+            self.resets.extend(self[id].farewell());
             self.remove(id);
         } else if let Some(due) = connection.due().filter(|due| self.due.is_none_or(|known| *due < known)) {
             self.due = Some(Time(due.0.div_ceil(TICK_NANOS).saturating_mul(TICK_NANOS)));
@@ -154,6 +164,7 @@ impl Net {
 
     #[inline]
     fn receive(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside, changed: &mut Changed) {
+        self.resets.clear();
         match packet.body {
             Body::Datagram { .. } | Body::Unreachable(_) => self.receive_udp(from, packet, outside, changed),
             _ => self.receive_tcp(from, packet, outside, changed),
@@ -232,14 +243,17 @@ impl Os {
 
     /// What the machine sends when the process is killed or exits with an error.
     pub fn farewells(&self) -> Vec<Farewell> {
-        let farewell = |socket: &Socket| {
-            let Kind::Connection(connection) = &socket.kind else { return None };
-            let is_unaccepted = socket.handle.is_none() && !connection.is_orphan;
-            let packet = connection.farewell(is_unaccepted || socket.options.is_abortive())?;
-            let to = connection.path.peer;
-            (to != self.net.me).then(|| Farewell { to, payload: Box::new(packet) })
-        };
-        self.net.sockets.iter().flatten().filter_map(farewell).collect()
+        let all = self.net.sockets.iter().flatten().filter_map(Socket::farewell).chain(self.net.resets.iter().cloned());
+        all.filter(|it| it.to != self.net.me).map(|it| Farewell { to: it.to, payload: Box::new(it.packet) }).collect()
+    }
+}
+
+impl Socket {
+    fn farewell(&self) -> Option<Addressed> {
+        let Kind::Connection(connection) = &self.kind else { return None };
+        let is_unaccepted = self.handle.is_none() && !connection.is_orphan;
+        let packet = connection.farewell(is_unaccepted || self.options.is_abortive())?;
+        Some(Addressed { to: connection.path.peer, packet })
     }
 }
 
