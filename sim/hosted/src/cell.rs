@@ -92,13 +92,17 @@ struct Hosted {
 impl Hosted {
     fn turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
         let process = self.life.get_mut().process(&self.birth);
-        process.turn(host.now(), input, Some(host));
+        let began = host.now();
+        process.turn(began, input, Some(host));
         let os = process.os();
+        let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;
+            // After disk calls its last marks lie in the future, and a world without events would stop before them.
+            due = due.or(Some(os.outside.now).filter(|now| *now > began));
         }
         // An alarm that rings too early does no harm, and saves setting one in each turn.
-        if let Some(due) = os.due().filter(|due| self.armed.is_none_or(|armed| *due < armed)) {
+        if let Some(due) = due.filter(|due| self.armed.is_none_or(|armed| *due < armed)) {
             (self.armed, self.generation) = (Some(due), self.generation.wrapping_add(1));
             // A drifting clock rounds, and the process must not spin on the rest.
             let after = due.since(os.outside.now).max(Duration::from_micros(1));
