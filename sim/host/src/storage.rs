@@ -212,6 +212,11 @@ impl Storage for DirStorage {
         self.device(Call::Change, |disk| rustix::fs::mkdirat(&disk.root, path.as_str(), Mode::from_raw_mode(0o755)))
     }
 
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        let path = relative(path)?;
+        self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::REMOVEDIR))
+    }
+
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         let path = relative(path)?;
         let directory = self.call(|disk| open_dir_at(&disk.root, &path))?;

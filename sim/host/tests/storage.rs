@@ -97,6 +97,11 @@ fn names_can_be_linked_renamed_and_removed() {
     assert_eq!(disk.list("d/inner"), Err(DiskError::NotDirectory));
     disk.mkdir("e").unwrap();
     assert_eq!(disk.rename("d/inner", "e"), Err(DiskError::IsDirectory));
+    assert_eq!(disk.rmdir("d"), Err(DiskError::Other(39)), "ENOTEMPTY");
+    assert_eq!(disk.rmdir("d/inner"), Err(DiskError::NotDirectory));
+    assert_eq!(disk.rmdir(""), Err(DiskError::Invalid), "the data directory stays");
+    disk.rmdir("e").unwrap();
+    assert_eq!(disk.rmdir("e"), Err(DiskError::NotFound));
 }
 
 #[test]
@@ -116,6 +121,7 @@ fn no_path_leaves_the_data_directory() {
     for path in ["..", "../x", "a/../../x", "/etc/hostname", "a\0b"] {
         assert_eq!(disk.open(path, Open::Create), Err(DiskError::Invalid), "{path}");
         assert_eq!(disk.mkdir(path), Err(DiskError::Invalid), "{path}");
+        assert_eq!(disk.rmdir(path), Err(DiskError::Invalid), "{path}");
         assert_eq!(disk.list(path), Err(DiskError::Invalid), "{path}");
         assert_eq!(disk.rename("a", path), Err(DiskError::Invalid), "{path}");
     }

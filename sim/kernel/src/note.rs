@@ -123,7 +123,10 @@ impl DiskNote {
 
     /// Whether it changed files or names.
     pub fn is_change(&self) -> bool {
-        matches!(self.call, "create" | "append" | "write" | "truncate" | "rename" | "link" | "unlink" | "mkdir")
+        matches!(
+            self.call,
+            "create" | "append" | "write" | "truncate" | "rename" | "link" | "unlink" | "mkdir" | "rmdir"
+        )
     }
 }
 

@@ -187,6 +187,9 @@ impl Storage for Taped<'_> {
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         self.disk("mkdir", path, |disk| disk.mkdir(path))
     }
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.disk("rmdir", path, |disk| disk.rmdir(path))
+    }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         self.disk("list", path, |disk| disk.list(path))
     }

@@ -220,6 +220,10 @@ impl Storage for TrialDisk {
         self.change(|_| format!("mkdir {path}"), |disk, doer| disk.mkdir(path, doer))
     }
 
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.change(|_| format!("rmdir {path}"), |disk, doer| disk.rmdir(path, doer))
+    }
+
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         self.disk.list(path)
     }
