@@ -5,7 +5,7 @@
 
 use super::change::{Change, Duty, Pending};
 use super::fates::{ByChance, Fate, Fates, Sector, Tear, sectors};
-use super::{Body, FileSystem, Ino, Inode};
+use super::{Body, FileSystem, Ino, Inode, ROOT};
 use crate::draw::fold;
 use contract::ProcessId;
 use rand_core::Rng;
@@ -74,6 +74,7 @@ impl FileSystem {
             }
         }
         self.collect();
+        self.relink();
         self.recount();
         loss
     }
@@ -161,6 +162,22 @@ impl FileSystem {
                 Sector::Garbage(seed) => image.write(piece.start, &garbage(piece.len(), *seed)),
             }
             inode.blemishes.retain(|it| !it.lies_in(&piece));
+        }
+    }
+
+    /// Counts only the names that can be reached. A directory may have lost its own name and kept its entries.
+    fn relink(&mut self) {
+        self.inodes.iter_mut().flatten().for_each(|inode| inode.links = 0);
+        let mut todo = vec![ROOT];
+        while let Some(at) = todo.pop() {
+            let entries: Vec<Ino> = self.directory(at).iter().flat_map(|entries| entries.values().copied()).collect();
+            for ino in entries {
+                let Ok(inode) = self.inode_mut(ino) else { continue };
+                inode.links += 1;
+                if inode.links == 1 {
+                    todo.push(ino);
+                }
+            }
         }
     }
 

@@ -142,7 +142,9 @@ impl FileSystem {
         let grown = image.len() - old_len;
         inode.pending.push(Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len }));
         inode.touch(doer.process);
-        self.used += grown as u64;
+        if inode.links > 0 {
+            self.used += grown as u64;
+        }
         Ok(())
     }
 
@@ -157,7 +159,9 @@ impl FileSystem {
         image.resize(len);
         inode.pending.push(Pending::new(doer, order, Change::Resize { len, old_len, tail }));
         inode.touch(doer.process);
-        self.used = self.used + len as u64 - old_len as u64;
+        if inode.links > 0 {
+            self.used = self.used + len as u64 - old_len as u64;
+        }
         Ok(())
     }
 

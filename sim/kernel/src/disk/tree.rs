@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 /// Number of unlinks between two searches for unreachable inodes.
 const COLLECT_EVERY: u32 = 32;
+const ENOTEMPTY: i32 = 39;
 
 impl FileSystem {
     /// The inode at a path.
@@ -67,7 +68,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Renames, replacing an existing file atomically. Between two directories the two changes are
+    /// Renames, replacing a file or an empty directory atomically. Between two directories the two changes are
     /// atomic to observers, but a power loss may keep only one of them under [`posix-min`](crate::Profile::PosixMin).
     pub fn rename(&mut self, from: &str, to: &str, doer: Doer) -> Result<(), DiskError> {
         let ino = self.resolve(from)?;
@@ -77,10 +78,11 @@ impl FileSystem {
         if replaced == Some(ino) {
             return Ok(());
         }
-        if let Some(replaced) = replaced
-            && matches!(self.inode(replaced)?.body, Body::Directory(_))
-        {
-            return Err(DiskError::IsDirectory);
+        match (self.directory(ino).is_ok(), replaced.map(|replaced| self.directory(replaced))) {
+            (false, Some(Ok(_))) => return Err(DiskError::IsDirectory),
+            (true, Some(Ok(entries))) if !entries.is_empty() => return Err(DiskError::Other(ENOTEMPTY)),
+            (true, Some(Err(error))) => return Err(error),
+            _ => {}
         }
         let away = (old_name.into(), Some(ino), None);
         let here = (new_name.into(), replaced, Some(ino));
@@ -109,7 +111,6 @@ impl FileSystem {
 
     /// Removes an empty directory.
     pub fn rmdir(&mut self, path: &str, doer: Doer) -> Result<(), DiskError> {
-        const ENOTEMPTY: i32 = 39;
         let ino = self.resolve(path)?;
         if !self.directory(ino)?.is_empty() {
             return Err(DiskError::Other(ENOTEMPTY));

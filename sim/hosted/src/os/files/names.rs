@@ -1,6 +1,6 @@
 //! The calls that add, move and remove names.
 //!
-//! A failing disk may report an error for a change that it has made. So what we remember follows the disk, not the result.
+//! A failing disk may report an error for a change that it has made. So after an error we look at what it did.
 
 use super::paths::{Last, Location, Named, below};
 use crate::os::Os;
@@ -79,8 +79,10 @@ impl Os {
             return errno(libc::EINVAL);
         }
         let (from, to) = (self.target(old)?, self.target(new)?);
-        if from.is_fixed() || to.is_fixed() && flags == 0 {
+        if from.is_fixed() {
             return errno(libc::EBUSY);
+        } else if to.is_fixed() {
+            return errno(if flags == 0 { libc::EBUSY } else { libc::EEXIST });
         }
         let Some(moved) = from.found else { return errno(libc::ENOENT) };
         let is_inside = |path, directory| below(path, directory).is_some_and(|rest| !rest.is_empty());
@@ -92,8 +94,6 @@ impl Os {
             Some(replaced) if replaced.inode == moved.inode => return Ok(0),
             Some(replaced) if moved.directory && !replaced.directory => return errno(libc::ENOTDIR),
             Some(replaced) if !moved.directory && replaced.directory => return errno(libc::EISDIR),
-            // The disk replaces only files.
-            Some(replaced) if replaced.directory => self.outside.rmdir(&to.path)?,
             _ => self.prepare_parent(&to.path)?,
         }
         let result = self.outside.rename(&from.path, &to.path);
