@@ -1,4 +1,4 @@
-//! The functions on directories and paths that are more than one system call.
+//! The functions on directories and paths that are not simply a system call.
 
 use super::{call, heap, with_errno};
 use libc::{c_char, dirent64};
@@ -49,6 +49,12 @@ pub(super) unsafe extern "C" fn readdir(listing: &mut Listing) -> *mut dirent64 
     }
 }
 
+pub(super) extern "C" fn rewinddir(listing: &mut Listing) {
+    (listing.next, listing.end) = (0, 0);
+    // SAFETY: it takes numbers.
+    unsafe { call(libc::SYS_lseek, [listing.descriptor as usize, 0, libc::SEEK_SET as usize]) };
+}
+
 pub(super) extern "C" fn dirfd(listing: &Listing) -> i32 {
     listing.descriptor
 }
@@ -90,5 +96,26 @@ pub(super) unsafe extern "C" fn realpath(path: *const c_char, into: *mut u8) -> 
         let into = if into.is_null() { heap::malloc(bytes.len()) } else { into };
         into.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
         into
+    }
+}
+
+pub(super) unsafe extern "C" fn futimens(descriptor: usize, times: usize) -> isize {
+    // SAFETY: as for the original.
+    with_errno(unsafe { call(libc::SYS_utimensat, [descriptor, 0, times, 0]) })
+}
+
+/// `CALL` takes a path or a descriptor, and fills a `statfs`.
+pub(super) unsafe extern "C" fn statvfs<const CALL: i64>(subject: usize, into: *mut libc::statvfs) -> isize {
+    // SAFETY: as for the original; both structures consist of integers.
+    unsafe {
+        let (mut it, mut all): (libc::statfs, libc::statvfs) = std::mem::zeroed();
+        let result = with_errno(call(CALL, [subject, &raw mut it as usize]));
+        (all.f_bsize, all.f_frsize, all.f_namemax) = (it.f_bsize as u64, it.f_frsize as u64, it.f_namelen as u64);
+        (all.f_blocks, all.f_bfree, all.f_bavail) = (it.f_blocks, it.f_bfree, it.f_bavail);
+        (all.f_files, all.f_ffree, all.f_favail) = (it.f_files, it.f_ffree, it.f_ffree);
+        if result == 0 {
+            into.write(all);
+        }
+        result
     }
 }

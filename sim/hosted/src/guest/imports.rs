@@ -69,6 +69,8 @@ fn system_call(name: &str) -> Option<usize> {
         SYS_socket SYS_socketpair SYS_splice SYS_stat SYS_statfs SYS_statx SYS_symlink SYS_sync_file_range SYS_sysinfo
         SYS_time SYS_timerfd_create SYS_timerfd_settime SYS_truncate SYS_umask SYS_uname SYS_unlink SYS_unlinkat
         SYS_write SYS_writev
+        SYS_chown SYS_creat SYS_fchmodat SYS_fchown SYS_fchownat SYS_lchown SYS_symlinkat SYS_sync SYS_syncfs
+        SYS_utimensat
     };
     let found = all.iter().find(|(call, _)| call["SYS_".len()..].trim_end_matches("64") == name);
     found.map(|(_, address)| *address).or(table! { name;
@@ -99,6 +101,8 @@ fn function(name: &str) -> Option<usize> {
         "fdopendir" => directories::fdopendir,
         "free" => heap::free,
         "freeaddrinfo" => lookup::freeaddrinfo,
+        "fstatvfs" => directories::statvfs::<{ libc::SYS_fstatfs }>,
+        "futimens" => directories::futimens,
         "getaddrinfo" => lookup::getaddrinfo,
         "getcwd" => directories::getcwd,
         "getentropy" => wrappers::getentropy,
@@ -123,10 +127,12 @@ fn function(name: &str) -> Option<usize> {
         "readdir" => directories::readdir,
         "realloc" => heap::realloc,
         "realpath" => directories::realpath,
+        "rewinddir" => directories::rewinddir,
         "sched_getaffinity" => wrappers::sched_getaffinity,
         "setenv" => environment::setenv,
         "sigaction" => wrappers::sigaction,
         "sleep" => wrappers::sleep,
+        "statvfs" => directories::statvfs::<{ libc::SYS_statfs }>,
         "strdup" => heap::strdup,
         "strndup" => heap::strndup,
         "syscall" => wrappers::syscall,

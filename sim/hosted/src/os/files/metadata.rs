@@ -1,7 +1,7 @@
 //! `stat` and its relatives.
 //!
 //! The disk stores a file's kind, length and inode number. Modes, times and link counts live in the process: after a
-//! restart a file has the usual mode, one link, and the time at which the new process first dealt with any file's times.
+//! restart a file has the usual mode, one link, and the time at which the new process first used any metadata.
 //! Modes are reported but not enforced, and reading changes no time.
 
 use super::paths::{NAME_MAX, Named, device, parent};
