@@ -1,6 +1,6 @@
 //! What the simulated disk does to a program: crashes, power losses and faults, and where it differs from Linux.
 
-use crate::harness::{alone, failure, said, say};
+use crate::harness::{alone, ended, failure, said, say};
 use hosted::Sim;
 use rustix::fs::{Mode, OFlags};
 use std::collections::BTreeSet;
@@ -257,4 +257,16 @@ fn what_the_disk_lacks_is_refused_by_name() {
     );
     check(failure(&alone(|| fs::write(OsStr::from_bytes(b"a\xff"), ""))), r#""a\xff", which is not UTF-8"#);
     check(failure(&alone(|| File::create("a")?.set_len(1 << 31))), "the limit is 1 GiB");
+}
+
+#[test]
+fn the_debugger_shows_each_open_file() {
+    let server = || {
+        let (mut log, _root) = (File::create("log").unwrap(), File::open("/").unwrap());
+        log.lock().and(log.write_all(b"abc")).and(fs::remove_file("log")).unwrap();
+        sleep(LONG);
+    };
+    let world = ended(&struck(server, "slow_disk", ""), 0).world;
+    let shown = world.inspect(contract::ProcessId(0)).unwrap();
+    assert!(shown.contains(" /log (offset 3, removed, locked),\n") && shown.contains(" / (directory),\n"), "{shown}");
 }
