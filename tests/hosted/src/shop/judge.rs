@@ -56,7 +56,7 @@ fn bad_histories_are_rejected() {
         "shop shop.booked key=1
          shop#2 shop.opened keys=[2] <- O2",
     );
-    check("shop shop.opened keys=[1,1] <- O3");
+    check("shop shop.opened keys=[1 1] <- O3");
     check(
         "shop shop.booked key=1
          payer shop.paid key=1
