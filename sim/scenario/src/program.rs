@@ -32,6 +32,8 @@ pub const COPIES: std::ops::Range<u64> = 0x3000_0000_0000..0x5000_0000_0000;
 pub const COPY_SPACING: u64 = 1 << 32;
 /// Where the program itself begins; set before the first copy is made.
 pub static BASE: OnceLock<usize> = OnceLock::new();
+/// Called with the address of each new copy, before its code runs. A twin sets it, so that its copies are traced too.
+pub static ON_COPY: OnceLock<fn(usize)> = OnceLock::new();
 
 /// The address in the program itself of code that may be in a copy.
 pub fn original(address: usize) -> usize {

@@ -17,6 +17,9 @@ pub fn moment(_name: &str) {}
 /// Does nothing here.
 pub fn limit(_time: Duration) {}
 
+/// Does nothing here.
+pub fn copied(_base: usize) {}
+
 /// Not known here.
 pub fn processor_time() -> Duration {
     Duration::ZERO
@@ -37,6 +40,11 @@ impl Program {
     /// Never called.
     pub fn start(&self, _command: &mut Command) -> io::Result<Traced<'_>> {
         Ok(Traced(self))
+    }
+
+    /// Never called.
+    pub fn column(&self, _condition: &Condition) -> Option<u32> {
+        match *self {}
     }
 }
 

@@ -4,6 +4,7 @@
 //! line numbers ([`Program`]) and changes the child's machine code ([`Traced`]): it sets breakpoints to learn which lines
 //! and conditions run, or rewrites a condition so that it always or never holds. The program needs no instrumentation. This works on Linux
 //! on x86-64 only, with permission to `ptrace` the child.
+//! A child may map its program again, and report that with [`copied`].
 
 #[cfg(all(feature = "follow", target_os = "linux", target_arch = "x86_64"))]
 #[path = "linux/mod.rs"]
@@ -12,7 +13,7 @@ mod platform;
 #[path = "elsewhere.rs"]
 mod platform;
 
-pub use platform::{Program, Traced, limit, moment, processor_time, serve};
+pub use platform::{Program, Traced, copied, limit, moment, processor_time, serve};
 
 /// A line of code.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

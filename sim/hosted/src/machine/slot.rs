@@ -4,7 +4,7 @@ use super::elf::{self, IMAGE_MAX, Program};
 use super::fiber::Stack;
 use super::pages::PAGE;
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, c_void};
-use scenario::program::{COPIES, COPY_SPACING};
+use scenario::program::{COPIES, COPY_SPACING, ON_COPY};
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -81,6 +81,7 @@ impl Slot {
         unsafe {
             map(slot.heap(), PROT_READ | PROT_WRITE, None);
             program.segments.iter().for_each(|segment| slot.map_segment(segment));
+            ON_COPY.get().inspect(|tell| tell(base));
             for fixup in &program.fixups {
                 let value = if fixup.is_relative { base.wrapping_add(fixup.value) } else { fixup.value };
                 ((base + fixup.at) as *mut usize).write_unaligned(value);

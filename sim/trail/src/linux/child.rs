@@ -10,6 +10,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::time::ClockId;
 use nix::unistd::{Pid, alarm, gettid};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::FileExt;
@@ -21,6 +22,8 @@ use std::time::Duration;
 const MOMENT: Signal = Signal::SIGUSR1;
 /// Signals that the child has carried out its order, and that the answer is on its standard output.
 const ANSWER: Signal = Signal::SIGUSR2;
+/// Signals that the child has mapped a copy of its program, whose address is on its standard output.
+const COPY: Signal = Signal::SIGURG;
 /// The parent kills a child that gets one of these, so that it leaves no core file.
 const FATAL: [Signal; 6] =
     [Signal::SIGABRT, Signal::SIGALRM, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGSEGV];
@@ -30,6 +33,9 @@ const NAME: char = '\u{1}';
 const REFUSED: &str = "\u{2}";
 /// A child that takes longer for one order is killed, even if it uses no processor time.
 const ORDER_SECONDS_MAX: u32 = 60;
+/// The processor time that a child gets beyond its [`limit`], to relocate a new copy and fault its pages in.
+const COPY_TIME: Duration = Duration::from_millis(25);
+const PAGE: usize = 4096;
 
 thread_local! {
     static TIMER: RefCell<Option<Timer>> = const { RefCell::new(None) };
@@ -59,6 +65,18 @@ pub fn serve(carry_out: &mut dyn FnMut(&str) -> String) -> io::Result<()> {
 pub fn moment(name: &str) {
     if say(name).is_ok() {
         let _ = raise(MOMENT);
+    }
+}
+
+/// Reports that the child has mapped its program again at `base`, where it stays. From now on, breakpoints and forced
+/// conditions apply to that copy too. Does nothing unless this thread is traced.
+pub fn copied(base: usize) {
+    let Some(left) = TIMER.with_borrow(|timer| timer.as_ref().map(Timer::get)) else { return };
+    if let Ok(Some(Expiration::OneShot(left))) = left {
+        limit(Duration::from(left) + COPY_TIME);
+    }
+    if say(&base.to_string()).is_ok() {
+        let _ = raise(COPY);
     }
 }
 
@@ -146,6 +164,10 @@ pub(super) struct Followed {
     names: BufReader<ChildStdout>,
     /// The offset between addresses in the program's file and in the child's memory.
     base: u64,
+    /// The same for each copy of the program. All have the same code at all times.
+    copies: Vec<u64>,
+    /// The pages of the program that have been written to, by number. A new copy gets them.
+    changed: BTreeSet<u64>,
 }
 
 impl Followed {
@@ -168,7 +190,8 @@ impl Followed {
         let start = first.and_then(|line| u64::from_str_radix(line.split('-').next()?, 16).ok());
         let start = start.ok_or_else(|| broken("the program is not in the child's memory"))?;
         // A program that is not relocatable has the same addresses in its file and in memory.
-        Ok(Followed { process, memory, orders, names, base: if code >= start { 0 } else { start } })
+        let base = if code >= start { 0 } else { start };
+        Ok(Followed { process, memory, orders, names, base, copies: Vec::new(), changed: BTreeSet::new() })
     }
 
     /// Gives the child its next order. It must be one line.
@@ -180,8 +203,34 @@ impl Followed {
         self.memory.read_exact_at(into, self.base + at)
     }
 
-    pub(super) fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
-        self.memory.write_all_at(bytes, self.base + at)
+    /// Changes the code of the program and of its copies.
+    pub(super) fn write(&mut self, at: u64, bytes: &[u8]) -> io::Result<()> {
+        self.changed.extend(at / PAGE as u64..(at + bytes.len() as u64).div_ceil(PAGE as u64));
+        self.bases().try_for_each(|base| self.memory.write_all_at(bytes, base + at))
+    }
+
+    /// The same for much code of which little changes. Each page that is written costs memory in every copy.
+    pub(super) fn replace(&mut self, at: u64, code: &[u8]) -> io::Result<()> {
+        let mut old = vec![0; code.len()];
+        self.read(at, &mut old)?;
+        let parts = (at..).step_by(PAGE).zip(code.chunks(PAGE).zip(old.chunks(PAGE)));
+        parts.filter(|(_, (new, old))| new != old).try_for_each(|(at, (new, _))| self.write(at, new))
+    }
+
+    fn bases(&self) -> impl Iterator<Item = u64> {
+        self.copies.iter().copied().chain([self.base])
+    }
+
+    /// Gives a new copy the code that the others have.
+    fn adopt(&mut self) -> io::Result<()> {
+        let base: u64 = heard(&mut self.names)?.parse().map_err(broken)?;
+        let mut page = [0; PAGE];
+        for at in self.changed.iter().map(|number| number * PAGE as u64) {
+            self.read(at, &mut page)?;
+            self.memory.write_all_at(&page, base + at)?;
+        }
+        self.copies.push(base);
+        Ok(())
     }
 
     /// Lets the child run to its next stop. Its end is an error.
@@ -192,8 +241,11 @@ impl Followed {
             match self.process.wait()? {
                 // The child has stopped after the breakpoint instruction, which is one byte long.
                 WaitStatus::Stopped(_, Signal::SIGTRAP) => {
-                    return Ok(Stop::Breakpoint(ptrace::getregs(self.process.thread)?.rip.wrapping_sub(1 + self.base)));
+                    let at = ptrace::getregs(self.process.thread)?.rip.wrapping_sub(1);
+                    let offset = self.bases().filter_map(|base| at.checked_sub(base)).min();
+                    return offset.map(Stop::Breakpoint).ok_or_else(|| broken("a breakpoint outside of the program"));
                 }
+                WaitStatus::Stopped(_, COPY) => self.adopt()?,
                 WaitStatus::Stopped(_, MOMENT) => return Ok(Stop::Moment(heard(&mut self.names)?)),
                 WaitStatus::Stopped(_, ANSWER) => return Ok(Stop::Answer(heard(&mut self.names)?)),
                 WaitStatus::Stopped(_, other) if !FATAL.contains(&other) => signal = Some(other),
@@ -207,10 +259,10 @@ impl Followed {
         Ok(ptrace::getregs(self.process.thread)?.eflags)
     }
 
-    /// Makes the child continue at this address.
-    pub(super) fn go_to(&self, at: u64) -> io::Result<()> {
+    /// Makes the child continue at the breakpoint that has stopped it.
+    pub(super) fn step_back(&self) -> io::Result<()> {
         let mut registers = ptrace::getregs(self.process.thread)?;
-        registers.rip = self.base + at;
+        registers.rip -= 1;
         Ok(ptrace::setregs(self.process.thread, registers)?)
     }
 }

@@ -2,7 +2,7 @@
 
 mod child;
 
-pub use child::{limit, moment, processor_time, serve};
+pub use child::{copied, limit, moment, processor_time, serve};
 
 use crate::{Condition, Line, Statement};
 use addr2line::Loader;
@@ -92,6 +92,14 @@ impl Program {
         Ok(Traced { program: self, child: Followed::start(command, self.first)? })
     }
 
+    /// The column of a condition in the first of its lines, from 1.
+    pub fn column(&self, condition: &Condition) -> Option<u32> {
+        let loader = self.loader.lock().ok()?;
+        let mut frames = loader.find_frames(condition.at).ok()?;
+        let mut places = std::iter::from_fn(|| frames.next().ok()??.location);
+        places.find(|place| !place.file.is_some_and(is_glue))?.column
+    }
+
     /// The index of an address in `code`.
     fn place(&self, at: u64) -> usize {
         at.wrapping_sub(self.first) as usize
@@ -166,8 +174,8 @@ impl Traced<'_> {
                     let wanted = told(&name, hit.iter().filter_map(|at| program.lines.get(at)).collect());
                     match (is_armed, wanted) {
                         (true, true) => hit.iter().try_for_each(|at| self.child.write(*at, &[BREAKPOINT]))?,
-                        (false, true) => self.child.write(program.first, &armed)?,
-                        (true, false) => self.child.write(program.first, &program.code)?,
+                        (false, true) => self.child.replace(program.first, &armed)?,
+                        (true, false) => self.child.replace(program.first, &program.code)?,
                         (false, false) => {}
                     }
                     is_armed = wanted;
@@ -210,7 +218,7 @@ impl Traced<'_> {
                 }
                 Stop::Moment(name) => {
                     if last.replace(name).is_none() {
-                        self.child.write(program.first, armed)?;
+                        self.child.replace(program.first, armed)?;
                     }
                 }
                 Stop::Answer(_) => return Ok(found.into_iter().filter(|(it, _)| !it.lines.is_empty()).collect()),
@@ -264,7 +272,7 @@ impl Traced<'_> {
     /// Removes the breakpoint at which the child has stopped, so that the instruction runs. Returns its address.
     fn pass(&mut self, at: u64) -> io::Result<u64> {
         self.child.write(at, &[self.program.byte(at)?])?;
-        self.child.go_to(at)?;
+        self.child.step_back()?;
         Ok(at)
     }
 }
