@@ -2,7 +2,7 @@
 //! finds the next difference that does explain something.
 
 use crate::causes::{Near, Slice};
-use crate::model::{Deed, Effect, Event, Run};
+use crate::model::{Deed, Effect, Event, Run, WAKE_UP};
 use contract::Time;
 use contract::timer::Alarm;
 use kernel::{Family, What};
@@ -217,6 +217,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Refuse => format!("refuses the message: {}", event.text),
         What::Timer if event.tag == Alarm::CHILD_CRASH => "has a child that crashes".to_owned(),
         What::Timer if event.tag >= Alarm::NEXT_JOB => "does the next job of its family".to_owned(),
+        What::Timer if event.tag == WAKE_UP => "wakes up".to_owned(),
         What::Timer => format!("timer {} fires", event.tag),
         What::Boot => format!("starts for the {} time", ordinal(event.tag)),
         What::Halt if event.text.is_empty() => "is stopped".to_owned(),

@@ -2,10 +2,16 @@
 //!
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
+use contract::Protocol;
+use contract::plan::{Plan, ProcessPlan};
+use contract::timer::Alarm;
 use kernel::{FaultKind, What};
 use scenario::Exit;
 use scenario::file::action::Action;
 use scenario::verdict::Verdict;
+
+/// The tag of a hosted program's timer. It has only one, for all of its sleeps and timeouts.
+pub(crate) const WAKE_UP: u32 = Alarm::NEXT_JOB - 1;
 
 /// A recorded run.
 #[derive(Clone, Debug)]
@@ -246,6 +252,16 @@ impl Effect {
         };
         if self.taken_back { format!("{words} (taken back by the crash)") } else { words }
     }
+}
+
+/// Whether a process is a hosted program. Only those take packets.
+pub(crate) fn is_program(process: &ProcessPlan) -> bool {
+    process.blueprint.accepts(Protocol::of("ip.packet/1"))
+}
+
+/// Whether an event belongs to a hosted program.
+pub(crate) fn is_hosted(plan: &Plan, event: &Event) -> bool {
+    event.process.is_some_and(|process| is_program(&plan.processes[process]))
 }
 
 /// Successful reads are left out: they explain little, and there are many.

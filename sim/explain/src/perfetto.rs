@@ -5,7 +5,7 @@
 
 use crate::causes::{Near, Slice};
 use crate::difference::phrase;
-use crate::model::{Deed, Event, Run};
+use crate::model::{Deed, Event, Run, WAKE_UP};
 use kernel::What;
 use serde_json::{Value, json};
 
@@ -93,6 +93,7 @@ fn event(run: &Run, slice: &Slice, index: usize, out: &mut Vec<Value>) {
 fn slice_name(run: &Run, event: &Event) -> String {
     match (&event.message, event.what) {
         (Some(message), _) => run.kinds[message.kind].to_owned(),
+        (None, What::Timer) if event.tag == WAKE_UP => "wake-up".to_owned(),
         (None, What::Timer) => format!("timer {}", event.tag),
         _ => event.what.word().to_owned(),
     }

@@ -1,7 +1,7 @@
 //! Repeats a run with notes and builds its model for a report.
 
 use crate::course::Course;
-use crate::model::{Deed, Effect, Event, Message, Process, Run, Window, index};
+use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
 use crate::{nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{NodeId, Time};
@@ -41,6 +41,9 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
         taken.event(&happening);
     }
     let mut run = taken.run;
+    for event in run.events.iter_mut().filter(|event| event.what == What::Timer && is_hosted(plan, event)) {
+        event.tag = WAKE_UP;
+    }
     run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);
     windows(&mut run, &drawn, world, &engine.core());

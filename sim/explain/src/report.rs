@@ -5,13 +5,14 @@ use crate::course::Course;
 use crate::deciding::Curve;
 use crate::difference::{self, Difference};
 use crate::faults::{self, Fault};
-use crate::model::Run;
+use crate::model::{Run, is_hosted};
 use crate::nearest::{self, Change};
 use crate::record;
 use crate::sites::{self, Site};
 use crate::spots::{self, Search, Spot};
 use crate::twin::Twin;
 use contract::Time;
+use contract::plan::Plan;
 use scenario::draw::Drawn;
 use scenario::{Exit, Registry, Scenario, run};
 
@@ -116,7 +117,7 @@ impl Report {
             Vec::new()
         };
         let oracle = registry.oracles.iter().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
-        let (title, sentence) = (scenario.title.clone(), sentence(&failing));
+        let (title, sentence) = (scenario.title.clone(), sentence(&failing, &drawn.plan));
         Report {
             title,
             sentence,
@@ -135,7 +136,7 @@ impl Report {
 }
 
 /// The verdict in one sentence.
-fn sentence(run: &Run) -> String {
+fn sentence(run: &Run, plan: &Plan) -> String {
     let verdict = &run.verdict;
     let oracle = verdict.oracle.as_deref().unwrap_or("the run");
     let when = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).max();
@@ -151,7 +152,11 @@ fn sentence(run: &Run) -> String {
         Exit::NotConverged => {
             format!("Not converged: the healed system still had work to do at {end}; {oracle} waits.")
         }
-        Exit::Panicked => format!("Panicked: an actor broke an assertion of its own at {end}."),
+        // A program also ends a run with an error, a deadlock or a call that is not simulated.
+        Exit::Panicked => match run.events.last().filter(|last| is_hosted(plan, last)) {
+            Some(last) => format!("Panicked: the program of {} failed at {end}.", run.place(last)),
+            None => format!("Panicked: an actor broke an assertion of its own at {end}."),
+        },
         Exit::Passed => format!("Passed: every invariant held until {end}."),
         Exit::Vacuous => {
             format!("Vacuous: every invariant held until {end}, but a requested fault or check never took effect.")

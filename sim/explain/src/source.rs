@@ -1,6 +1,6 @@
 //! Reads source files as far as a report needs them: where a function begins and ends.
 
-use scenario::places::plain;
+use scenario::places::{Signature, plain};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
@@ -24,6 +24,9 @@ const ROUTINE: [&str; 12] = [
     "partial_cmp",
     "serialize",
 ];
+
+/// How the macros of `tracing` begin. Forcing their conditions would only hide facts from the oracles.
+const TRACING: [&str; 7] = ["tracing::", "debug!(", "error!(", "event!(", "info!(", "trace!(", "warn!("];
 
 /// Caches the files that were read.
 #[derive(Default)]
@@ -69,6 +72,20 @@ impl Sources {
         self.function(&line.file, line.line).is_some() && !ROUTINE.contains(&&*plain(&line.function))
     }
 
+    /// Whether a condition at this column is not the author's: it resumes a future, tests whether one is ready, or asks
+    /// whether to log.
+    pub fn is_generated(&mut self, line: &Line, column: u32) -> bool {
+        let start = self.function(&line.file, line.line).map(|span| span.start);
+        let lines = self.lines(&line.file);
+        let text = |number: u32| lines.get((number as usize).wrapping_sub(1)).map_or("", String::as_str);
+        let rest: String = text(line.line).chars().skip(column.saturating_sub(1) as usize).collect();
+        let word = rest.trim_start_matches('.').split(|c: char| !c.is_alphanumeric() && c != '_').next();
+        let is_async = start.and_then(|start| Signature::on(text(start))).is_some_and(|it| it.is_async);
+        matches!(word, Some("async" | "await"))
+            || is_async && rest.starts_with('{')
+            || TRACING.iter().any(|name| rest.starts_with(name))
+    }
+
     /// Whether two lines count as one place: they are in one function, or in one excerpt.
     pub fn is_one_place(&mut self, one: &Line, other: &Line) -> bool {
         one.file == other.file
@@ -89,13 +106,23 @@ impl Sources {
 }
 
 fn begins_function(line: &str) -> bool {
-    let mut words = line.split_whitespace();
-    words.find(|word| !matches!(*word, "const" | "async" | "unsafe") && !word.starts_with("pub")) == Some("fn")
+    Signature::on(line).is_some()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Sources, begins_function};
+    use super::{Line, Sources, begins_function};
+
+    #[test]
+    fn the_jumps_of_futures_and_of_logging_are_no_conditions_of_the_author() {
+        let text = "async fn a() {\n    if awaited && b(\"é\").await {\n        spawn(async { info!(c) });\n    }\n}\nfn d() {\n}";
+        let mut sources = Sources { files: [("a.rs".to_owned(), text.lines().map(str::to_owned).collect())].into() };
+        let mut is_generated = |(line, column)| {
+            sources.is_generated(&Line { file: "a.rs".to_owned(), line, function: String::new() }, column)
+        };
+        assert_eq!([(1, 14), (2, 25), (2, 26), (3, 15), (3, 23)].map(&mut is_generated), [true; 5]);
+        assert_eq!([(2, 8), (2, 19), (3, 29), (6, 8), (0, 0), (99, 99)].map(&mut is_generated), [false; 6]);
+    }
 
     #[test]
     fn a_function_reaches_from_its_name_to_its_brace() {

@@ -13,7 +13,7 @@ use crate::source::Sources;
 use crate::spectrum::{Spectrum, telltale};
 use crate::suspects::{Similar, suspect};
 use crate::twin::Twin;
-use scenario::places::{Place, plain, shown};
+use scenario::places::{Place, named, shown};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -103,7 +103,8 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
     let trails = twin.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
     let spot = |Lead { line, event, reason }| {
-        let place = Place { file: shown(Path::new(&line.file)), line: line.line, function: plain(&line.function) };
+        let file = Path::new(&line.file);
+        let place = Place { file: shown(file), line: line.line, function: named(&line.function, file, line.line) };
         let lines = trails.get(&event).into_iter().flatten().flatten();
         let ran = lines.filter(|it| it.file == line.file).map(|it| it.line).collect();
         Spot { place, ran, event: run.index(event).unwrap_or(0), reason }

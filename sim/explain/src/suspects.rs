@@ -117,6 +117,10 @@ pub(crate) fn suspect(
     let conditions = twin.conditions(program).map_err(|why| format!("The conditions could not be traced: {why}."))?;
     // The latest first: if the budget ends, what remains is what every run does.
     for (nth, condition) in conditions.into_iter().enumerate().rev() {
+        let innermost = condition.lines.first().zip(program.column(&condition));
+        if innermost.is_some_and(|(line, column)| sources.is_generated(line, column)) {
+            continue;
+        }
         let Some(line) = condition.lines.iter().find(|line| sources.is_own(line)).cloned() else { continue };
         let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
         let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));

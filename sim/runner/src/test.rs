@@ -42,7 +42,7 @@ const SCENARIO: &str = "STORMPROOF_SCENARIO";
 /// A scenario to sweep as a test.
 pub struct Test<'r> {
     registry: &'r Registry,
-    /// Or why there is none.
+    /// Or why there is none. A variable may name another one.
     scenario: Result<Scenario, LoadError>,
     seeds: Option<Range<u64>>,
     time: Option<Duration>,
@@ -61,8 +61,6 @@ impl<'r> Test<'r> {
     }
 
     fn new(registry: &'r Registry, scenario: Result<Scenario, LoadError>) -> Test<'r> {
-        let other = std::env::var(SCENARIO).ok().map(|path| Scenario::load(&path, registry));
-        let scenario = other.unwrap_or(scenario);
         Test { registry, scenario, seeds: None, time: None, shrink_time: Duration::from_secs(20) }
     }
 
@@ -100,6 +98,10 @@ impl<'r> Test<'r> {
 
     fn outcome(self) -> Result<(), String> {
         let Test { registry, scenario, seeds, time, shrink_time } = self;
+        let (scenario, written) = match std::env::var(SCENARIO) {
+            Ok(path) => (Scenario::load(&path, registry), scenario.ok()),
+            Err(_) => (scenario, None),
+        };
         let scenario = scenario.map_err(|error| error.to_string())?;
         let one = variable("STORMPROOF_SEED", |text| {
             text.parse().map_err(|_| format!("`{text}` is no seed: write a number, such as 17"))
@@ -107,7 +109,7 @@ impl<'r> Test<'r> {
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
         if twin::is_asked() {
             let drawn = draw::draw(&scenario, one.unwrap_or(0), Keep::ALL.trace, true);
-            let exit = twin::be(&scenario, registry, &drawn.map_err(|error| error.to_string())?);
+            let exit = twin::be_in_test(&scenario, registry, &drawn.map_err(|error| error.to_string())?, written);
             std::process::exit(exit.unwrap_or(Exit::Infrastructure).code().into());
         }
         program::is_called("cargo run --");

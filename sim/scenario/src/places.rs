@@ -25,6 +25,8 @@ const FRAMEWORK: [&str; 13] = [
     "/sim/trail/src/",
 ];
 const KERNEL: &str = "/sim/kernel/src/";
+/// What a function without a name is called.
+const CLOSURE: &str = "a closure";
 /// Return addresses kept per effect.
 const FRAMES_MAX: usize = 48;
 
@@ -100,8 +102,9 @@ fn resolve(address: usize) -> Vec<(Owner, Place)> {
     // A return address points to the next instruction, which may belong to the next line.
     backtrace::resolve(address.saturating_sub(1) as *mut std::ffi::c_void, |symbol| {
         if let (Some(name), Some(file), Some(line)) = (symbol.name(), symbol.filename(), symbol.lineno()) {
-            let function = plain(&format!("{name:#}"));
-            found.push((owner(file), Place { file: shown(file), line, function }));
+            let (owner, name) = (owner(file), format!("{name:#}"));
+            let function = if owner == Owner::Component { named(&name, file, line) } else { plain(&name) };
+            found.push((owner, Place { file: shown(file), line, function }));
         }
     });
     found
@@ -110,9 +113,70 @@ fn resolve(address: usize) -> Vec<(Owner, Place)> {
 /// Shortens `<edge::buffer::Buffer>::on_drain<T>` to `on_drain`.
 #[doc(hidden)]
 pub fn plain(function: &str) -> String {
+    let name = segments(function).next().unwrap_or_default();
+    if name.starts_with('{') { CLOSURE } else { name }.to_owned()
+}
+
+/// The parts of a function's path, last first, without type parameters.
+fn segments(function: &str) -> impl Iterator<Item = &str> {
     let name = function.rsplit_once(">::").map_or(function, |(_, name)| name);
-    let name = name.split('<').next().unwrap_or_default().rsplit("::").next().unwrap_or_default();
-    if name.starts_with('{') { "a closure".to_owned() } else { name.to_owned() }
+    name.split('<').next().unwrap_or_default().rsplit("::")
+}
+
+/// Like [`plain`], but names async code and closures after the function that they are written in. Line tables have only
+/// `{async_fn#0}` for it, so this reads the source.
+#[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "a report shows the sources of whoever asks for it")]
+pub fn named(function: &str, file: &Path, line: u32) -> String {
+    match plain(function) {
+        name if name == CLOSURE => anonymous(function, &std::fs::read_to_string(file).unwrap_or_default(), line),
+        name => name,
+    }
+}
+
+fn anonymous(function: &str, source: &str, line: u32) -> String {
+    let lines: Vec<&str> = source.lines().take(line as usize).collect();
+    let Some(Signature { name, is_async }) = enclosing(&lines) else { return CLOSURE.to_owned() };
+    let mut path = segments(function);
+    // In a symbol, the body of an `async fn` is that function's only closure.
+    let is_body = path.next().is_some_and(|last| last.starts_with("{async")) || is_async && path.next() == Some(name);
+    if is_body { name.to_owned() } else { format!("{CLOSURE} in {name}") }
+}
+
+/// The function around the last of these lines, found by rustfmt's indentation.
+fn enclosing<'s>(lines: &[&'s str]) -> Option<Signature<'s>> {
+    let mut outside = usize::MAX;
+    for line in lines.iter().rev() {
+        let text = line.trim_start();
+        let indent = line.len() - text.len();
+        if text.is_empty() || indent >= outside {
+            continue;
+        }
+        if let Some(signature) = Signature::on(text) {
+            return Some(signature);
+        }
+        // A long signature goes on at its own indentation.
+        outside = indent + usize::from(text.starts_with([')', '{', '>']) || text == "where");
+    }
+    None
+}
+
+/// The beginning of a function in its source.
+#[doc(hidden)]
+pub struct Signature<'s> {
+    pub name: &'s str,
+    pub is_async: bool,
+}
+
+impl<'s> Signature<'s> {
+    /// The one that begins on this line.
+    pub fn on(line: &'s str) -> Option<Signature<'s>> {
+        let is_qualifier = |word: &&str| matches!(*word, "const" | "async" | "unsafe") || word.starts_with("pub");
+        let is_async = line.split_whitespace().take_while(is_qualifier).any(|word| word == "async");
+        let mut words = line.split_whitespace().skip_while(is_qualifier);
+        words.next().filter(|word| *word == "fn")?;
+        Some(Signature { name: words.next()?.split(['(', '<']).next()?, is_async })
+    }
 }
 
 fn owner(file: &Path) -> Owner {
@@ -159,7 +223,27 @@ pub fn shown(file: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Owner, owner};
+    use super::{Owner, anonymous, owner};
+
+    #[test]
+    fn async_code_and_closures_are_named_after_the_function_around_them() {
+        let source = "pub async fn book<K>(\n    key: K,\n) -> bool {\n    fn inner() {}\n\n    keys.any(|it| it == key)\n}\n\
+                      fn main() {\n    run(async { 1 })\n}\nstatic A: Lazy = Lazy::new(|| 1);\n";
+        for (function, line, expected) in [
+            ("{async_fn#0}<u64>", 1, "book"),
+            ("{async_fn#0}", 3, "book"),
+            ("shop::book::{{closure}}", 6, "book"),
+            ("<shop::Shop>::book::{closure#0}", 6, "book"),
+            ("shop::book::{{closure}}::{{closure}}", 6, "a closure in book"),
+            ("{closure#0}", 6, "a closure in book"),
+            ("{async_block#0}", 9, "main"),
+            ("shop::main::{{closure}}", 9, "a closure in main"),
+            ("{closure#0}", 11, "a closure"),
+        ] {
+            assert_eq!(anonymous(function, source, line), expected, "{function} in line {line}");
+        }
+        assert_eq!(anonymous("{async_fn#0}", "", 6), "a closure", "the source cannot be read");
+    }
 
     #[test]
     fn a_file_has_the_same_owner_in_a_checkout_a_copy_and_a_package() {
@@ -167,6 +251,8 @@ mod tests {
             ("sim/kernel/src/lib.rs", Owner::Kernel),
             ("/counter/stormproof/sim/contract/src/lib.rs", Owner::Other),
             ("/counter/src/lib.rs", Owner::Component),
+            ("sim/hosted/src/guest/start.rs", Owner::Other),
+            ("sim/hosted/tests/explain.rs", Owner::Component),
             ("/unpacked/stormproof-contract-VERSION/src/lib.rs", Owner::Other),
             ("/registry/src/index/stormproof-kernel-VERSION/src/lib.rs", Owner::Kernel),
             ("/registry/src/index/stormproof-edge-VERSION/src/lib.rs", Owner::Component),

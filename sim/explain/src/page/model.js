@@ -59,7 +59,9 @@ function faultNames(run, met) {
 /// A short description for rows.
 function brief(event) {
   const run = event.run;
-  const kind = event.k === undefined ? "" : SHORT.kinds.get(run.kinds[event.k]);
+  // All packets have one protocol, so their text says more.
+  const isPacket = run.kinds[event.k] === "ip.packet/1" && event.m;
+  const kind = isPacket ? event.m : event.k === undefined ? "" : SHORT.kinds.get(run.kinds[event.k]);
   const from = event.x === undefined ? "nobody" : SHORT.processes[event.x];
   if (event.w === "deliver") return "← " + from + "  " + kind;
   if (event.w === "drop") return "never gets " + kind + " from " + from + ": " + (faultNames(run, event.h) || "it is down");

@@ -185,7 +185,11 @@ impl fmt::Debug for Threads {
             State::Ended => None,
         };
         let living = self.all.iter().enumerate().filter_map(|(at, it)| Some((self.name(ThreadId(at)), state(it)?)));
-        f.debug_map().entries(living).finish()
+        let mut list = f.debug_list();
+        for (name, state) in living {
+            list.entry(&format_args!("{name} {state}"));
+        }
+        list.finish()
     }
 }
 
