@@ -130,8 +130,9 @@ unsafe extern "C" fn on_signal(_: i32, info: *mut siginfo_t, context: *mut c_voi
                 if watch.selector.load(Relaxed) == ALLOW || watch.ticks.fetch_add(1, Relaxed) < SPIN_SECONDS {
                     return;
                 }
-                // This call never returns, so the registers no longer matter.
+                // This call never returns, so the registers no longer matter. A backtrace looks just before the address.
                 registers[REG_RAX as usize] = private::SPIN;
+                registers[REG_RIP as usize] += 1;
             }
             _ => libc::abort(),
         }

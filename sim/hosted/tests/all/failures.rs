@@ -84,7 +84,13 @@ fn a_deadlock_shows_where_each_thread_waits() {
 
 #[test]
 fn an_endless_loop_is_reported() {
-    let program = || while std::hint::black_box(true) {};
+    // A single instruction may have no line, but a call has.
+    #[inline(never)]
+    fn spin() -> bool {
+        while std::hint::black_box(true) {}
+        std::hint::black_box(false)
+    }
+    let program = || say(spin());
     assert_says(&failure(&alone(program)), &["without a system call", "failures.rs:"]);
 }
 

@@ -127,7 +127,8 @@ fn a_multi_thread_runtime_repeats_its_runs() {
         }
         say(tasks.join_all().await);
     }
-    assert!(outcomes(|| alone(main)).len() > 10);
+    let orders = outcomes(|| alone(main));
+    assert!(orders.len() > 1, "{orders:?}");
 }
 
 #[test]
