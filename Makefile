@@ -101,11 +101,14 @@ compat: ## Checks the Rust API of all libraries for breaking changes since RELEA
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
 
-new: ## Creates a project with `stormproof new` and tests it from a clean build.
+new: ## Creates both projects of `stormproof new` and tests each from a clean build.
 	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
 	$(STORMPROOF) new $(TARGET)/new/counter
 	cp Cargo.lock $(TARGET)/new/counter
 	cd $(TARGET)/new/counter && env -u CARGO_TARGET_DIR cargo test
+	$(STORMPROOF) new $(TARGET)/new/shop --async
+	cp Cargo.lock $(TARGET)/new/shop
+	cd $(TARGET)/new/shop && env -u CARGO_TARGET_DIR cargo test --workspace
 
 package: ## Packages the framework and the program into target/package, and builds each package unless PACKAGE=--no-verify.
 	cargo package --locked $(PACKAGE) $(PUBLISHED)

@@ -125,6 +125,33 @@ fn a_new_project_has_its_name_and_never_overwrites_another() {
     std::fs::remove_dir_all(&folder).unwrap();
 }
 
+/// `make new` builds and sweeps it.
+#[test]
+fn an_async_project_has_its_name_and_a_service_without_the_simulator() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("async-{}", std::process::id()));
+    let project = folder.join("my-shop");
+    let made = Command::new(env!("CARGO_BIN_EXE_stormproof")).args(["new", "--async"]).arg(&project).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
+    assert!(read("src/main.rs").contains("my_shop_sim::registry()"));
+    assert!(read("service/src/main.rs").contains("my_shop::serve("));
+    assert!(read("stormproof/sim/hosted/Cargo.toml").contains("stormproof-hosted"));
+    for folder in ["scenarios", "service/src", "src", "tests"] {
+        for entry in std::fs::read_dir(scenario(&format!("async/{folder}"))).unwrap() {
+            let file = format!("{folder}/{}", entry.unwrap().file_name().display());
+            assert!(!read(&file).contains("starter"), "{file}");
+        }
+    }
+    let mut cargo = Command::new(env!("CARGO"));
+    let output = cargo.current_dir(&project).args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let service = metadata["packages"].as_array().unwrap().iter().find(|it| it["name"] == "my-shop").unwrap();
+    let names: Vec<_> = service["dependencies"].as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
+    assert_eq!(names, ["axum", "tokio", "tracing"]);
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
 #[test]
 fn a_new_project_depends_on_a_copy_unless_a_flag_names_another_source() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("sources-{}", std::process::id()));

@@ -1,7 +1,8 @@
 //! Stormproof: an actor framework with a deterministic simulator. The same actors run on a real network, or in a seeded
 //! simulation that crashes them, fills their disks, tears their writes, cuts their links and checks their guarantees.
 //!
-//! `stormproof new NAME` makes a project with an actor, an oracle and a test. The book explains each part.
+//! `stormproof new NAME` makes a project with an actor, an oracle and a test; with `--async`, a tokio service.
+//! The book explains each part.
 //!
 //! These pages show the supported interface. [`prelude`] has what most source files use.
 //!

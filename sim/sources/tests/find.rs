@@ -84,7 +84,7 @@ fn packages_are_linked_by_path_and_a_missing_one_is_named() {
 #[test]
 fn the_real_framework_survives_packing_and_a_second_copy() {
     let found = Framework::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
-    for file in ["sim/LICENSE-MIT", "sim/kernel/build.rs", "sim/contract/src/lib.rs"] {
+    for file in ["sim/LICENSE-MIT", "sim/kernel/build.rs", "sim/contract/src/lib.rs", "sim/hosted/src/lib.rs"] {
         assert!(found.files.contains_key(file), "{file} is missing");
     }
     assert!(Framework::unpack(&found.pack()).unwrap().files == found.files);

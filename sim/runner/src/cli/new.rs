@@ -1,4 +1,4 @@
-//! `stormproof new`: makes a project with an actor, an oracle, scenarios and tests.
+//! `stormproof new`: makes a project with an actor or a tokio service, an oracle, scenarios and tests.
 
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
@@ -8,18 +8,53 @@ use clap::Args;
 use scenario::exit::Exit;
 use std::path::PathBuf;
 
-/// The project's files: paths and contents.
-const FILES: [(&str, &str); 9] = [
-    (".github/workflows/test.yml", include_str!("new/test.yml")),
-    (".gitignore", "/target\n/explain.html\n"),
-    ("Cargo.toml", include_str!("new/manifest.toml")),
-    ("README.md", include_str!("new/readme.md")),
-    ("scenarios/counter.toml", include_str!("new/counter.toml")),
-    ("scenarios/forgetful.toml", include_str!("new/forgetful.toml")),
-    ("src/lib.rs", include_str!("new/lib.rs")),
-    ("src/main.rs", include_str!("new/main.rs")),
-    ("tests/storm.rs", include_str!("new/storm.rs")),
-];
+/// A kind of project.
+struct Template {
+    /// What it has, for the user.
+    about: &'static str,
+    /// Paths and contents.
+    files: &'static [(&'static str, &'static str)],
+}
+
+const WORKFLOW: (&str, &str) = (".github/workflows/test.yml", include_str!("new/test.yml"));
+
+const ACTOR: Template = Template {
+    about: "a counter, its oracle and two scenarios",
+    files: &[
+        WORKFLOW,
+        (".gitignore", "/target\n/explain.html\n"),
+        ("Cargo.toml", include_str!("new/manifest.toml")),
+        ("README.md", include_str!("new/readme.md")),
+        ("scenarios/counter.toml", include_str!("new/counter.toml")),
+        ("scenarios/forgetful.toml", include_str!("new/forgetful.toml")),
+        ("src/lib.rs", include_str!("new/lib.rs")),
+        ("src/main.rs", include_str!("new/main.rs")),
+        ("tests/storm.rs", include_str!("new/storm.rs")),
+    ],
+};
+
+/// The simulation is the root package, so that `cargo run --` has the simulator's commands, as reports assume.
+const ASYNC: Template = Template {
+    about: "an axum service, its client, an oracle and two scenarios",
+    files: &[
+        WORKFLOW,
+        (".gitignore", "/target\n/explain.html\n/ledger\n"),
+        ("Cargo.toml", include_str!("new/async/manifest.toml")),
+        ("README.md", include_str!("new/async/readme.md")),
+        ("scenarios/shop.toml", include_str!("new/async/scenarios/shop.toml")),
+        ("scenarios/unsynced.toml", include_str!("new/async/scenarios/unsynced.toml")),
+        ("service/Cargo.toml", include_str!("new/async/service/manifest.toml")),
+        ("service/src/client.rs", include_str!("new/async/service/src/client.rs")),
+        ("service/src/ledger.rs", include_str!("new/async/service/src/ledger.rs")),
+        ("service/src/lib.rs", include_str!("new/async/service/src/lib.rs")),
+        ("service/src/main.rs", include_str!("new/async/service/src/main.rs")),
+        ("src/judge.rs", include_str!("new/async/src/judge.rs")),
+        ("src/lib.rs", include_str!("new/async/src/lib.rs")),
+        ("src/main.rs", include_str!("new/async/src/main.rs")),
+        ("tests/storm.rs", include_str!("new/async/tests/storm.rs")),
+    ],
+};
+
 /// The project's name in these files.
 const NAME: &str = "starter";
 
@@ -27,6 +62,9 @@ const NAME: &str = "starter";
 pub struct NewArgs {
     /// The folder of the project. Its last part is the name.
     path: PathBuf,
+    /// Makes an ordinary axum service in place of an actor. Simulating it needs Linux with glibc on x86-64.
+    #[arg(long = "async")]
+    is_async: bool,
     #[command(flatten)]
     dependency: DependencyArgs,
 }
@@ -43,7 +81,8 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
         return Err(session.refused(format!("{} exists already: name another folder", args.path.display())));
     }
     let Dependency { keys, about, files } = Dependency::choose(&args.dependency).map_err(|why| session.refused(why))?;
-    for (file, text) in FILES {
+    let template = if args.is_async { ASYNC } else { ACTOR };
+    for (file, text) in template.files {
         // Cargo.toml and the readme have the package's name; Rust code has the crate's, in which `-` becomes `_`.
         let name = if file.ends_with(".rs") { name.replace('-', "_") } else { name.to_owned() };
         let path = args.path.join(file);
@@ -51,7 +90,7 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
     }
     files.iter().try_for_each(|(file, text)| session.write(&args.path.join(COPY).join(file), text.as_bytes()))?;
     let folder = args.path.display();
-    session.console.say(format!("made {folder}: a counter, its oracle and two scenarios\nIt depends on {about}."));
+    session.console.say(format!("made {folder}: {}\nIt depends on {about}.", template.about));
     session.console.say(format!("Next:\n  cd {folder}\n  cargo test"));
     Ok(Exit::Passed)
 }

@@ -1,0 +1,58 @@
+//! The shop's oracle.
+//!
+//! - **O1** No order is booked twice.
+//! - **O2** Every confirmed order is in the ledger.
+
+use std::collections::BTreeSet;
+use stormproof::prelude::*;
+
+facts! {
+    /// The `tracing` events of the shop and its client, by their field `fact`.
+    pub enum Fact {
+        /// The shop has started, and found these orders in its ledger.
+        Opened { orders: Vec<u64> } = "shop.opened",
+        /// The shop has added an order to its ledger.
+        Booked { order: u64 } = "shop.booked",
+        /// A client has received a confirmation.
+        Confirmed { order: u64 } = "shop.confirmed",
+    }
+}
+
+/// Checks that the shop neither loses nor repeats an order.
+#[derive(Clone, Debug, Default)]
+pub struct Orders {
+    ledger: BTreeSet<u64>,
+    confirmed: BTreeSet<u64>,
+}
+
+impl Judge for Orders {
+    type Fact = Fact;
+    const NAME: &'static str = "orders";
+    const ABOUT: &'static str = "each order is booked once, and no confirmed order is lost";
+    const INVARIANTS: &'static [&'static str] = &["O1", "O2", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Opened { orders } => {
+                self.ledger.clear();
+                orders.into_iter().try_for_each(|order| self.book(order))?;
+            }
+            Fact::Booked { order } => self.book(order)?,
+            Fact::Confirmed { order } => drop(self.confirmed.insert(order)),
+        }
+        if let Some(order) = self.confirmed.difference(&self.ledger).next() {
+            let facts = format!("order {order} was confirmed, and is not in the ledger");
+            return Err(Self::broken("O2", "a confirmed order was lost", facts));
+        }
+        Ok(())
+    }
+}
+
+impl Orders {
+    fn book(&mut self, order: u64) -> Result<(), Violation> {
+        if !self.ledger.insert(order) {
+            return Err(Self::broken("O1", "an order was booked twice", format!("the ledger has order {order} twice")));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,50 @@
+//! Runs the shop and its client as nodes of the simulator.
+
+mod judge;
+
+pub use judge::Orders;
+
+use service::Durability;
+use stormproof::hosted;
+use stormproof::prelude::*;
+
+defects! {
+    D01 = "an order is confirmed before it is on the disk"
+}
+
+config! {
+    /// Configuration of the shop.
+    pub struct ShopConfig {
+        planted: Planted = planted(),
+    }
+}
+
+/// Runs from the start, and again after every crash.
+async fn shop(config: ShopConfig) -> std::io::Result<()> {
+    let durability = if config.planted.has(Defect::D01) { Durability::Cache } else { Durability::Disk };
+    service::serve("0.0.0.0:8080", durability).await
+}
+
+config! {
+    /// Configuration of a customer. Scenario files can set `pause`.
+    pub struct CustomerConfig {
+        index: u64 = index(),
+        orders: u64 = share(),
+        pause: Duration = millis(500, 0..=10_000, "the time between two orders"),
+    }
+}
+
+async fn customer(config: CustomerConfig) {
+    for nth in 0..config.orders {
+        // A role's name is also a host name.
+        service::client::place("shop:8080", config.index * 1_000_000 + nth).await;
+        tokio::time::sleep(config.pause).await;
+    }
+}
+
+/// Everything that scenario files can name.
+pub fn registry() -> Registry {
+    let roles =
+        vec![hosted::system("shop", "books orders", shop), hosted::client("customer", "places orders", customer)];
+    Registry::of(roles, [judge::<Orders>()]).with_defect(Defect::D01, Orders::NAME, "scenarios/unsynced.toml")
+}
