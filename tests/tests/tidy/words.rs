@@ -51,12 +51,16 @@ const BANS: [Ban; 7] = [
     Ban {
         words: &["Instant", "SystemTime", "thread::sleep"],
         instead: "Context::now, Context::wall and a timer",
-        allowed: &[CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED],
+        allowed: &[
+            CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED,
+        ],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
-        allowed: &[MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS, HOSTED],
+        allowed: &[
+            MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS, HOSTED,
+        ],
     },
     Ban {
         words: &["std::net", "std::fs", "std::env", "std::process", "std::os"],

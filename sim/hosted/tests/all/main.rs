@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "hosted programs use the standard library")]
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
+mod book;
 mod conformance;
 mod disk;
 mod failures;
