@@ -18,7 +18,7 @@ fn the_oracle_finds_the_planted_defect() {
 fn the_oracle_rejects_bad_histories() {
     for history in [
         "shop shop.booked order=1 \n shop shop.booked order=1 <- O1",
-        "shop shop.opened orders=[1,1] <- O1",
+        "shop shop.opened orders=[1 1] <- O1",
         "shop shop.booked order=1 \n customer shop.confirmed order=1 \n shop#2 shop.opened orders=[] <- O2",
     ] {
         check(judge::<Orders>(), history);
