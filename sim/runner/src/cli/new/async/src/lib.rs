@@ -4,7 +4,7 @@ mod judge;
 
 pub use judge::Orders;
 
-use service::Durability;
+use service::Options;
 use stormproof::hosted;
 use stormproof::prelude::*;
 
@@ -21,8 +21,8 @@ config! {
 
 /// Runs from the start, and again after every crash.
 async fn shop(config: ShopConfig) -> std::io::Result<()> {
-    let durability = if config.planted.has(Defect::D01) { Durability::Cache } else { Durability::Disk };
-    service::serve("0.0.0.0:8080", durability).await
+    let options = Options { syncs: !config.planted.has(Defect::D01) };
+    service::serve("0.0.0.0:8080", options).await
 }
 
 config! {

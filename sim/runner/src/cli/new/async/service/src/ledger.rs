@@ -7,23 +7,21 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const RECORD_BYTES: usize = 16;
 
-/// Where an order is when the shop confirms it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// On the disk.
-    Disk,
-    /// In the page cache, which is faster and does not survive a power loss.
-    Cache,
+/// How the shop keeps its ledger.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// Whether an order is on the disk before it is confirmed. The page cache does not survive a power loss.
+    pub syncs: bool,
 }
 
 pub struct Ledger {
     file: File,
     orders: BTreeSet<u64>,
-    durability: Durability,
+    options: Options,
 }
 
 impl Ledger {
-    pub async fn open(durability: Durability) -> io::Result<Ledger> {
+    pub async fn open(options: Options) -> io::Result<Ledger> {
         let mut file = OpenOptions::new().read(true).append(true).create(true).open("ledger").await?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).await?;
@@ -33,7 +31,7 @@ impl Ledger {
         file.sync_all().await?;
         File::open(".").await?.sync_all().await?;
         tracing::info!(fact = "shop.opened", ?orders);
-        Ok(Ledger { file, orders: orders.into_iter().collect(), durability })
+        Ok(Ledger { file, orders: orders.into_iter().collect(), options })
     }
 
     /// Books the order, unless this is a retry.
@@ -42,11 +40,11 @@ impl Ledger {
             self.file.write_all(&encode(order)).await?;
             // tokio writes in the background, and reports an error only here.
             self.file.flush().await?;
-            if self.durability == Durability::Disk {
+            tracing::info!(fact = "shop.booked", order);
+            if self.options.syncs {
                 self.file.sync_data().await?;
             }
             self.orders.insert(order);
-            tracing::info!(fact = "shop.booked", order);
         }
         Ok(())
     }

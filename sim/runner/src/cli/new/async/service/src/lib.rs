@@ -3,7 +3,7 @@
 pub mod client;
 mod ledger;
 
-pub use ledger::Durability;
+pub use ledger::Options;
 
 use axum::Router;
 use axum::extract::{Path, State};
@@ -18,8 +18,8 @@ use tokio::sync::Mutex;
 type Shared = Arc<Mutex<Ledger>>;
 
 /// Reads the ledger in the current folder, and serves requests at `address`.
-pub async fn serve(address: &str, durability: Durability) -> io::Result<()> {
-    let ledger = Arc::new(Mutex::new(Ledger::open(durability).await?));
+pub async fn serve(address: &str, options: Options) -> io::Result<()> {
+    let ledger = Arc::new(Mutex::new(Ledger::open(options).await?));
     let router = Router::new().route("/orders/{order}", post(book_to_the_end)).with_state(ledger);
     axum::serve(TcpListener::bind(address).await?, router).await
 }
