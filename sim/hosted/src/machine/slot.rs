@@ -10,8 +10,14 @@ use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// The heap of one process.
-const HEAP: Range<usize> = IMAGE_MAX..IMAGE_MAX + (2 << 30);
+/// The room for the heap of one process, which starts within the first `SHIFT_MAX` bytes.
+const HEAP: Range<usize> = IMAGE_MAX..IMAGE_MAX + SHIFT_MAX + HEAP_BYTES;
+const HEAP_BYTES: usize = 2 << 30;
+const SHIFT_MAX: usize = 1 << 30;
+/// Every heap starts at a multiple of this, so that padded types have the same offsets in all of them.
+const SHIFT_STEP: usize = 128;
+/// The factor of Fibonacci hashing: 2^64 divided by the golden ratio.
+const FIBONACCI: usize = 0x9e37_79b9_7f4a_7c15;
 /// So much of a heap stays in memory for the next process.
 const HEAP_KEPT: usize = 8 << 20;
 /// More statics than this, if they start as zeros, are reset by giving their pages back.
@@ -24,6 +30,7 @@ static NEXT: AtomicU64 = AtomicU64::new(COPIES.start);
 pub struct Slot {
     pub base: usize,
     pub program: &'static Program,
+    heap_start: usize,
     statics: Vec<Statics>,
     /// Stacks that no thread uses.
     pub stacks: Vec<Stack>,
@@ -54,7 +61,7 @@ impl Slot {
         // SAFETY: no thread of the copy runs again, and the ranges are its own writable memory.
         unsafe {
             let used = *(in_copy(self.base, crate::guest::heap::top()) as *const usize);
-            let kept = self.heap().start + HEAP_KEPT;
+            let kept = (self.heap_start + HEAP_KEPT).next_multiple_of(PAGE);
             if used > kept {
                 libc::madvise(kept as *mut c_void, used - kept, libc::MADV_DONTNEED);
             }
@@ -71,15 +78,16 @@ impl Slot {
     }
 
     pub fn heap(&self) -> Range<usize> {
-        self.base + HEAP.start..self.base + HEAP.end
+        self.heap_start..self.heap_start + HEAP_BYTES
     }
 
     fn load(program: &'static Program) -> Slot {
         let base = reserve();
-        let mut slot = Slot { base, program, statics: Vec::new(), stacks: Vec::new() };
+        let heap_start = hashed_to_zero(base + HEAP.start);
+        let mut slot = Slot { base, program, heap_start, statics: Vec::new(), stacks: Vec::new() };
         // SAFETY: all of this happens inside the reserved range, at the places that the program's headers give.
         unsafe {
-            map(slot.heap(), PROT_READ | PROT_WRITE, None);
+            map(base + HEAP.start..base + HEAP.end, PROT_READ | PROT_WRITE, None);
             program.segments.iter().for_each(|segment| slot.map_segment(segment));
             ON_COPY.get().inspect(|tell| tell(base));
             for fixup in &program.fixups {
@@ -120,6 +128,28 @@ impl Slot {
     }
 }
 
+/// The address, at most `SHIFT_MAX` after `first`, whose Fibonacci hash is nearest to zero.
+///
+/// parking_lot 0.12, which tokio may use, finds a lock's bucket by that hash of its address, and each bucket has its own
+/// random sequence of fair unlocks. The hash is linear, so with heaps that start here a lock has the same bucket in
+/// every copy, unless its hash is within about 2^-22 of the bucket's end.
+fn hashed_to_zero(first: usize) -> usize {
+    let hash = |address: usize| address.wrapping_mul(FIBONACCI);
+    // Euclid's algorithm gives ever longer strides that raise or lower the hash by ever less.
+    let (mut shift, mut raising, mut lowering) = (0, SHIFT_STEP, SHIFT_STEP);
+    while shift + lowering <= SHIFT_MAX {
+        let fall = hash(lowering).wrapping_neg();
+        if fall <= hash(first + shift) {
+            shift += lowering;
+        } else if fall < hash(raising) {
+            raising += lowering;
+        } else {
+            lowering += raising;
+        }
+    }
+    first + shift
+}
+
 /// The base of an unused range for a copy.
 fn reserve() -> usize {
     loop {
@@ -157,4 +187,19 @@ unsafe fn map(range: Range<usize>, protection: i32, source: Option<Source>) {
     // SAFETY: see above.
     let at = unsafe { libc::mmap(range.start as *mut c_void, range.len(), protection, flags, file, offset) };
     assert!(at as usize == range.start, "cannot map a copy of the program: {}", std::io::Error::last_os_error());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_heap_fits_its_copy_and_hashes_like_the_others() {
+        assert!(HEAP.end as u64 <= COPY_SPACING);
+        for base in COPIES.step_by(COPY_SPACING as usize).map(|base| base as usize) {
+            let start = hashed_to_zero(base + HEAP.start);
+            assert!(start.is_multiple_of(SHIFT_STEP) && start + HEAP_BYTES <= base + HEAP.end);
+            assert!(start.wrapping_mul(FIBONACCI) < 1 << (64 - 21), "{base:#x}");
+        }
+    }
 }
