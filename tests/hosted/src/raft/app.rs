@@ -41,7 +41,8 @@ pub async fn member(host: String, hosts: Vec<String>) -> Result<(), Box<dyn Erro
     };
     let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
     let raft = Raft::new(id, Arc::new(config), Links, Store::open()?, Machine).await?;
-    if id == 0 && !raft.is_initialized().await? {
+    // Every member does this, since the cluster must also form without any one of them.
+    if !raft.is_initialized().await? {
         raft.initialize((0..).zip(hosts.iter().map(BasicNode::new)).collect::<BTreeMap<u64, _>>()).await?;
     }
     loop {
@@ -65,7 +66,8 @@ async fn answer(raft: Raft<Types>, stream: TcpStream) -> io::Result<()> {
 }
 
 pub async fn write(hosts: Vec<String>, values: Range<u64>) {
-    let mut link = Link::to(&hosts[0]);
+    // The highest id wins a tied election.
+    let mut link = Link::to(hosts.last().expect("there are members"));
     for value in values {
         let index: u64 = loop {
             if let Ok(Ok(index)) = timeout(Duration::from_secs(1), link.call(Request::Write(value))).await {
