@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # Checks that programs on unmodified libraries run in the simulator, repeat their runs, and have their bugs found.
-# Usage: check.sh [SEEDS [STEP]...], where a step is build, sound, bugs or older; by default 0..1000 and all steps.
+# Usage: check.sh [SEEDS [STEP]...]; by default 0..1000 and all steps. After `build`, the others may run at once.
 # With STORMPROOF_REWRITE=1, the newly shrunk files replace those in found/.
 set -euo pipefail
 cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build sound bugs older)
+((${#steps[@]})) || steps=(build axum tonic actix openraft bugs older)
 out=../../target/hosted/check
+said=$(mktemp)
+trap 'rm -f "$said"' EXIT
 TIMEFORMAT='  processor time: %1U s user, %1S s system'
 
 fail() {
@@ -19,8 +21,8 @@ fail() {
 # Usage: expect EXIT_CODE BUILD ARGUMENT...
 expect() {
     local code=0
-    "$out/$2/programs" "${@:3}" >"$out/said" 2>&1 || code=$?
-    ((code == $1)) || fail "$(cat "$out/said")"$'\n'"${*:2}: exit code $code instead of $1"
+    "$out/$2/programs" "${@:3}" >"$said" 2>&1 || code=$?
+    ((code == $1)) || fail "$(cat "$said")"$'\n'"${*:2}: exit code $code instead of $1"
 }
 
 # Builds the workspace in the current folder, and keeps its program under a name.
@@ -56,7 +58,7 @@ repeats() {
     for jobs in 1 4; do
         echo "$2, $1 versions, --jobs $jobs"
         time expect 0 "$1" sweep "scenarios/$2.toml" --seeds "$3" --jobs $jobs --out "$results-$jobs"
-        tail -n 1 "$out/said" | sed 's/^/  /'
+        tail -n 1 "$said" | sed 's/^/  /'
     done
     cmp "$results"-{1,4}/results.jsonl || fail "$2: the two sweeps differ"
     runs=$(wc -l <"$results-1/results.jsonl")
@@ -68,7 +70,7 @@ repeats() {
 # Usage: reproduces BUILD FILE. The fixed code is the locked build without a planted defect.
 reproduces() {
     expect 1 "$1" replay "$2"
-    grep -q 'it still fails the same way' "$out/said" || fail "$2 fails in another way"
+    grep -q 'it still fails the same way' "$said" || fail "$2 fails in another way"
     sed -E '/^(defect|caught_by) *=/d' "$2" >"$out/fixed.toml"
     expect 0 locked sweep "$out/fixed.toml"
     echo "  $2 fails with the bug and passes without it"
@@ -79,6 +81,7 @@ finds() {
     local failed seed results=$out/$1/$2
     expect "$3" "$1" sweep "scenarios/$2.toml" --seeds 0..100 --all --shrink-time 0 --out "$results"
     failed=$(grep '"verdict":"violated"' "$results/results.jsonl" | grep -o '"seed":[0-9]*' | cut -d : -f 2)
+    ! grep -vE '"verdict":"(passed|vacuous|violated)"' "$results/results.jsonl" || fail "$2: these runs fail otherwise"
     seed=${failed%%$'\n'*}
     echo "$2, $1 versions: $(wc -l <<<"$failed") of 100 seeds fail"
     expect 0 "$1" shrink "scenarios/$2.toml" --seed "$seed" --time 20s --out "$results.toml"
@@ -91,12 +94,12 @@ finds() {
 for step in "${steps[@]}"; do
     case $step in
         build) build ;;
-        sound) for scenario in axum tonic actix openraft; do repeats locked $scenario "$seeds"; done ;;
+        axum | tonic | actix | openraft) repeats locked "$step" "$seeds" ;;
         bugs)
             for scenario in again unsynced cancelled; do finds locked $scenario 0; done
             finds older openraft 1
             ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
-        *) fail "there is no step $step: name build, sound, bugs or older" ;;
+        *) fail "there is no step $step: name build, axum, tonic, actix, openraft, bugs or older" ;;
     esac
 done
