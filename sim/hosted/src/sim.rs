@@ -9,6 +9,9 @@ use runner::Registry;
 use runner::test::Test;
 use std::ops::Range;
 
+/// The time between two occurrences of a fault. A test is over much sooner than most scenarios.
+const EVERY: &str = "0s..2s";
+
 /// Servers, clients and faults. A run passes when every client has returned `Ok`, and nothing has panicked.
 #[must_use = "call `run`"]
 #[derive(Default)]
@@ -60,7 +63,7 @@ impl Sim {
         self
     }
 
-    /// Lets the seed inject these faults.
+    /// Lets the seed inject these faults, each at intervals of up to two seconds.
     pub fn faults(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Sim {
         self.faults.extend(kinds);
         self
@@ -98,7 +101,7 @@ impl Sim {
             text += &format!("[[workload]]\nname = {:?}\ncount = {count}\n", role.name);
         }
         for kind in &self.faults {
-            text += &format!("[[fault]]\nkind = {:?}\n", kind.name());
+            text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\n", kind.name());
         }
         let oracles: Vec<&str> = self.judges.iter().map(|it| it.name).chain(["convergence"]).collect();
         text + &format!("[expect]\noracles = {oracles:?}\n")
