@@ -48,7 +48,7 @@ fn class_of(size: usize) -> usize {
 fn capacity(class: usize) -> usize {
     match class.checked_sub(SMALL / 16) {
         None => (class + 1) * 16,
-        Some(large) => (5 + large % 4) * (SMALL / 4) << (large / 4),
+        Some(large) => ((5 + large % 4) * (SMALL / 4)) << (large / 4),
     }
 }
 

@@ -70,6 +70,16 @@ unsafe fn to_guest(port: *mut Port, pointer: usize) {
 }
 
 unsafe extern "C" fn serve(port: *mut Port, registers: &Registers) -> isize {
+    const CLOCK: [usize; 2] = [libc::SYS_clock_gettime as usize, libc::CLOCK_MONOTONIC as usize];
+    if [registers[0], registers[1] as u32 as usize] == CLOCK && registers[2] != 0 {
+        // SAFETY: nothing else refers to the `Os` while a thread runs, and the caller vouches for its pointer.
+        unsafe {
+            if let Some(reading) = (*(*port).os).quick_clock() {
+                (registers[2] as *mut libc::timespec).write_unaligned(reading);
+                return 0;
+            }
+        }
+    }
     let pointer = fiber::thread_pointer();
     // SAFETY: the port describes the real thread, also after a switch has moved the process to another one. This
     // function uses no thread-local variable, and `answer` is not inlined.

@@ -31,6 +31,10 @@ const LONGEST_NAP: Duration = Duration::from_millis(10);
 /// And after so many calls of any kind in one turn.
 const TURN_CALLS: u32 = 20_000;
 
+/// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
+/// together, and in an order that the seed chooses.
+const BUSY_MICROS: [u64; 4] = [2, 10, 50, 200];
+
 /// What a thread does after an attempt at a call.
 #[derive(Clone, Copy)]
 pub enum Next {
@@ -62,6 +66,10 @@ pub struct Os {
     idle_calls: u32,
     turn_calls: u32,
     nap: Duration,
+    busy_for: Duration,
+    busy_until: Time,
+    /// Whether this turn only takes a packet in.
+    is_busy: bool,
 }
 
 impl Os {
@@ -78,6 +86,9 @@ impl Os {
             descriptors,
             changed: Vec::new(),
             timers: Vec::new(),
+            busy_for: Duration::from_micros(BUSY_MICROS[outside.random.clone().below(BUSY_MICROS.len())]),
+            busy_until: Time::ZERO,
+            is_busy: false,
             entropy: Random(outside.random.bits()),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
@@ -95,6 +106,7 @@ impl Os {
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
         self.turn_calls = 0;
+        self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
         match input {
             Input::Time => self.expire(),
             Input::Packet { from, packet } => self.receive(from, packet),
@@ -113,13 +125,14 @@ impl Os {
     /// When it needs a turn even if no packet arrives.
     #[inline]
     pub fn due(&self) -> Option<Time> {
-        [self.threads.due(), self.net.due(), self.next_expiry()].into_iter().flatten().min()
+        let free = self.threads.is_any_ready().then_some(self.busy_until);
+        [free, self.threads.due(), self.net.due(), self.next_expiry()].into_iter().flatten().min()
     }
 
     /// The thread to run; `None` ends the turn.
     #[inline]
     pub fn next_thread(&mut self) -> Option<ThreadId> {
-        if self.end.is_some() {
+        if self.end.is_some() || self.is_busy {
             return None;
         }
         self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())
@@ -128,6 +141,9 @@ impl Os {
     /// Ends a turn. Returns whether the program has ended in it.
     #[inline]
     pub fn conclude(&mut self) -> bool {
+        if self.turn_calls > 0 {
+            self.busy_until = self.outside.now + self.busy_for;
+        }
         if let Some(End::Exited(_)) = self.end {
             let open: Vec<usize> = self.descriptors.all().map(|(descriptor, _)| descriptor).collect();
             open.into_iter().for_each(|descriptor| drop(self.close(descriptor as i32)));
@@ -138,6 +154,17 @@ impl Os {
             self.pages = Pages::default();
         }
         self.end.is_some()
+    }
+
+    /// Reads the monotonic clock, unless the thread is due for a nap. Half of all calls do that. It runs in guest mode,
+    /// so it must not allocate, panic or use a thread-local variable.
+    #[inline(always)]
+    pub fn quick_clock(&mut self) -> Option<libc::timespec> {
+        if self.idle_calls >= IDLE_CALLS - 1 || self.turn_calls >= TURN_CALLS - 1 {
+            return None;
+        }
+        (self.idle_calls, self.turn_calls) = (self.idle_calls + 1, self.turn_calls + 1);
+        Some(call::timespec(self.monotonic()))
     }
 
     #[inline]
@@ -202,6 +229,7 @@ impl Os {
 
     #[inline]
     fn dispatch(&mut self, call: &mut Call) -> Reply {
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
         #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
         match call.number {

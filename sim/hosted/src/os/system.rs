@@ -43,6 +43,7 @@ impl Os {
 
     #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
     pub(super) fn system_call(&mut self, call: &Call) -> Reply {
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
         let open = |os: &mut Os, object, flags| Ok(os.descriptors.open(object, flags | O_RDWR)?.descriptor);
         match call.number {
@@ -66,7 +67,10 @@ impl Os {
                 call.pointer(2).bytes_mut(call.size(1))?.fill(0);
                 call.pointer(2).write((1_u64 << PROCESSORS) - 1).map(|()| size_of::<u64>())
             }
-            SYS_getcpu => (0..2).map(|nth| call.pointer(nth).write(0_u32)).fold(Ok(0), |done, _| done),
+            SYS_getcpu => {
+                let mut wanted = [call.pointer(0), call.pointer(1)].into_iter().filter(|at| !at.is_null());
+                wanted.try_for_each(|at| at.write(0_u32)).map(|()| 0)
+            }
             SYS_getrusage => call.pointer(1).fill(|_: &mut rusage| {}).map(|()| 0),
             SYS_sysinfo => {
                 let fill = |it: &mut sysinfo| (it.totalram, it.freeram, it.mem_unit) = (4 << 30, 2 << 30, 1);

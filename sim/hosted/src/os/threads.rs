@@ -63,9 +63,9 @@ impl Threads {
         let thread = Thread { state: State::Ready, name: String::new(), start: Some(start), is_woken: false };
         let id = ThreadId(self.all.iter().position(|it| it.state == State::Ended).unwrap_or(self.all.len()));
         if id.0 == self.all.len() {
-            self.all.push(thread)
+            self.all.push(thread);
         } else {
-            self.all[id.0] = thread
+            self.all[id.0] = thread;
         }
         self.ready.push(id);
         id

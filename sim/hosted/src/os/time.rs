@@ -28,8 +28,13 @@ impl Os {
             }
             // Computing takes no virtual time.
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Duration::ZERO,
-            _ => Duration::from_nanos(self.outside.now.0 + nanos(UPTIME)),
+            _ => self.monotonic(),
         }
+    }
+
+    #[inline]
+    pub(super) fn monotonic(&self) -> Duration {
+        Duration::from_nanos(self.outside.now.0.saturating_add(nanos(UPTIME)))
     }
 
     /// When `clock` will show `reading`, unless it is set meanwhile.

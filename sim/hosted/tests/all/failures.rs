@@ -51,7 +51,7 @@ fn the_error_of_a_client_fails_the_run() {
 fn a_function_that_is_not_simulated_is_named_with_its_caller_and_a_remedy() {
     let trace = std::path::Path::new(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped"));
     let program = || {
-        drop(std::process::Command::new("/bin/mkdir").arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped")).status())
+        drop(std::process::Command::new("/bin/mkdir").arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped")).status());
     };
     assert_says(&failure(&alone(program)), &["`posix_spawn", "is not simulated", "a node of its own", "failures.rs:"]);
     assert!(!trace.exists());
@@ -98,7 +98,9 @@ fn an_endless_loop_is_reported() {
 fn a_program_that_depends_on_addresses_is_caught_when_it_is_replayed() {
     fn server() {
         say(Box::into_raw(Box::new(0)));
-        (0..).for_each(|_: u64| std::thread::sleep(Duration::from_secs(1)));
+        loop {
+            std::thread::sleep(Duration::from_secs(1));
+        }
     }
     let sim = alone(|| std::thread::sleep(Duration::from_secs(20))).servers("server", 1, server);
     let is_caught =

@@ -179,3 +179,23 @@ fn a_server_that_returns_an_error_is_restarted() {
     let history = ended(&sim, 0).history;
     assert!(history.iter().filter(|seen| seen.mark.text("why") == Some("\"no luck\"")).count() > 1);
 }
+
+#[test]
+fn the_seed_orders_the_tasks_whose_packets_arrive_together() {
+    async fn server() -> hosted::Result {
+        for port in 1..=4 {
+            let socket = tokio::net::UdpSocket::bind(("0.0.0.0", port)).await?;
+            tokio::spawn(async move { socket.recv(&mut [0]).await.map(|_| say(port)) });
+        }
+        std::future::pending().await
+    }
+    fn client() {
+        let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
+        std::thread::sleep(Duration::from_secs(1));
+        (1..=4).for_each(|port| assert_eq!(socket.send_to(&[0], ("server", port)).unwrap(), 1));
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    // The network keeps their order.
+    let sim = || alone(client).server("server", server).with("[network]\nlatency = \"5ms..5ms\"");
+    assert!(outcomes(sim).len() > 3);
+}

@@ -73,6 +73,7 @@ impl Attributes {
 impl Os {
     #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
     pub(super) fn metadata_call(&mut self, call: &Call) -> Option<Reply> {
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
         let subject = match call.number {
             SYS_umask => {

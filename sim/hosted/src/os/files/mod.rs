@@ -60,6 +60,7 @@ impl Os {
 
     #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
     fn name_call(&mut self, call: &Call) -> Option<Reply> {
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
         let (plain, at) = (|nth| Named::plain(call, nth), |nth| Named::at(call, nth));
         Some(match call.number {
@@ -96,6 +97,7 @@ impl Os {
 
     #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
     fn data_call(&mut self, call: &Call) -> Option<Reply> {
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
         Some(match call.number {
             SYS_pread64 | SYS_pwrite64 | SYS_preadv | SYS_pwritev => self.transfer_at(call),
