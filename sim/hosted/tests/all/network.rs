@@ -370,7 +370,7 @@ fn some_seeds_cut_reads_short() {
 }
 
 #[test]
-fn a_request_costs_one_event_and_so_does_its_answer() {
+fn a_request_costs_one_packet_and_so_does_its_answer() {
     const CONNECTIONS: u64 = 32;
     const ROUNDS: u64 = 200;
     let sim = Sim::new().with(STEADY).server("server", echo).client("client", || async {
@@ -389,7 +389,10 @@ fn a_request_costs_one_event_and_so_does_its_answer() {
     });
     let ended = ended(&sim, 0);
     assert_eq!(ended.end, End::Converged);
-    assert!(ended.world.events() < 2 * CONNECTIONS * ROUNDS * 105 / 100, "{}", ended.world.events());
+    let (messages, packets, events) = (2 * CONNECTIONS * ROUNDS, ended.world.deliveries(), ended.world.events());
+    assert!(packets < messages * 105 / 100, "{packets}");
+    // A timer ends each burst, not each message.
+    assert!(events < messages * 3 / 2, "{events}");
 }
 
 #[test]
