@@ -199,3 +199,40 @@ fn the_seed_orders_the_tasks_whose_packets_arrive_together() {
     let sim = || alone(client).server("server", server).with("[network]\nlatency = \"5ms..5ms\"");
     assert!(outcomes(sim).len() > 3);
 }
+
+#[test]
+fn a_program_runs_beside_ordinary_actors() {
+    #[derive(Clone, Debug)]
+    struct Actor;
+    #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+    struct Hello;
+    contract::message!(Hello = "test.hello/1");
+    contract::inbox! { enum Inbox { Hello(Hello) } }
+    type Handled = Result<(), contract::Halt>;
+    impl contract::Actor for Actor {
+        type Config = Arc<()>;
+        type Inbox = Inbox;
+        type Timer = ();
+        fn boot(_: &Arc<()>, ctx: &mut contract::Context<'_, Self>) -> Result<Self, contract::Halt> {
+            ctx.send(ctx.addr(), Hello);
+            Ok(Actor)
+        }
+        fn on_message(
+            &mut self,
+            _: contract::ProcessId,
+            hello: Inbox,
+            ctx: &mut contract::Context<'_, Self>,
+        ) -> Handled {
+            let Inbox::Hello(hello) = hello;
+            ctx.mark(contract::mark!("test.said", what = format!("{hello:?}")));
+            Ok(())
+        }
+        fn on_timer(&mut self, (): (), _: &mut contract::Context<'_, Self>) -> Handled {
+            Ok(())
+        }
+    }
+    component::roles! { system "actor": "greets itself" { "main" = Actor } }
+    let program = || say(std::net::TcpStream::connect("actor:80").map(drop).map_err(|error| error.kind()));
+    let sim = alone(program).nodes(1, roles()[0]).with("limits = { liveness = \"300s\" }");
+    assert_eq!(said(&sim, 0), ["Hello", "Err(TimedOut)"]);
+}
