@@ -4,6 +4,7 @@ STORMPROOF := cargo run --quiet --release --locked --
 BANK := cargo run --quiet --locked --profile first -p stormproof-bank --
 TWICE := book/bank/scenarios/booked_twice.toml
 SEEDS := 0..10000
+HOSTED_SEEDS := 0..1000
 NIGHT := 0..1000000
 COMMITS := 10
 MUTANTS := 30
@@ -147,9 +148,8 @@ nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); take
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
-hosted: SEEDS := 0..1000
-hosted: ## Sweeps programs on axum, tonic, actix and openraft over SEEDS (0..1000), finds and shrinks four bugs, and tries an older tokio.
-	tests/hosted/check.sh $(SEEDS)
+hosted: ## Sweeps programs on axum, tonic, actix and openraft over HOSTED_SEEDS (0..1000), finds and shrinks four bugs, and tries an older tokio.
+	tests/hosted/check.sh $(HOSTED_SEEDS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
 	cargo run --quiet --release --locked -p stormproof-tests --bin faults

@@ -3,12 +3,15 @@
 //! It reports violations only for malformed histories. Liveness fails only when time runs out, and the runner
 //! has the clock: if anything is pending at the end of the liveness budget, it reports "not converged".
 
+mod announced;
+
 use component::Judge;
-use component::facts::{Facts, Unreadable};
 use component::history::{History, Operations};
 use component::oracle::Violation;
-use contract::{Mark, Observed, ProcessId, Value};
+use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) use announced::Announced;
 
 /// The mark of a client that is awaited although it may report no operation.
 pub const BEGAN: &str = "workload.began";
@@ -102,63 +105,5 @@ impl Judge for Convergence {
 
     fn excuse(&mut self, process: ProcessId) {
         self.excused.insert(process);
-    }
-}
-
-/// [`Convergence`], which also waits for clients that only announce themselves.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Announced(Convergence);
-
-pub(crate) enum Progress {
-    Began,
-    History(History),
-}
-
-impl Facts for Progress {
-    fn into_mark(self) -> Mark {
-        match self {
-            Progress::Began => Mark::new(BEGAN),
-            Progress::History(fact) => fact.into_mark(),
-        }
-    }
-
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
-        let history = History::read(mark).map(|fact| fact.map(Progress::History));
-        history.or_else(|| (mark.kind == BEGAN).then_some(Ok(Progress::Began)))
-    }
-}
-
-impl Judge for Announced {
-    type Fact = Progress;
-    const NAME: &'static str = Convergence::NAME;
-    const ABOUT: &'static str = Convergence::ABOUT;
-    const INVARIANTS: &'static [&'static str] = Convergence::INVARIANTS;
-
-    fn see(&mut self, fact: Progress, seen: &Observed) -> Result<(), Violation> {
-        let Progress::History(fact) = fact else {
-            self.0.clients.insert(seen.process, false);
-            return Ok(());
-        };
-        self.0.see(fact, seen)
-    }
-
-    fn counts(&self, fact: &Progress) -> bool {
-        matches!(fact, Progress::History(fact) if self.0.counts(fact))
-    }
-
-    fn ended(&mut self, process: ProcessId) {
-        self.0.ended(process);
-    }
-
-    fn waits_for(&self) -> Option<String> {
-        self.0.waits_for()
-    }
-
-    fn is_waiting(&self) -> bool {
-        self.0.is_waiting()
-    }
-
-    fn excuse(&mut self, process: ProcessId) {
-        self.0.excuse(process);
     }
 }

@@ -33,6 +33,19 @@ fn a_client_is_waited_for_until_it_is_done() {
 }
 
 #[test]
+fn a_client_without_operations_is_waited_for_once_it_has_announced_itself() {
+    check(
+        kind("convergence"),
+        "
+        client10 workload.began
+        pending client 10 to be done
+        client10 workload.done client=0
+        pending nothing
+        finish",
+    );
+}
+
+#[test]
 fn every_client_that_began_is_waited_for() {
     check(
         kind("convergence"),
