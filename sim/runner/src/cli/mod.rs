@@ -195,7 +195,7 @@ Exit 6 if states were left out: that certificate is not complete."
   stormproof defects --pairs 50
 Exit 1 if one is missed in some range, or first caught by another oracle than stated.")]
     Defects(defects::DefectsArgs),
-    /// Makes a project with an actor or a tokio service, an oracle and tests.
+    /// Makes a project: an actor or a tokio service, with tests.
     #[command(
         after_help = "It depends on the git URL and revision from which this program was installed, if other machines
 can fetch them. Otherwise it gets a copy of the framework.
