@@ -19,15 +19,17 @@ pub enum Import {
 
 /// Separated by spaces; `*` ends a prefix.
 const SHARED: &str = "_Unwind_* __errno_location __ctype_* __stack_chk_fail __libc_current_sigrt* __sched_cpucount \
-    memchr memcmp memcpy memmem memmove mempcpy memrchr memset bcmp bzero explicit_bzero rawmemchr __mem* __str* __stp* \
+    memchr memcmp memcpy memmem memmove mempcpy memrchr memset bcmp bzero explicit_bzero rawmemchr __mem* __stp* \
+    __strcat_chk __strcpy_chk __strncat_chk __strncpy_chk \
     stpcpy strcasecmp strcat strchr strchrnul strcmp strcpy strcspn strlen strncasecmp strncat strncmp strncpy strnlen \
     strpbrk strrchr strspn strstr strtod strtol strtoll strtoul strtoull __isoc23_strto* atoi atol tolower toupper \
     snprintf sprintf vsnprintf __snprintf_chk __sprintf_chk __vsnprintf_chk bsearch abs labs \
     strerror_r __xpg_strerror_r gai_strerror gnu_get_libc_version getauxval getpagesize uselocale \
     htonl htons ntohl ntohs inet_ntop inet_pton sigaddset sigdelset sigemptyset sigfillset sigismember _setjmp longjmp \
-    pthread_attr_* pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
+    pthread_attr_destroy pthread_attr_get* pthread_attr_init pthread_attr_setdetachstate pthread_attr_setstacksize \
+    pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
     sem_destroy sem_init sem_post sem_timedwait sem_trywait sem_wait \
-    posix_spawnattr_* pidfd_getpid";
+    posix_spawnattr_*";
 
 pub fn import(name: &str) -> Import {
     let matches = |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
@@ -173,4 +175,16 @@ unsafe extern "C" fn stubs() {
         STUBS = const STUBS,
         refuse = sym wrappers::refuse,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Import, import};
+
+    #[test]
+    fn no_function_that_allocates_from_the_real_heap_is_shared() {
+        for name in ["__strdup", "__strndup", "strdup", "pthread_attr_setaffinity_np", "qsort", "fopen64"] {
+            assert!(!matches!(import(name), Import::Shared), "{name}");
+        }
+    }
 }
