@@ -132,6 +132,20 @@ fn a_multi_thread_runtime_repeats_its_runs() {
 }
 
 #[test]
+fn the_seed_interleaves_blocking_tasks_at_their_system_calls() {
+    #[tokio::main]
+    async fn main() {
+        let mut tasks = tokio::task::JoinSet::new();
+        for number in 0..6 {
+            tasks.spawn_blocking(move || std::fs::write(number.to_string(), "text").map(|()| number).unwrap());
+        }
+        say(tasks.join_all().await);
+    }
+    let orders = outcomes(|| alone(main));
+    assert!(orders.len() > 10, "{orders:?}");
+}
+
+#[test]
 fn inline_system_calls_are_simulated_and_keep_the_registers() {
     fn program() {
         let values = std::hint::black_box([1.5_f64, 2.5, 3.5]);
