@@ -255,7 +255,7 @@ impl Effect {
 }
 
 /// Whether a process is a hosted program. Only those take packets.
-pub(crate) fn is_program(process: &ProcessPlan) -> bool {
+fn is_program(process: &ProcessPlan) -> bool {
     process.blueprint.accepts(Protocol::of("ip.packet/1"))
 }
 

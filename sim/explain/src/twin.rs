@@ -3,7 +3,6 @@
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
 use crate::course::Course;
-use crate::model::is_program;
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::Span;
@@ -189,8 +188,8 @@ pub fn be(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result
     be_in_test(scenario, registry, drawn, None)
 }
 
-/// The same in a test that was `written` for that scenario. Tests of hosted programs rarely have a file for theirs, so it
-/// stands in for an origin that cannot be read.
+/// The same in a test that was `written` for that scenario. A test may have no file for it, so it stands in for an
+/// origin that cannot be read.
 #[doc(hidden)]
 pub fn be_in_test(
     scenario: &Scenario,
@@ -198,7 +197,6 @@ pub fn be_in_test(
     drawn: &Drawn,
     written: Option<Scenario>,
 ) -> io::Result<Exit> {
-    let written = written.filter(|_| drawn.plan.processes.iter().any(is_program));
     let origin = scenario.expect.origin.as_ref().and_then(|path| Scenario::load(path, registry).ok().or(written));
     program::ON_COPY.get_or_init(|| trail::copied);
     trail::serve(&mut |order| match serde_json::from_str(order) {
