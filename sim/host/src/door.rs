@@ -1,5 +1,6 @@
 //! The way back into a process for work that it has given to threads of its own.
 
+use crate::gateway::Health;
 use contract::{Halt, Message, Payload, ProcessId};
 use net::{Content, Delivery, Mailbox};
 use std::sync::{Arc, OnceLock};
@@ -7,7 +8,11 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 /// What is put in arrives as a message of the process to itself. Closed until the process starts; clones are the same door.
 #[derive(Clone, Default)]
-pub struct Door(Arc<OnceLock<Inside>>, Option<Outlet>);
+pub struct Door {
+    inside: Arc<OnceLock<Inside>>,
+    outlet: Option<Outlet>,
+    health: Health,
+}
 
 pub(crate) type Outlet = Arc<dyn Fn(Box<dyn Payload>) + Send + Sync>;
 
@@ -23,17 +28,22 @@ impl Door {
     /// A door that also leads out: `outlet` gets what the process sends to [`Door::OUTSIDE`], as a value of any size. It
     /// runs on the process's thread and must not block.
     pub fn with_outlet(outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> Door {
-        Door(Arc::default(), Some(Arc::new(outlet)))
+        Door { outlet: Some(Arc::new(outlet)), ..Door::default() }
+    }
+
+    /// Where a gateway reports on the service behind it.
+    pub fn health(&self) -> &Health {
+        &self.health
     }
 
     /// Where messages to [`Door::OUTSIDE`] go.
     pub(crate) fn outlet(&self) -> Option<Outlet> {
-        self.1.clone()
+        self.outlet.clone()
     }
 
     /// Puts a message in without waiting. `false` if it is lost: the mailbox is full, or the process is gone or not yet there.
     pub fn put<M: Message>(&self, message: M) -> bool {
-        self.0.get().is_some_and(|inside| {
+        self.inside.get().is_some_and(|inside| {
             inside.mailbox.offer(Delivery {
                 from: inside.process,
                 trace: None,
@@ -44,13 +54,13 @@ impl Door {
 
     /// Leads into this process from now on, once.
     pub(crate) fn open(&self, process: ProcessId, mailbox: Arc<dyn Mailbox>) {
-        assert!(self.0.set(Inside { process, mailbox }).is_ok(), "a door leads into one process");
+        assert!(self.inside.set(Inside { process, mailbox }).is_ok(), "a door leads into one process");
     }
 }
 
 impl std::fmt::Debug for Door {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.0.get() {
+        match self.inside.get() {
             Some(inside) => write!(f, "door of process {}", inside.process.0),
             None => f.write_str("closed door"),
         }

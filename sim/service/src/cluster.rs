@@ -20,6 +20,7 @@ use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId};
 use host::Door;
 use host::engine::{Engines, Replaced, StandIn};
+use host::gateway::access;
 use host::tls::{Credentials, Trust};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -182,11 +183,11 @@ impl Cluster {
         section.only(&populations.iter().map(|population| population.role.name).collect::<Vec<_>>())?;
         for role in populations.iter().map(|population| population.role.name) {
             let Some(url) = section.string(role)? else { continue };
-            self.engines.insert(role, url.to_owned());
+            self.engines.insert(role, access::beside(url, self.path.parent().unwrap_or(Path::new(""))));
             let node = self.plan.nodes.iter().position(|node| node.role == role).unwrap_or_default();
             let mut processes = self.plan.on_node(NodeId(node as u32));
             processes.try_for_each(|process| self.stand_in(process).map(drop)).map_err(|why| {
-                let message = format!("`{url}` cannot take the place of `{role}`");
+                let message = format!("`{}` cannot take the place of `{role}`", access::redacted(url));
                 file.text.error(&section.table[role].span(), message, &why)
             })?;
         }

@@ -5,6 +5,7 @@ use crate::series::{self, Series};
 use crate::trouble::{Dropped, Drops, Throttle, Trouble};
 use component::metrics::{self, Meter, Metric, Reading};
 use contract::Observed;
+use host::gateway::{Condition, Health};
 use host::{MarkSink, Node, Syncs};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime};
@@ -22,6 +23,8 @@ struct State {
     incarnation: u32,
     sample: Sample,
     drops: Drops,
+    /// Of the gateways among the processes.
+    engines: Vec<Health>,
 }
 
 /// The state of the host, taken several times a second.
@@ -46,8 +49,8 @@ pub(crate) struct ProcessSample {
 impl Monitor {
     pub(crate) fn new(node: &str, role: &metrics::Role) -> Monitor {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let state =
-            State { meter: Meter::new(role), incarnation: 0, sample: Sample::default(), drops: Drops::default() };
+        let (sample, drops) = (Sample::default(), Drops::default());
+        let state = State { meter: Meter::new(role), incarnation: 0, sample, drops, engines: Vec::new() };
         Monitor { node: node.to_owned(), since, state: Mutex::new(state) }
     }
 
@@ -58,6 +61,11 @@ impl Monitor {
         state.meter.restarted();
         state.sample = Sample::default();
         state.drops = Drops::default();
+    }
+
+    /// The gateways that start now.
+    pub(crate) fn follow(&self, engines: Vec<Health>) {
+        self.lock().engines = engines;
     }
 
     /// Takes a sample of the host. `names` gives each process its name.
@@ -100,14 +108,16 @@ impl Monitor {
             since: self.since,
             incarnation: state.incarnation,
             ready: state.is_ready(),
-            says: gauges.collect::<Vec<_>>().join(" "),
+            says: gauges.chain(state.trouble()).collect::<Vec<_>>().join(" "),
         }
     }
 
     /// All metrics.
     pub(crate) fn series(&self) -> Vec<Series> {
         let state = self.lock();
-        series::all(&state.meter, &state.sample, state.is_ready(), state.incarnation)
+        let mut all = series::all(&state.meter, &state.sample, state.is_ready(), state.incarnation);
+        all.extend(series::of_engine(&state.conditions().collect::<Vec<_>>()));
+        all
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -119,7 +129,17 @@ impl Monitor {
 impl State {
     fn is_ready(&self) -> bool {
         let processes = &self.sample.processes;
-        !processes.is_empty() && processes.iter().all(|process| process.running) && self.meter.is_ready()
+        let all_run = !processes.is_empty() && processes.iter().all(|process| process.running);
+        all_run && self.meter.is_ready() && self.trouble().is_none()
+    }
+
+    fn conditions(&self) -> impl Iterator<Item = Condition> {
+        self.engines.iter().filter_map(Health::condition)
+    }
+
+    /// Why the engine cannot be used.
+    fn trouble(&self) -> Option<String> {
+        self.conditions().find_map(|condition| condition.trouble)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::monitor::Sample;
 use component::metrics::{Meter, Reading};
+use host::gateway::Condition;
 
 /// One metric.
 pub(crate) struct Series {
@@ -21,7 +22,6 @@ pub(crate) enum Point {
 
 /// What the component declares, and what the host measures for every component.
 pub(crate) fn all(meter: &Meter, sample: &Sample, ready: bool, starts: u32) -> Vec<Series> {
-    let single = |name, about, point| Series { name, about, points: vec![(Vec::new(), point)] };
     let declared = meter.readings().map(|(metric, reading)| single(metric.name, metric.about, point(reading)));
     let processes = || sample.processes.iter().map(|it| (vec![("process", it.name.clone())], it));
     let waiting = processes().map(|(labels, it)| (labels, Point::Gauge(it.waiting as u64)));
@@ -37,6 +37,22 @@ pub(crate) fn all(meter: &Meter, sample: &Sample, ready: bool, starts: u32) -> V
         Series { name: "net_events", about, points: events.collect() },
     ];
     declared.chain(measured).filter(|series| !series.points.is_empty()).collect()
+}
+
+/// What the gateways of a node report of their engine; nothing if it has none.
+pub(crate) fn of_engine(conditions: &[Condition]) -> Vec<Series> {
+    let Some(warnings) = conditions.iter().map(|it| it.warnings as u64).max() else { return Vec::new() };
+    let is_up = conditions.iter().all(|it| it.trouble.is_none());
+    let failures = conditions.iter().map(|it| it.failures).sum();
+    vec![
+        single("engine_up", "whether the outside service answers and accepts requests", Point::Gauge(is_up.into())),
+        single("engine_failures", "requests and checks that the outside service failed", Point::Counter(failures)),
+        single("engine_warnings", "settings of the outside service to change; see the log", Point::Gauge(warnings)),
+    ]
+}
+
+fn single(name: &'static str, about: &'static str, point: Point) -> Series {
+    Series { name, about, points: vec![(Vec::new(), point)] }
 }
 
 fn point(reading: Reading) -> Point {

@@ -54,7 +54,7 @@ impl Monitor {
     /// The monitor for a node of a cluster.
     pub fn for_node(cluster: &Cluster, node: usize, catalog: &Catalog) -> Arc<Monitor> {
         let role = cluster.plan.nodes[node].role;
-        // A gateway reports nothing of what the role's own processes do, and can always work.
+        // A gateway reports nothing of what the role's own processes do: its engine's health says whether it can work.
         let metrics = if cluster.engines.contains_key(role) {
             metrics::Role { role, metrics: &[] }
         } else {
@@ -206,6 +206,7 @@ impl Supervisor<'_> {
         let processes: Result<Vec<_>, String> =
             self.cluster.plan.on_node(NodeId(self.node as u32)).map(process).collect();
         let mut processes = processes?;
+        self.monitor.follow(processes.iter().filter_map(|it| Some(it.door.as_ref()?.health().clone())).collect());
         // The gateway to an engine has threads of its own, and could not be replayed.
         if self.cluster.record && !self.cluster.engines.contains_key(self.cluster.plan.nodes[self.node].role) {
             let begun = recordings::begin(self.cluster, &self.cluster.nodes[self.node], &mut processes);

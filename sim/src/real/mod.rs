@@ -19,6 +19,7 @@ use contract::time::Duration;
 use contract::{Observed, ProcessId, Time};
 use host::cluster::How;
 use host::engine::{Engines, Replaced, StandIn};
+use host::gateway::access::redacted;
 use host::{Assignment, Cluster, ClusterConfig, ClusterError, ExitStatus, Limits, ProcessConfig, RunLog, run_process};
 use kernel::{FaultCount, FaultKind};
 use runner::sweep::queue::WorkQueue;
@@ -125,7 +126,7 @@ impl RealWorld for Host {
         #[cfg(feature = "queue")]
         return queue::Ranges::connect(url);
         #[cfg(not(feature = "queue"))]
-        Err(format!("{url}: this program was built without work queues: build it with `--features queue`"))
+        Err(format!("{}: this program was built without work queues: build it with `--features queue`", redacted(url)))
     }
 }
 
@@ -198,7 +199,7 @@ impl Host {
         for engine in job.engines {
             let checked = self.engines.ok_or(NO_ENGINES.to_owned());
             let checked = checked.and_then(|engines| engines.check(&engine.role, &engine.url));
-            checked.map_err(|why| format!("--engine {engine}: {why}"))?;
+            checked.map_err(|why| format!("--engine {}={}: {why}", engine.role, redacted(&engine.url)))?;
         }
         let program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
         let names: Vec<String> = job.drawn.plan.processes.iter().map(|process| process.name.clone()).collect();

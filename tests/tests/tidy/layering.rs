@@ -136,7 +136,7 @@ const LAYERS: [Layer; 30] = [
         tests_may_know: &[],
         real: true,
     },
-    Layer { folder: "sim/host", may_know: &["contract", "net"], tests_may_know: &["conformance"], real: true },
+    Layer { folder: "sim/host", may_know: &["contract", "input", "net"], tests_may_know: &["conformance"], real: true },
     Layer {
         folder: "sim/service",
         may_know: &["component", "contract", "host", "input", "output"],

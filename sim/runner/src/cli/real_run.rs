@@ -99,7 +99,7 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
     let roles = || scenario.groups.iter().map(|group| group.role.name);
     if let Some(engine) = args.engine.iter().find(|engine| roles().all(|role| role != engine.role)) {
         let (role, file, known) = (&engine.role, &args.file, listed(roles()));
-        return Err(session.refused(format!("--engine {engine}: no role `{role}` in {file}; it has {known}")));
+        return Err(session.refused(format!("--engine: no role `{role}` in {file}; it has {known}")));
     }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let drawn = draw::draw(&scenario, seed, 0, false).map_err(|error| session.refused(error))?;

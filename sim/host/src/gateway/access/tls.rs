@@ -1,0 +1,68 @@
+//! TLS towards an outside service.
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Whom a gateway trusts, and who it is. The default trusts the system's authorities.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tls {
+    /// A PEM file of the authorities that replace the system's.
+    pub authorities: Option<PathBuf>,
+    /// The client certificate.
+    pub identity: Option<Identity>,
+}
+
+/// The PEM files of a client certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// The certificate, followed by any intermediate ones.
+    pub certificate: PathBuf,
+    /// Its private key.
+    pub key: PathBuf,
+}
+
+impl Tls {
+    /// Reads the files, or the system's authorities. The result names its cryptography, so it needs no process-wide default.
+    ///
+    /// # Errors
+    /// Which file cannot be used, and what to do about it.
+    pub fn config(&self) -> Result<ClientConfig, String> {
+        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
+        let builder = builder.with_root_certificates(self.roots()?);
+        let Some(Identity { certificate, key }) = &self.identity else { return Ok(builder.with_no_client_auth()) };
+        let private = PrivateKeyDer::from_pem_slice(read(key)?.as_bytes());
+        let private =
+            private.map_err(|_| format!("{}: no private key; name a PEM file without a passphrase", key.display()))?;
+        builder
+            .with_client_auth_cert(certificates(certificate)?, private)
+            .map_err(|error| format!("{}: {error}; name the key of {}", key.display(), certificate.display()))
+    }
+
+    fn roots(&self) -> Result<RootCertStore, String> {
+        let mut roots = RootCertStore::empty();
+        let Some(path) = &self.authorities else {
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            let help = "this system trusts no certificate authority: install ca-certificates, or add `ca=PATH`";
+            return if roots.is_empty() { Err(help.to_owned()) } else { Ok(roots) };
+        };
+        for certificate in certificates(path)? {
+            roots.add(certificate).map_err(|error| format!("{}: {error}; name an authority's file", path.display()))?;
+        }
+        Ok(roots)
+    }
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    input::read(path).map_err(|error| format!("{}: {}; name a PEM file", path.display(), error.reason()))
+}
+
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let found = CertificateDer::pem_slice_iter(read(path)?.as_bytes()).collect::<Result<Vec<_>, _>>();
+    let found = found.ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| format!("{}: no certificate; name a PEM file", path.display()))
+}
