@@ -57,6 +57,8 @@ impl Bucket {
         let rest = url.strip_prefix("s3://").filter(|rest| !rest.is_empty() && !rest.starts_with('/'));
         let (name, prefix) =
             rest.map(|rest| rest.split_once('/').unwrap_or((rest, ""))).ok_or_else(|| fails(&REMEDY))?;
+        // The HTTP client panics without a default. One that the program has installed stays.
+        let _ = rustls::crypto::ring::default_provider().install_default();
         let s3 = AmazonS3Builder::from_env().with_bucket_name(name);
         let s3 = s3.with_conditional_put(S3ConditionalPut::ETagMatch).build().map_err(|error| fails(&error))?;
         Ok(Bucket { prefix: Path::from(prefix), ..bucket(Arc::new(s3), None) })
