@@ -40,7 +40,7 @@ impl Engines for External {
             #[cfg(feature = "kafka")]
             STREAM => territories::kafka::Servers::read(url)?.reach(),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => bucket(url)?.reach().map_err(|error| format!("{error} (is it running?)")),
+            snapshots::ROLE => bucket(url)?.check(),
             #[cfg(feature = "s2")]
             logbook::ROLE | CANDIDATE => {
                 logbook::streams::reach(url).map_err(|error| format!("{error} (is it running?)"))

@@ -1,6 +1,6 @@
 //! What every object store must do, asked of all of them: our own, local folders, memory, and an S3.
 //!
-//! The S3 is the one at `AWS_ENDPOINT_URL`, with the bucket in `STORMPROOF_BUCKET`, which `make objects` starts.
+//! The S3 is the empty one at the URL in `STORMPROOF_S3`, which `make engines` starts.
 
 #![allow(
     clippy::disallowed_methods,
@@ -55,6 +55,8 @@ fn examine(mut ask: impl FnMut(Ask) -> Answer) {
         (get("t/a.1/0", 0, 5), bytes(b"abcde", 5)),
         (get("t/a.1/0", 1, 3), bytes(b"bcd", 5)),
         (get("t/a.1/0", 4, u64::MAX), bytes(b"e", 5)),
+        (get("t/a.1/0", 2, 0), bytes(b"", 5)),
+        (get("t/a.1/0", u64::MAX, 1), bytes(b"", 5)),
         (get("t/a.1/0", 5, 1), bytes(b"", 5)),
         (get("t/a.1/0", 9, 1), bytes(b"", 5)),
         // A key may be the beginning of another one, and order is by bytes.
@@ -74,6 +76,14 @@ fn examine(mut ask: impl FnMut(Ask) -> Answer) {
         (put("t/a.1/0", b"again"), Answer::Stored),
         (delete(&["t/a.1/0", "t/a.1/1", "t/a.1/10", "t/a.10/0"]), Answer::Deleted),
         (list(""), keys(&[], false)),
+        // A server that lists folder by folder has `t` before `t-1`.
+        (put("t/a.1/0", b"x"), Answer::Stored),
+        (put("t-1/a.1/0", b"x"), Answer::Stored),
+        (put("t-1/a.1/1", b"x"), Answer::Stored),
+        (list(""), keys(&["t-1/a.1/0", "t-1/a.1/1"], true)),
+        (list("t-1/a.1/1"), keys(&["t/a.1/0"], false)),
+        (list("t-1/a.1/0"), keys(&["t-1/a.1/1", "t/a.1/0"], false)),
+        (delete(&["t/a.1/0", "t-1/a.1/0", "t-1/a.1/1"]), Answer::Deleted),
     ];
     for (question, answer) in script {
         let text = format!("{question:?}");
@@ -83,6 +93,8 @@ fn examine(mut ask: impl FnMut(Ask) -> Answer) {
 
 fn examine_bucket(url: &str) {
     let bucket = Bucket::open(url).unwrap().with_page(PAGE);
+    bucket.reach().unwrap();
+    bucket.check().unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     examine(|question| runtime.block_on(bucket.serve(question)).unwrap());
 }
@@ -104,15 +116,27 @@ fn memory_conforms() {
 fn a_local_folder_conforms() {
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("objects-{}", std::process::id()));
     examine_bucket(&format!("file://{}", folder.display()));
+    assert_eq!(std::fs::read_dir(folder.join("t")).unwrap().count(), 0, "a deleted snapshot leaves no folder");
     std::fs::remove_dir_all(folder).unwrap();
+}
+
+#[tokio::test]
+async fn a_folder_that_is_gone_is_an_error_and_not_an_empty_store() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("gone-{}", std::process::id()));
+    let bucket = Bucket::open(&format!("file://{}", folder.display())).unwrap();
+    std::fs::remove_dir(&folder).unwrap();
+    for question in [get("t/a.1/0", 0, 1), list(""), put("t/a.1/0", b"x"), delete(&["t/a.1/0"])] {
+        assert!(bucket.serve(question).await.unwrap_err().to_string().contains("is gone; mount or restore it"));
+    }
 }
 
 #[test]
 fn an_s3_conforms() {
-    let Ok(bucket) = std::env::var("STORMPROOF_BUCKET") else {
-        return skip::because("there is no STORMPROOF_BUCKET; `make objects` starts an S3");
+    let Ok(url) = std::env::var("STORMPROOF_S3") else {
+        return skip::because("there is no STORMPROOF_S3; `make engines` starts an S3");
     };
-    examine_bucket(&format!("s3://{bucket}/conformance-{}", std::process::id()));
+    examine_bucket(&url);
+    assert!(rustls::crypto::CryptoProvider::get_default().is_none(), "the choice of a default is the program's");
 }
 
 #[test]
@@ -121,4 +145,28 @@ fn a_wrong_address_is_refused_with_its_remedy() {
         let error = Bucket::open(url).unwrap_err();
         assert!(error.contains("write file:///PATH or s3://BUCKET"), "{url}: {error}");
     }
+}
+
+#[test]
+fn a_wrong_option_is_refused_with_its_remedy_and_without_its_secret() {
+    for (url, remedy) in [
+        ("s3://id:hunter2@b", "s3://BUCKET"),
+        ("s3://b?user=id&password=hunter2", "password=file:PATH"),
+        ("s3://b?token=env:T", "one of tls, ca, cert, key, user, password, endpoint, region"),
+        ("s3://b?user=a%0Ab&password=env:P", "write the access key id"),
+        ("s3://b?region=a%20b", "region=eu-west-1"),
+        ("s3://b?endpoint=host:9000", "write https://HOST"),
+        ("s3://b?endpoint=https://id:hunter2@host", "write https://HOST"),
+        ("s3://b?endpoint=http://host&ca=ca.pem", "starts with https://"),
+        ("s3://b?endpoint=https://host&tls=false", "starts with http://"),
+    ] {
+        let error = Bucket::open(url).unwrap_err();
+        assert!(error.contains(remedy) && !error.contains("hunter2"), "{url}: {error}");
+    }
+}
+
+#[test]
+fn secret_files_are_needed_only_for_requests() {
+    let bucket = Bucket::open("s3://b?endpoint=https://127.0.0.1:1&user=id&password=file:none&ca=none.pem").unwrap();
+    assert!(bucket.reach().unwrap_err().contains("write the secret into this file"));
 }

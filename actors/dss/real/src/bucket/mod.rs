@@ -3,20 +3,35 @@
 //! | URL | store |
 //! |---|---|
 //! | `file:///PATH` | a local folder; every object is synced before it is acknowledged |
-//! | `s3://BUCKET` or `s3://BUCKET/PREFIX` | an S3, or a server that imitates one and honours `If-None-Match` |
+//! | `s3://BUCKET[/PREFIX][?OPTIONS]` | an S3, or a server that imitates one and honours `If-None-Match` |
 //! | `memory:` | memory, for tests |
 //!
-//! Endpoint, region and credentials of an S3 come from the usual variables, such as `AWS_ENDPOINT_URL`, `AWS_REGION` and
-//! `AWS_ACCESS_KEY_ID`, so that no secret is on a command line.
+//! An S3 takes `endpoint=URL`, `region=NAME` and [the options of all engines](host::gateway::access): `user` is the access key
+//! id, and `password` the secret key. What the URL leaves out comes from the usual variables, such as `AWS_ENDPOINT_URL`,
+//! `AWS_REGION` and `AWS_ACCESS_KEY_ID`.
 
+mod address;
+mod advice;
+mod failure;
+mod http;
+mod listing;
+pub(crate) mod probe;
+mod s3;
+
+pub(crate) use failure::explain;
+
+use address::Address;
 use contract::Blob;
 use dss::objects::{Answer, Ask};
-use futures_util::{StreamExt, TryStreamExt};
-use object_store::aws::{AmazonS3Builder, S3ConditionalPut};
+use failure::failure;
+use futures_util::StreamExt;
+use host::gateway::access::redacted;
+use listing::Unfinished;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{Error, GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use s3::S3;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
@@ -25,43 +40,46 @@ use std::sync::Arc;
 
 /// How to write an address.
 pub const REMEDY: &str = "write file:///PATH or s3://BUCKET/PREFIX";
+/// No object is longer, and servers refuse a range that overflows their integers.
+const OBJECT_BYTES_MAX: u64 = 1 << 48;
 
 /// A place for objects. Clones are the same place.
 #[derive(Clone, Debug)]
 pub struct Bucket {
-    store: Arc<dyn ObjectStore>,
+    place: Place,
     /// What all keys begin with there.
     prefix: Path,
-    /// The local folder, if it is one.
-    folder: Option<PathBuf>,
     /// Keys in the answer to a listing, at most.
     page: usize,
+    unfinished: Unfinished,
+}
+
+#[derive(Clone, Debug)]
+enum Place {
+    Memory(Arc<InMemory>),
+    Folder { path: PathBuf, store: Arc<LocalFileSystem> },
+    S3(Arc<S3>),
 }
 
 impl Bucket {
-    /// Opens a place by its URL. Creates a local folder, but no bucket.
+    /// Opens a place by its URL. Creates a local folder, but no bucket. Secrets and certificates are read by requests.
     ///
     /// # Errors
-    /// What is wrong with the URL, or with the configuration of the S3.
+    /// What is wrong with the URL.
     pub fn open(url: &str) -> Result<Bucket, String> {
-        let fails = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let bucket = |store, folder| Bucket { store, prefix: Path::default(), folder, page: 1_000 };
+        let fails = |error: &dyn std::fmt::Display| format!("{}: {error}", redacted(url));
+        let bucket = |place, prefix| Bucket { place, prefix, page: 1_000, unfinished: Unfinished::default() };
         if url == "memory:" {
-            return Ok(bucket(Arc::new(InMemory::new()), None));
+            return Ok(bucket(Place::Memory(Arc::default()), Path::default()));
         }
         if let Some(path) = url.strip_prefix("file://").filter(|path| path.starts_with('/')) {
             std::fs::create_dir_all(path).map_err(|error| fails(&error))?;
             let store = LocalFileSystem::new_with_prefix(path).map_err(|error| fails(&error))?.with_fsync(true);
-            return Ok(bucket(Arc::new(store), Some(path.into())));
+            return Ok(bucket(Place::Folder { path: path.into(), store: Arc::new(store) }, Path::default()));
         }
-        let rest = url.strip_prefix("s3://").filter(|rest| !rest.is_empty() && !rest.starts_with('/'));
-        let (name, prefix) =
-            rest.map(|rest| rest.split_once('/').unwrap_or((rest, ""))).ok_or_else(|| fails(&REMEDY))?;
-        // The HTTP client panics without a default. One that the program has installed stays.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let s3 = AmazonS3Builder::from_env().with_bucket_name(name);
-        let s3 = s3.with_conditional_put(S3ConditionalPut::ETagMatch).build().map_err(|error| fails(&error))?;
-        Ok(Bucket { prefix: Path::from(prefix), ..bucket(Arc::new(s3), None) })
+        let address = Address::parse(url).map_err(|error| fails(&error))?;
+        let prefix = address.prefix.clone();
+        Ok(bucket(Place::S3(Arc::new(S3::new(address))), prefix))
     }
 
     /// The same place, which returns up to `page` keys at a time.
@@ -71,26 +89,37 @@ impl Bucket {
         Bucket { page, ..self }
     }
 
-    /// Checks that the store answers. Blocks, so it must not be called in a runtime.
-    ///
-    /// # Errors
-    /// What is in the way.
-    pub fn reach(&self) -> Result<(), String> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| error.to_string())?;
-        runtime.block_on(self.list("")).map(drop).map_err(|error| error.to_string())
-    }
-
-    /// Serves a request.
+    /// Serves a request. The first page of a listing reads all keys, and the following pages cost nothing.
     ///
     /// # Errors
     /// When the store cannot serve it now. The sender should repeat it later.
     pub async fn serve(&self, ask: Ask) -> Result<Answer, Error> {
-        match ask {
+        let served = match ask {
             Ask::Put { key, bytes } => self.put(&key, &bytes).await,
             Ask::Get { key, from, len } => self.get(&key, from, len).await,
             Ask::List { after } => self.list(&after).await,
-            Ask::Delete { keys } => self.delete(keys).await,
+            Ask::Delete { keys } => self.delete(&keys).await,
+        };
+        served.map_err(|error| self.failed(error))
+    }
+
+    /// Every error leaves through here: a secret may have changed, and the server's text may contain one.
+    fn failed(&self, error: Error) -> Error {
+        if let Place::S3(s3) = &self.place {
+            s3.doubt();
+        }
+        failure::explained(error)
+    }
+
+    fn store(&self) -> Result<Arc<dyn ObjectStore>, Error> {
+        match &self.place {
+            Place::Memory(store) => Ok(store.clone()),
+            // Its objects are not absent, and new ones must not go to the disk below a mount point.
+            Place::Folder { path, .. } if !path.is_dir() => {
+                Err(failure(format!("the folder {} is gone; mount or restore it", path.display())))
+            }
+            Place::Folder { store, .. } => Ok(store.clone()),
+            Place::S3(s3) => Ok(Arc::new(s3.client().map_err(failure)?.store)),
         }
     }
 
@@ -101,10 +130,18 @@ impl Bucket {
     }
 
     async fn put(&self, key: &str, bytes: &Blob) -> Result<Answer, Error> {
-        let path = self.path(key)?;
-        let payload = PutPayload::from(bytes.to_vec());
-        match self.store.put_opts(&path, payload, PutMode::Create.into()).await {
+        let (store, path) = (self.store()?, self.path(key)?);
+        match store.put_opts(&path, PutPayload::from(bytes.to_vec()), PutMode::Create.into()).await {
             Ok(_) => Ok(Answer::Stored),
+            // The library wraps a failed condition (412) in an error of its own type. This is a 409, which only says that
+            // another request was under way.
+            Err(Error::AlreadyExists { source, .. }) if matches!(self.place, Place::S3(_)) && !source.is::<Error>() => {
+                match store.head(&path).await {
+                    Ok(_) => Ok(Answer::Exists),
+                    Err(Error::NotFound { .. }) => Err(Error::Generic { store: "S3", source }),
+                    Err(error) => Err(error),
+                }
+            }
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
                 self.sync(key).map_err(|source| Error::Generic { store: "folder", source: source.into() })?;
                 Ok(Answer::Exists)
@@ -115,66 +152,61 @@ impl Bucket {
 
     /// Makes the name of an existing object durable. Whoever created it may have died just before that.
     fn sync(&self, key: &str) -> io::Result<()> {
-        let Some(folder) = &self.folder else { return Ok(()) };
+        let Place::Folder { path: folder, .. } = &self.place else { return Ok(()) };
         let path = folder.join(key);
         let mut above = path.ancestors().skip(1).take_while(|above| above.starts_with(folder));
         above.try_for_each(|above| File::open(above)?.sync_all())
     }
 
     async fn get(&self, key: &str, from: u64, len: u64) -> Result<Answer, Error> {
-        let path = self.path(key)?;
-        let of = match self.store.head(&path).await {
-            Ok(meta) => meta.size,
-            Err(Error::NotFound { .. }) => return Ok(Answer::Absent),
-            Err(error) => return Err(error),
-        };
-        let range = from.min(of)..from.saturating_add(len).min(of);
+        let (store, path) = (self.store()?, self.path(key)?);
         // Not every store accepts an empty range.
-        if range.is_empty() {
-            return Ok(Answer::Bytes { bytes: Blob::from(Vec::new()), of });
-        }
+        let range = from..from.saturating_add(len.clamp(1, OBJECT_BYTES_MAX));
         let options = GetOptions { range: Some(GetRange::Bounded(range)), ..GetOptions::default() };
-        let read = async { self.store.get_opts(&path, options).await?.bytes().await };
-        match read.await {
-            Ok(bytes) => Ok(Answer::Bytes { bytes: bytes.to_vec().into(), of }),
-            Err(Error::NotFound { .. }) => Ok(Answer::Absent),
-            // A bad sector stays bad, and a reader has another snapshot.
-            Err(_) if self.folder.is_some() => Ok(Answer::Damaged),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Stores return keys in any order, so the first ones are known only at the end.
-    async fn list(&self, after: &str) -> Result<Answer, Error> {
-        let prefix = Some(&self.prefix).filter(|prefix| !prefix.as_ref().is_empty());
-        let mut found = match after {
-            "" => self.store.list(prefix),
-            after => self.store.list_with_offset(prefix, &self.path(after)?),
+        let read = async {
+            let found = store.get_opts(&path, options).await?;
+            let of = found.meta.size;
+            let bytes = if len == 0 { Vec::new() } else { found.bytes().await?.to_vec() };
+            Ok::<_, Error>(Answer::Bytes { bytes: bytes.into(), of })
         };
-        let mut keys = BTreeSet::new();
-        while let Some(meta) = found.try_next().await? {
-            let key = meta.location.prefix_match(&self.prefix).map(|parts| parts.collect::<Path>().to_string());
-            keys.extend(key.filter(|key| key.as_str() > after));
-            if keys.len() > self.page + 1 {
-                keys.pop_last();
-            }
+        let error = match read.await {
+            Err(error) if failure::is_absence(&error) => return Ok(Answer::Absent),
+            Err(error @ Error::Generic { .. }) => error,
+            other => return other,
+        };
+        // A range that starts at the end or later is an error too.
+        match store.head(&path).await {
+            Ok(meta) if from >= meta.size => Ok(Answer::Bytes { bytes: Blob::from(Vec::new()), of: meta.size }),
+            // A bad sector stays bad, and a reader has another snapshot.
+            Ok(_) if matches!(self.place, Place::Folder { .. }) => Ok(Answer::Damaged),
+            _ => Err(error),
         }
-        let more = keys.len() > self.page;
-        Ok(Answer::Keys { keys: keys.into_iter().take(self.page).collect(), more })
     }
 
-    async fn delete(&self, keys: Vec<String>) -> Result<Answer, Error> {
+    async fn delete(&self, keys: &[String]) -> Result<Answer, Error> {
         let paths = keys.iter().map(|key| self.path(key)).collect::<Result<Vec<Path>, Error>>()?;
         let paths = futures_util::stream::iter(paths.into_iter().map(Ok)).boxed();
-        let mut deleted = self.store.delete_stream(paths);
+        let mut deleted = self.store()?.delete_stream(paths);
         while let Some(done) = deleted.next().await {
             // An object that reappears after a power loss has no record, and is deleted again.
             if let Err(error) = done
-                && !matches!(error, Error::NotFound { .. })
+                && !failure::is_absence(&error)
             {
                 return Err(error);
             }
         }
+        self.prune(keys);
         Ok(Answer::Deleted)
+    }
+
+    /// Removes the folders of snapshots that have no part left. Those of territories stay: an upload may be using them.
+    fn prune(&self, keys: &[String]) {
+        let Place::Folder { path: folder, .. } = &self.place else { return };
+        let parts = keys.iter().filter(|key| dss::objects::owner(key).is_some());
+        let locations: BTreeSet<&str> = parts.filter_map(|key| Some(key.rsplit_once('/')?.0)).collect();
+        for location in locations {
+            // It fails while other parts are left.
+            let _ = std::fs::remove_dir(folder.join(location.trim_start_matches('/')));
+        }
     }
 }

@@ -1,27 +1,37 @@
 //! The process that replaces `dss_store` in real runs: it serves the same requests from a [`Bucket`].
 //!
 //! Requests run on a thread of their own, which returns answers through the process's [`Door`]. If the bucket fails, the
-//! request is not answered, and its sender repeats it.
+//! request is not answered, and its sender repeats it. Nothing is written before the store has shown that it never overwrites.
 
-use crate::bucket::Bucket;
+mod index;
+mod watch;
+
+use crate::bucket::{Bucket, explain};
 use component::{Answered, Asked, Facts};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use dss::fact::Fact;
-use dss::objects::{Answer, Ask};
+use dss::objects::Ask;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use host::Door;
 use host::gateway::Requests;
+use index::Index;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use watch::Watch;
 
-/// Requests that wait or are being served. Further ones are dropped, and come again.
+/// Requests that are being served, and requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 64;
-/// Wait before the objects are listed again.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Writes that hang on a full store leave room for reads and deletions.
+const OPEN_PUTS_MAX: usize = 48;
+/// What an answer needs besides its keys or bytes, at most.
+const ENVELOPE_BYTES: usize = 64;
 
 /// The blueprint of the process.
 pub fn blueprint(bucket: Bucket, door: &Door) -> Arc<dyn Blueprint> {
+    [watch::CONNECTION, watch::WRITES, index::LISTING].into_iter().for_each(|check| door.health().require(check));
     cell::blueprint::<Gateway>(Config { bucket, door: door.clone() })
 }
 
@@ -35,7 +45,7 @@ pub struct Config {
 /// What the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
-    /// These objects were there at the start.
+    /// These objects were found in the store.
     Found(Vec<String>),
     /// A request was served.
     Served {
@@ -83,42 +93,80 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-/// Lists what is there, then serves requests until the process ends.
-async fn serve(Config { bucket, door }: Config, mut waiting: Requests<Asked<Ask>>) {
-    let mut after = String::new();
-    loop {
-        match bucket.serve(Ask::List { after: after.clone() }).await {
-            Ok(Answer::Keys { keys, more }) => {
-                after = keys.last().cloned().unwrap_or(after);
-                door.put(Done::Found(keys));
-                if !more {
-                    break;
-                }
-            }
-            Ok(_) => break,
-            Err(error) => {
-                door.put(Done::Failed(error.to_string()));
-                tokio::time::sleep(PAUSE).await;
-            }
-        }
-    }
-    while let Some(asked) = waiting.recv().await {
-        let (bucket, door) = (bucket.clone(), door.clone());
-        tokio::spawn(async move { door.put(answer(&bucket, asked).await) });
+/// What the requests that are being served share.
+struct Server {
+    bucket: Bucket,
+    door: Door,
+    index: Index,
+    watch: Watch,
+    /// Room for keys or bytes in an answer.
+    payload_bytes: usize,
+}
+
+/// Serves requests and watches the store until the process ends.
+async fn serve(Config { bucket, door }: Config, waiting: Requests<Asked<Ask>>) {
+    let payload_bytes = waiting.message_bytes_max.saturating_sub(ENVELOPE_BYTES).max(1);
+    let server = Server { bucket, door, index: Index::default(), watch: Watch::default(), payload_bytes };
+    let Server { bucket, door, index, watch, .. } = &server;
+    let found = |keys| {
+        door.put(Done::Found(keys));
+    };
+    tokio::select! {
+        () = server.run(waiting) => {}
+        () = index.follow(bucket, door.health(), found) => {}
+        () = watch.run(bucket, door.health()) => {}
     }
 }
 
-async fn answer(bucket: &Bucket, Asked { id, reply_to, question }: Asked<Ask>) -> Done {
-    let (key, keys) = match &question {
-        Ask::Put { key, .. } => (Some(key.clone()), Vec::new()),
-        Ask::Delete { keys } => (None, keys.clone()),
-        Ask::Get { .. } | Ask::List { .. } => (None, Vec::new()),
-    };
-    match bucket.serve(question).await {
-        Ok(answer) => {
-            let stored = key.filter(|_| answer == Answer::Stored);
-            Done::Served { reply_to, answered: Answered { id, answer }, stored, deleted: keys }
+impl Server {
+    async fn run(&self, mut waiting: Requests<Asked<Ask>>) {
+        let (mut open, mut running) = (BTreeSet::new(), FuturesUnordered::new());
+        loop {
+            tokio::select! {
+                asked = waiting.recv() => {
+                    let Some(asked) = asked else { return };
+                    let room = if matches!(asked.question, Ask::Put { .. }) { OPEN_PUTS_MAX } else { OPEN_MAX };
+                    // A sender repeats a slow request. Each copy would be billed, and two writes of one key conflict.
+                    let call = (asked.reply_to, asked.id);
+                    if open.len() < room && open.insert(call) {
+                        running.push(self.answer(asked).map(move |()| call));
+                    }
+                }
+                Some(call) = running.next() => {
+                    open.remove(&call);
+                }
+            }
         }
-        Err(error) => Done::Failed(error.to_string()),
+    }
+
+    async fn answer(&self, Asked { id, reply_to, question }: Asked<Ask>) {
+        let (mut stored, mut deleted) = (None, Vec::new());
+        let served = match question {
+            Ask::List { after } => match self.index.page(&self.bucket, &after, self.payload_bytes) {
+                Some(page) => Ok(page),
+                None => return,
+            },
+            Ask::Get { key, from, len } => {
+                self.bucket.serve(Ask::Get { key, from, len: len.min(self.payload_bytes as u64) }).await
+            }
+            Ask::Put { bytes, .. } if !self.watch.allows_writes() => return self.watch.suspect(bytes.len()),
+            Ask::Put { key, bytes } => {
+                let length = bytes.len();
+                let served = self.bucket.serve(Ask::Put { key: key.clone(), bytes }).await;
+                // Even a write that failed may have created the object.
+                self.index.add(&key);
+                stored = Some(key);
+                served.inspect_err(|_| self.watch.suspect(length))
+            }
+            Ask::Delete { keys } => {
+                let served = self.bucket.serve(Ask::Delete { keys: keys.clone() }).await;
+                deleted = keys;
+                served.inspect(|_| self.index.remove(&deleted)).inspect_err(|_| self.watch.suspect(0))
+            }
+        };
+        self.door.put(match served {
+            Ok(answer) => Done::Served { reply_to, answered: Answered { id, answer }, stored, deleted },
+            Err(error) => Done::Failed(explain(&error)),
+        });
     }
 }

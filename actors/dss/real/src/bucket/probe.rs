@@ -1,0 +1,73 @@
+//! Requests that find out whether a store can be used. They touch one key, which listings leave out.
+
+use super::{Bucket, explain};
+use dss::objects::{Answer, Ask};
+use futures_util::TryStreamExt;
+use std::time::Duration;
+
+/// The key that is written and deleted again.
+pub(super) const PROBE: &str = ".stormproof-probe";
+/// How long a read may take before the store counts as down.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Why a store is refused on which a late request could replace a part that was verified.
+pub(crate) const OVERWRITES: &str = "the store ignores If-None-Match and overwrites objects, so no snapshot is stored in it; \
+    upgrade the server, or check the proxy in front of it";
+
+impl Bucket {
+    /// Checks that the store answers. Blocks, so it must not be called in a runtime.
+    ///
+    /// # Errors
+    /// What is in the way.
+    pub fn reach(&self) -> Result<(), String> {
+        block_on(self.try_listing())
+    }
+
+    /// Checks that the store lists, reads, writes and deletes, and never overwrites. Blocks like [`Bucket::reach`].
+    ///
+    /// # Errors
+    /// What is in the way, and the remedy.
+    pub fn check(&self) -> Result<(), String> {
+        block_on(async {
+            self.try_reading().await?;
+            self.try_listing().await?;
+            let keeps_objects = self.try_writing(1).await?;
+            self.try_deleting().await?;
+            if keeps_objects { Ok(()) } else { Err(OVERWRITES.to_owned()) }
+        })
+    }
+
+    /// The cheapest request that needs the server, the bucket and the key.
+    pub(crate) async fn try_reading(&self) -> Result<(), String> {
+        let read = tokio::time::timeout(PATIENCE, self.serve(Ask::Get { key: PROBE.to_owned(), from: 0, len: 1 }));
+        let silent =
+            |_| format!("the store has not answered for {PATIENCE:?}; check that it is running, and the network");
+        read.await.map_err(silent)?.map(drop).map_err(|error| explain(&error))
+    }
+
+    async fn try_listing(&self) -> Result<(), String> {
+        let first = async { self.store()?.list(self.listed_prefix()).try_next().await };
+        first.await.map(drop).map_err(|error| explain(&self.failed(error)))
+    }
+
+    /// Creates an object twice, and returns whether the store refused the second one.
+    pub(crate) async fn try_writing(&self, bytes: usize) -> Result<bool, String> {
+        let put = || self.serve(Ask::Put { key: PROBE.to_owned(), bytes: vec![0; bytes].into() });
+        let twice = async {
+            put().await?;
+            put().await
+        };
+        let second = twice.await.map_err(|error| format!("writes fail: {}", explain(&error)))?;
+        Ok(second == Answer::Exists)
+    }
+
+    /// Deletes what [`Bucket::try_writing`] has left.
+    pub(crate) async fn try_deleting(&self) -> Result<(), String> {
+        let deleted = self.serve(Ask::Delete { keys: vec![PROBE.to_owned()] }).await;
+        deleted.map(drop).map_err(|error| format!("deletions fail: {}", explain(&error)))
+    }
+}
+
+fn block_on(work: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|error| error.to_string())?.block_on(work)
+}
