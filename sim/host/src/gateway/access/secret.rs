@@ -63,7 +63,11 @@ pub fn redacted(url: &str) -> String {
             // What follows may be more of it.
             return format!("{shown}{name}={HIDDEN}");
         }
-        shown.push_str(option);
+        // An option may be a URL itself, such as an S3's endpoint.
+        match option.split_once("://").and_then(|(before, rest)| Some((before, rest.rsplit_once('@')?.1))) {
+            Some((before, host)) => shown.push_str(&format!("{before}://{HIDDEN}@{host}")),
+            None => shown.push_str(option),
+        }
     }
     shown
 }
