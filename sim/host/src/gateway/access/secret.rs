@@ -48,6 +48,12 @@ impl Secret {
 pub fn redacted(url: &str) -> String {
     let (base, query) = super::split_options(url).map_or((url, None), |(base, query)| (base, Some(query)));
     let start = base.find("://").map_or(0, |at| at + "://".len());
+    // What looks like options may be the rest of a password. Then its `@` is in one that takes no name or path.
+    let may_have_at = ["user=", "ca=", "cert=", "key=", "password=", "token="];
+    let ends_login = |option: &str| option.contains('@') && !may_have_at.iter().any(|name| option.starts_with(name));
+    if query.is_some_and(|query| query.split('&').any(ends_login)) {
+        return format!("{}{HIDDEN}", &base[..start]);
+    }
     // The last `@`, because a password may contain any character. A path that starts at once has no credentials.
     let mut shown = match base[start..].rfind('@').filter(|_| !base[start..].starts_with('/')) {
         Some(at) => format!("{}{HIDDEN}{}", &base[..start], &base[start + at..]),

@@ -38,6 +38,7 @@ fn a_url_is_shown_without_secrets() {
     for (url, shown) in [
         ("nats://me:hunter2@h:1", "nats://***@h:1"),
         ("nats://me:hun@t/er?2@h:1?ca=a", "nats://***@h:1?ca=a"),
+        ("nats://me:hun?t=er2@h:1", "nats://***"),
         ("me:hunter2@h:1", "***@h:1"),
         ("x://h?user=a@b&password=hun&ter2", "x://h?user=a@b&password=***"),
         ("x://h?token=env:T&ca=a", "x://h?token=env:T&ca=a"),
