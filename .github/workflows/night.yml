@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-latest
     permissions: { contents: read, issues: read }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - name: build
         run: |
           mkdir -p results/new
@@ -42,7 +42,7 @@ jobs:
           target/release/stormproof sweep scenarios/fast scenarios/regress --time 1m --out results/new --github \
             --changed "${changed[@]}"
       - if: github.event_name != 'pull_request'
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v5
         with: { path: results/new/nights.jsonl, key: "nights-${{ github.run_id }}", restore-keys: nights- }
       - if: github.event_name != 'pull_request'
         name: sweep
@@ -53,10 +53,10 @@ jobs:
           target/release/stormproof sweep scenarios/fast --seeds "$first..$((first + 1000000000))" --time "$TIME" \
             --out results/new --github
       - if: always() && github.event_name != 'pull_request'
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v5
         with: { path: results/new/nights.jsonl, key: "nights-${{ github.run_id }}" }
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with: { name: results, path: results, overwrite: true }
 
   # On another machine, so that it also reports a sweep whose machine has died.
@@ -67,8 +67,8 @@ jobs:
     concurrency: triage
     permissions: { actions: read, contents: read, issues: write }
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
         continue-on-error: true
         with: { name: results, path: results }
       - env:

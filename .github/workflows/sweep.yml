@@ -37,7 +37,7 @@ jobs:
       matrix:
         shard: ${{ fromJSON(inputs.shards) }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: cargo build --release --locked
       - name: sweep
         env:
@@ -48,7 +48,7 @@ jobs:
           # PATHS is split into its words on purpose.
           target/release/stormproof sweep $PATHS --time "$TIME" --shard "$SHARD" \
             --out results --save-regressions=results/regress --junit results/junit.xml --github
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: sweep-${{ matrix.shard }}

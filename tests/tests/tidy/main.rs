@@ -6,6 +6,7 @@
 
 mod book;
 mod cycles;
+mod deployment;
 mod house;
 mod judges;
 mod layering;

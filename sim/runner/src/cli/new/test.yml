@@ -11,10 +11,10 @@ jobs:
       # Every night, half an hour of new seeds for each scenario.
       STORMPROOF_TIME: ${{ github.event_name == 'schedule' && '30m' || '' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup update stable && rustup default stable
       - run: cargo test
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: failures
