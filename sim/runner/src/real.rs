@@ -112,6 +112,19 @@ pub trait RealWorld {
 
     /// The work queue at this URL.
     fn queue(&self, url: &str) -> Result<Arc<dyn WorkQueue>, String>;
+
+    /// The URL of a queue or an engine without the secrets that it may contain, for printing.
+    fn redacted(&self, url: &str) -> String {
+        without_credentials(url)
+    }
+}
+
+/// Keeps only the scheme of a URL that has a login or options. A host knows better which of them are secret.
+pub(crate) fn without_credentials(url: &str) -> String {
+    if !url.contains(['@', '?']) {
+        return url.to_owned();
+    }
+    format!("{}***", url.find("://").map_or("", |at| &url[..at + "://".len()]))
 }
 
 /// Builds the verdict of a real run, like that of a simulated one.

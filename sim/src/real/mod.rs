@@ -128,6 +128,10 @@ impl RealWorld for Host {
         #[cfg(not(feature = "queue"))]
         Err(format!("{}: this program was built without work queues: build it with `--features queue`", redacted(url)))
     }
+
+    fn redacted(&self, url: &str) -> String {
+        redacted(url)
+    }
 }
 
 /// A cluster's log, and the name and error output of each process that panicked.

@@ -60,6 +60,10 @@ impl WorkQueue for Ranges {
     fn room(&self) -> usize {
         self.0.room()
     }
+
+    fn warnings(&self) -> Vec<String> {
+        self.0.warnings().to_vec()
+    }
 }
 
 /// A range that this process has leased.

@@ -22,6 +22,7 @@ mod real_run;
 mod record;
 mod replay;
 mod run;
+mod secrets;
 mod shrink;
 mod sweep;
 mod worker;
@@ -42,6 +43,7 @@ use scenario::registry::Registry;
 use scenario::token::Token;
 use search::sweep::interrupt::Interrupt;
 use search::sweep::queue::WorkQueue;
+use secrets::Secrets;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -279,6 +281,8 @@ struct Session<'a, 'c> {
     console: &'a mut Console<'c>,
     /// Its arguments.
     arguments: Vec<String>,
+    /// Those of them that must not be printed.
+    secrets: Secrets,
     /// The files that it will write.
     destinations: Vec<PathBuf>,
     /// Workflow commands for GitHub. They are printed last, and are the only output that is not escaped.
@@ -295,7 +299,8 @@ pub fn execute(
     let args: Vec<std::ffi::OsString> = args.into_iter().collect();
     let program = args.first().map_or_else(|| "stormproof".into(), |name| name.to_string_lossy());
     program::is_called(&program);
-    let arguments = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let arguments: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let secrets = Secrets::find(&arguments, real);
     let parsed = command(registry, &program).try_get_matches_from(args);
     let for_github = match parsed.as_ref().ok().and_then(ArgMatches::subcommand) {
         // A shell would not understand the escapes.
@@ -306,11 +311,11 @@ pub fn execute(
     let mut checked = Checked::new(console.out);
     let (mut out, mut err) = (Escaped::new(&mut checked, for_github), Escaped::new(&mut *console.err, for_github));
     let mut escaped = Console { out: &mut out, err: &mut err, ..*console };
-    let mut session =
-        Session { registry, real, console: &mut escaped, arguments, destinations: Vec::new(), annotations: Vec::new() };
+    let (destinations, annotations) = (Vec::new(), Vec::new());
+    let mut session = Session { registry, real, console: &mut escaped, arguments, secrets, destinations, annotations };
     let exit = match parsed {
         Ok(matches) => dispatch(&mut session, &matches).unwrap_or_else(|exit| exit),
-        Err(error) => usage(&error, session.console),
+        Err(error) => usage(&error, &mut session),
     };
     let annotations = session.annotations;
     let mut verbatim = Console { out: &mut checked, err: &mut err, ..*console };
@@ -322,7 +327,7 @@ pub fn execute(
 
 /// Checks the command's output files, then runs it.
 fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
-    let cli = Cli::from_arg_matches(matches).map_err(|error| usage(&error, session.console))?;
+    let cli = Cli::from_arg_matches(matches).map_err(|error| usage(&error, session))?;
     if let Some((name, args)) = matches.subcommand() {
         destinations::files(name, args).iter().try_for_each(|file| session.reserve(file))?;
     }
@@ -385,14 +390,15 @@ fn completions(session: &mut Session<'_, '_>, shell: clap_complete::Shell) -> Ou
 }
 
 /// Prints help and version as results, anything else from clap as a usage error.
-fn usage(error: &clap::Error, console: &mut Console<'_>) -> Exit {
+fn usage(error: &clap::Error, session: &mut Session<'_, '_>) -> Exit {
+    let Session { console, secrets, .. } = session;
     let rendered = error.render();
     #[cfg(feature = "terminal")]
     let text = if console.colour { rendered.ansi().to_string() } else { rendered.to_string() };
     #[cfg(not(feature = "terminal"))]
     let text = rendered.to_string();
     if error.use_stderr() {
-        console.note(text.trim_end());
+        console.note(secrets.hide(text.trim_end()));
         return Exit::Usage;
     }
     console.say(text.trim_end());
@@ -478,18 +484,20 @@ impl Session<'_, '_> {
         let Some(real) = self.real else {
             return Err(self.refused("this program was built without a host: it reaches no queue"));
         };
-        real.queue(url).map_err(|why| self.broken(why))
+        let queue = real.queue(url).map_err(|why| self.broken(why))?;
+        queue.warnings().iter().for_each(|warning| self.console.note(format!("warning: {warning}")));
+        Ok(queue)
     }
 
     /// Reports a failure of the machine, not of the system under test.
     fn broken(&mut self, why: impl std::fmt::Display) -> Exit {
-        self.console.note(format!("error: {why}"));
+        self.console.note(self.secrets.hide(&format!("error: {why}")));
         Exit::Infrastructure
     }
 
     /// Reports a usage error.
     fn refused(&mut self, why: impl std::fmt::Display) -> Exit {
-        self.console.note(format!("error: {why}"));
+        self.console.note(self.secrets.hide(&format!("error: {why}")));
         Exit::Usage
     }
 }

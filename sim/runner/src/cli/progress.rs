@@ -65,6 +65,10 @@ impl<W: Write> Watcher for Progress<'_, '_, W> {
             self.pace.tell(self.console, || format!("{runs}{of} runs{failures}"));
         }
     }
+
+    fn note(&mut self, message: &str) {
+        self.console.note(message);
+    }
 }
 
 /// A bar for a terminal, which is cleared when it is dropped. Without the feature `terminal` there is none.

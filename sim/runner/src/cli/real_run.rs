@@ -64,8 +64,10 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
     }
     show::verdict(session.console, &verdict, &[]);
     report.skipped.iter().for_each(|skipped| session.console.say(format!("skipped {skipped}")));
-    let engines: String = args.engine.iter().map(|engine| format!(" --engine {engine}")).collect();
-    session.say_command("replay: ", &format!("run {} --seed {} --real{engines}", args.file, drawn.seed));
+    let mut arguments = ["run", &args.file, "--seed", &drawn.seed.to_string(), "--real"].map(str::to_owned).to_vec();
+    arguments.extend(args.engine.iter().flat_map(|engine| ["--engine".to_owned(), engine.to_string()]));
+    let command = session.secrets.command(&arguments);
+    session.say_command("replay: ", &command);
     Ok(verdict.exit)
 }
 

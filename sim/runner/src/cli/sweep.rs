@@ -10,7 +10,6 @@ use explain::Twin;
 use scenario::exit::Exit;
 use scenario::file::Scenario;
 use scenario::program;
-use scenario::token;
 use search::shrink;
 use search::sweep::findings::{self, FINDINGS_MAX};
 use search::sweep::interrupt::Interrupt;
@@ -212,12 +211,9 @@ fn how_to_go_on(session: &mut Session<'_, '_>, args: &SweepArgs) {
         session.console.note("interrupted: a sweep with --out DIR can be resumed");
         return;
     }
-    let mut arguments: Vec<String> =
-        session.arguments.iter().map(|argument| token::quoted_for_shell(argument)).collect();
-    if !args.resume {
-        arguments.push("--resume".to_owned());
-    }
-    session.console.note(format!("interrupted; go on with: {}", program::command(&arguments.join(" "))));
+    let command = program::command(&session.secrets.command(&session.arguments));
+    let resume = if args.resume { "" } else { " --resume" };
+    session.console.note(format!("interrupted; go on with: {command}{resume}"));
 }
 
 fn report(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally], wall: Duration, exit: Exit) {

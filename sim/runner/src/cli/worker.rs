@@ -10,6 +10,7 @@ use search::sweep::queue::serve::{News, Trouble, Worker};
 #[derive(Args)]
 pub struct WorkerArgs {
     /// The NATS JetStream server: nats://HOST:PORT, or nats://HOST:PORT/NAME if its streams are not named `stormproof`.
+    /// For TLS and a login, add ?ca=PATH&user=NAME&password=file:PATH.
     #[arg(long, value_name = "URL")]
     queue: String,
     /// Worker threads; by default one per core.
@@ -36,7 +37,8 @@ pub fn worker(session: &mut Session<'_, '_>, args: &WorkerArgs) -> Outcome {
         idle: args.idle,
         interrupted: &interrupt.asked,
     };
-    session.console.note(format!("waiting for ranges of seeds at {}, {} threads", args.queue, worker.jobs));
+    let url = session.secrets.hide(&args.queue);
+    session.console.note(format!("waiting for ranges of seeds at {url}, {} threads", worker.jobs));
     let (mut sums, mut last_note, mut pace) = (Sums::default(), String::new(), Pace::start());
     let console = &mut *session.console;
     let ended = worker.work(&mut |news| match news {

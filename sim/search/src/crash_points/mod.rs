@@ -22,11 +22,12 @@ pub use crash::replay;
 pub use tally::{Count, Group, STRIKES};
 
 use clap::ValueEnum;
+use scenario::token::quoted_for_shell;
 
 /// The command that repeats these crashes, or the whole certificate if there are none.
 pub fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
     let Subject { scenario, seed, background, .. } = base.subject;
-    let mut command = format!("crash-points {} --seed {seed}", scenario.path);
+    let mut command = format!("crash-points {} --seed {seed}", quoted_for_shell(&scenario.path));
     if background != Background::usual(scenario) {
         let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
         command += &format!(" --faults {word}");

@@ -31,6 +31,7 @@ use recipe::Recipe;
 use scenario::verdict::Verdict;
 use scenario::{Registry, Scenario, parallel};
 use source::Source;
+use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 use tally::Tally;
@@ -41,6 +42,8 @@ pub trait Watcher {
     fn finished(&mut self, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
     /// Called after each chunk: with the number of runs done, planned (if known) and failed.
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64);
+    /// Called when the queue fails, and when it works again.
+    fn note(&mut self, _message: &str) {}
 }
 
 /// What the workers of a sweep share.
@@ -125,9 +128,11 @@ pub fn sweep(
     let mut sums = Sums { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
     let start = past.map_or(Ok(Some(Position::default())), |past| sums.recall(past))?;
     let Some(start) = start else { return Ok(sums.tallies) };
-    let take = |done: Done| sums.take(done, watcher);
+    let watcher = RefCell::new(watcher);
+    let take = |done: Done| sums.take(done, &mut **watcher.borrow_mut());
+    let note = |message: &str| watcher.borrow_mut().note(message);
     match &options.posting {
-        Some(posting) => queue::dispatch(&sweep, start, posting, take)?,
+        Some(posting) => queue::dispatch(&sweep, start, posting, take, &note)?,
         None => parallel::in_order(options.threads(), sweep.chunks(start), |chunk| sweep.run(chunk), take),
     }
     match sums.end {

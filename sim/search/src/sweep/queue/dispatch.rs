@@ -3,10 +3,11 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "what the queue lost is posted again in time")]
 
 use super::message::{Outcome, Range};
-use super::{Keep, Posted, Posting};
+use super::{Keep, Posted, Posting, RECOVERED};
 use crate::sweep::{Chunk, Done, Position, Sweep};
 use contract::time::Duration;
 use scenario::verdict::Verdict;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -23,16 +24,18 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Posts chunks until there are no more, or `take` returns `false`, and then closes the sweep. Fails if the queue
-/// cannot be reached, or a range cannot be run.
+/// cannot be reached, or a range cannot be run. `note` shows outages while they last.
 pub fn dispatch(
     sweep: &Sweep<'_>,
     start: Position,
     posting: &Posting,
     take: impl FnMut(Done) -> bool,
+    note: &dyn Fn(&str),
 ) -> Result<(), String> {
     let (chunks, id, heard) = (sweep.chunks(start), posting.sweep(), Instant::now());
     let (awaited, done, next) = (BTreeMap::new(), BTreeMap::new(), start.chunk);
-    let mut dispatcher = Dispatcher { sweep, posting, id, chunks, awaited, done, next, take, last: 0, heard };
+    let outage = Outage { note, why: RefCell::default() };
+    let mut dispatcher = Dispatcher { sweep, posting, id, chunks, awaited, done, next, take, last: 0, heard, outage };
     let stop = dispatcher.run();
     let keep = if matches!(stop, Stop::Done) { Keep::Nothing } else { Keep::Results };
     // An error does not matter: ranges that stay in the queue only cost workers time.
@@ -66,6 +69,23 @@ struct Dispatcher<'a, Chunks, Take> {
     last: u64,
     /// When a result was last seen, or all ranges were posted.
     heard: Instant,
+    outage: Outage<'a>,
+}
+
+/// Shows each cause of an outage once, and its end.
+struct Outage<'a> {
+    note: &'a dyn Fn(&str),
+    why: RefCell<Option<String>>,
+}
+
+impl Outage<'_> {
+    fn see<T>(&self, outcome: Result<T, String>) -> Result<T, String> {
+        let now = outcome.as_ref().err();
+        if self.why.replace(now.cloned()).as_ref() != now {
+            (self.note)(&now.map_or(RECOVERED.to_owned(), |why| format!("{why}; trying again")));
+        }
+        outcome
+    }
 }
 
 impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, Chunks, Take> {
@@ -112,7 +132,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
         if self.awaited.is_empty() {
             return Err(Stop::Done);
         }
-        match self.posting.queue.next_result(&self.id, self.last) {
+        match self.outage.see(self.posting.queue.next_result(&self.id, self.last)) {
             Ok(Some(posted)) => {
                 (self.last, self.heard) = (posted.place, Instant::now());
                 self.hand_over(&posted)
@@ -192,7 +212,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
     fn patiently<T>(&self, attempt: impl Fn(&Self) -> Result<T, String>) -> Result<T, Stop> {
         let start = Instant::now();
         loop {
-            match attempt(self) {
+            match self.outage.see(attempt(self)) {
                 Err(_) if start.elapsed() < PATIENCE && !self.sweep.is_interrupted() => {
                     std::thread::sleep(RETRY_EVERY);
                 }

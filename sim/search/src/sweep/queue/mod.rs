@@ -19,6 +19,9 @@ use std::sync::Arc;
 /// A range that was taken this often without a result probably kills its workers, and is given up.
 pub const ATTEMPTS_MAX: u64 = 5;
 
+/// Shown when an outage ends.
+const RECOVERED: &str = "the queue works again";
+
 /// A queue that several machines share. Errors describe a problem with the queue or with the connection to it.
 ///
 /// Ranges and results are kept until the sweep is closed, even with no client connected. Losing some, or all, costs
@@ -57,6 +60,11 @@ pub trait WorkQueue: Send + Sync {
 
     /// The size of the largest result that the queue accepts, in bytes.
     fn room(&self) -> usize;
+
+    /// The settings of the queue that its operator should change.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// What becomes of the results of a sweep that ends.

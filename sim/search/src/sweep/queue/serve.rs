@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long work takes and is waited for")]
 
 use super::message::{Outcome, Range};
-use super::{ATTEMPTS_MAX, Lease, WorkQueue};
+use super::{ATTEMPTS_MAX, Lease, RECOVERED, WorkQueue};
 use crate::sweep::Options;
 use crate::sweep::recipe::Recipe;
 use contract::time::{Duration, nanos};
@@ -96,6 +96,22 @@ struct Known<'a> {
     sweeps: BTreeMap<String, Result<Arc<Vec<Recipe<'a>>>, String>>,
     /// Since when the queue has been unreachable.
     trouble: Option<Instant>,
+    /// Whether the end of an outage is still to be reported.
+    has_recovered: bool,
+}
+
+impl Known<'_> {
+    /// Calls that began at this time have succeeded. Those that began before an outage say nothing about its end.
+    fn reached(&mut self, began: Instant) {
+        self.has_recovered |= self.trouble.take_if(|since| *since < began).is_some();
+    }
+}
+
+/// What a thread reports after one attempt to run a range.
+struct Round {
+    news: Option<News>,
+    /// Whether it was the first to succeed after an outage.
+    has_recovered: bool,
 }
 
 impl<'a> Worker<'a> {
@@ -110,7 +126,10 @@ impl<'a> Worker<'a> {
             |()| self.round(&known),
             |round| {
                 match round {
-                    Ok(news) => {
+                    Ok(Round { news, has_recovered }) => {
+                        if has_recovered {
+                            tell(Some(News::Note(RECOVERED.to_owned())));
+                        }
                         if let Some(News::Done { .. }) = news {
                             busy = Instant::now();
                         }
@@ -125,18 +144,20 @@ impl<'a> Worker<'a> {
     }
 
     /// Runs a range, if one is available soon. Tolerates a queue that is unreachable for a while.
-    fn round(&self, known: &Mutex<Known<'a>>) -> Result<Option<News>, Trouble> {
+    fn round(&self, known: &Mutex<Known<'a>>) -> Result<Round, Trouble> {
+        let began = Instant::now();
         let served = self.serve_any(known);
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
         match served {
             Err(Trouble::Lost(why)) if known.trouble.get_or_insert_with(Instant::now).elapsed() <= PATIENCE => {
                 drop(known);
                 std::thread::sleep(WAIT);
-                Ok(Some(News::Note(format!("{why}; trying again"))))
+                Ok(Round { news: Some(News::Note(format!("{why}; trying again"))), has_recovered: false })
             }
             served => {
-                known.trouble = None;
-                served
+                let news = served?;
+                known.reached(began);
+                Ok(Round { news, has_recovered: std::mem::take(&mut known.has_recovered) })
             }
         }
     }
@@ -170,7 +191,10 @@ impl<'a> Worker<'a> {
             std::thread::sleep(WAIT);
         }
         for (id, recipes) in mine {
+            let began = Instant::now();
             if let Some(lease) = self.queue.take(&id, WAIT)? {
+                // Running the range may take longer than the worker's patience.
+                known.lock().unwrap_or_else(PoisonError::into_inner).reached(began);
                 return Ok(self.serve(&recipes, &*lease)?);
             }
         }
