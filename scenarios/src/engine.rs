@@ -33,8 +33,7 @@ impl Engines for External {
     fn check(&self, role: &str, url: &str) -> Result<(), String> {
         match role {
             atmosphere::SERVERS => atmosphere::servers(url, &Door::default()).map(drop),
-            atmosphere::DIRECTORY => atmosphere::directory(url, &Door::default()).map(drop),
-            atmosphere::RELAY => atmosphere::relay(url, &Door::default()).map(drop),
+            atmosphere::DIRECTORY | atmosphere::RELAY => atmosphere::verify(url),
             #[cfg(feature = "etcd")]
             rcs::ROLE => rcs::engine::reach(&rcs::engine::Servers::read(url)?),
             #[cfg(feature = "kafka")]

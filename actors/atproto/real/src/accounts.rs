@@ -3,9 +3,10 @@
 //! What cannot be answered stays without an answer, and whoever has asked repeats it.
 
 use crate::admission::Pools;
-use crate::dial::{Dialer, Reach};
+use crate::dial::Reach;
 use crate::directory::Directory;
 use crate::http::is_status;
+use crate::service::{Service, probe};
 use atproto::message::{Export, Exported, Operations, Resolve};
 use atproto::stream::parts::fitting;
 use component::{Answered, Asked, Question};
@@ -31,7 +32,7 @@ const LOG_EVERY: Duration = Duration::from_secs(1);
 /// Its configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The address of the directory, as `https://plc.directory`.
+    /// The address of the directory, as `https://plc.directory`, perhaps with options for TLS.
     pub address: String,
     /// Where connections may lead.
     pub reach: Reach,
@@ -104,13 +105,14 @@ fn tell(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Re
 }
 
 async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Waiting>) {
-    let directory = match Dialer::new(reach).and_then(|dialer| Directory::new(&address, dialer)) {
+    let directory = match Service::parse(&address).and_then(|it| Directory::new(&it.address, it.dialer(reach)?)) {
         Ok(directory) => directory,
         Err(why) => {
             door.put(Done::Wrong(why));
             return;
         }
     };
+    tokio::spawn(probe(directory.clone(), "/_health", door.health().clone()));
     let (pools, bytes_max) = (Pools::default(), questions.message_bytes_max);
     let [sites, lookups, histories, pages] =
         [SITES_AT_ONCE, AT_ONCE, AT_ONCE, AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));

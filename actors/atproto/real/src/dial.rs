@@ -3,6 +3,7 @@
 //! Addresses come from strangers: accounts name their servers themselves. So by default, connections lead only to public addresses,
 //! and never into the network in which this program runs.
 
+use host::gateway::access::Tls;
 use hyper::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
@@ -42,6 +43,13 @@ pub enum Reach {
 pub struct Dialer {
     tls: TlsConnector,
     reach: Reach,
+    private: Option<Arc<Private>>,
+}
+
+/// A service that the operator has named, with its own settings for TLS. It may be at any address.
+struct Private {
+    target: Target,
+    tls: Tls,
 }
 
 /// Where a URL leads.
@@ -88,7 +96,11 @@ impl Dialer {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = config.map_err(|error| error.to_string())?.with_root_certificates(roots).with_no_client_auth();
-        Ok(Dialer { tls: TlsConnector::from(Arc::new(config)), reach })
+        Ok(Dialer { tls: TlsConnector::from(Arc::new(config)), reach, private: None })
+    }
+
+    pub(crate) fn with_private(self, target: Target, tls: Tls) -> Dialer {
+        Dialer { private: Some(Arc::new(Private { target, tls })), ..self }
     }
 
     /// Connects.
@@ -101,12 +113,16 @@ impl Dialer {
         dialled.map_err(|why| format!("{}:{}: {why}", target.host, target.port))
     }
 
-    async fn connect(&self, Target { host, port, is_secure }: &Target) -> Result<Stream, String> {
+    async fn connect(&self, target: &Target) -> Result<Stream, String> {
+        let Target { host, port, is_secure } = target;
+        let (reach, tls) = match self.private.as_ref().filter(|private| private.target == *target) {
+            Some(private) => (Reach::Everywhere, TlsConnector::from(Arc::new(private.tls.config()?))),
+            None => (self.reach, self.tls.clone()),
+        };
         let said = |error: io::Error| error.to_string();
         let found = tokio::net::lookup_host((&**host, *port)).await.map_err(said)?;
         // The name is looked up once: a second answer could be another one.
-        let allowed: Vec<SocketAddr> =
-            found.filter(|at| self.reach == Reach::Everywhere || is_public(at.ip())).collect();
+        let allowed: Vec<SocketAddr> = found.filter(|at| reach == Reach::Everywhere || is_public(at.ip())).collect();
         if allowed.is_empty() {
             return Err("it has no public address".to_owned());
         }
@@ -116,7 +132,7 @@ impl Dialer {
             return Ok(Either::Left(stream));
         }
         let name = ServerName::try_from(host.clone()).map_err(|error| error.to_string())?;
-        Ok(Either::Right(Box::new(self.tls.connect(name, stream).await.map_err(said)?)))
+        Ok(Either::Right(Box::new(tls.connect(name, stream).await.map_err(said)?)))
     }
 }
 

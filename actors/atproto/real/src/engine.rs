@@ -1,7 +1,7 @@
 //! The real network of the AT Protocol in place of the simulated servers and their directory.
 
 use crate::dial::Reach;
-use crate::directory::Directory;
+use crate::service::{CHECK, Service};
 use crate::{accounts, relays, servers};
 use contract::cell::Blueprint;
 use host::Door;
@@ -26,8 +26,15 @@ pub fn servers(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
 
 /// The blueprint that replaces the relay.
 pub fn relay(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    let (address, reach) = (Directory::read(url)?, reach(url));
-    Ok(relays::blueprint(relays::Config { address, reach, door: door.clone() }))
+    // It connects to nothing else, so a private relay needs none of the system's authorities.
+    let reach = if Service::parse(url)?.is_private() { Reach::Everywhere } else { reach(url) };
+    door.health().require(CHECK);
+    Ok(relays::blueprint(relays::Config { address: url.to_owned(), reach, door: door.clone() }))
+}
+
+/// Checks the URL of a directory or a relay, and the files that its options name.
+pub fn verify(url: &str) -> Result<(), String> {
+    Service::parse(url)?.verify()
 }
 
 /// An address without TLS is one for tests, and may lead into this network.
@@ -37,6 +44,7 @@ fn reach(url: &str) -> Reach {
 
 /// The blueprint that replaces the directory. Accounts name the places of their documents, so they may not lead into this network.
 pub fn directory(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    let (address, reach) = (Directory::read(url)?, reach(url));
-    Ok(accounts::blueprint(accounts::Config { address, reach, door: door.clone() }))
+    Service::parse(url)?;
+    door.health().require(CHECK);
+    Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: door.clone() }))
 }

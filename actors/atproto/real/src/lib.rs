@@ -33,4 +33,5 @@ pub mod front;
 mod http;
 pub mod relays;
 pub mod servers;
+mod service;
 pub mod upstream;

@@ -8,6 +8,7 @@ use crate::admission::Pools;
 use crate::dial::{Dialer, Reach};
 use crate::directory::Directory;
 use crate::servers;
+use crate::service::{Service, probe};
 use crate::upstream::{Server, connect};
 use atproto::message::{Ask, Host, Hosts, Standing, Subscribe};
 use atproto::stream::parts::fitting;
@@ -34,7 +35,7 @@ const UNKNOWN: &str = "unknown";
 /// Its configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The address of the relay, as `https://bsky.network`.
+    /// The address of the relay, as `https://bsky.network`, perhaps with options for TLS.
     pub address: String,
     /// Where connections may lead.
     pub reach: Reach,
@@ -102,13 +103,18 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
 }
 
 async fn follow(Config { address, reach, door }: Config, questions: Requests<Asked<Subscribe>>) {
-    servers::follow(servers::Config { reach, may_be_relay: true, door }, Some(address), questions).await;
+    let service = Service::parse(&address);
+    let dialer = service.as_ref().map_err(String::clone).and_then(|service| service.dialer(reach));
+    let only = service.ok().map(|service| service.address);
+    servers::follow(servers::Config { reach, may_be_relay: true, door }, dialer, only, questions).await;
 }
 
 async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Question>) {
-    let made = Dialer::new(reach).and_then(|dialer| Ok((Directory::new(&address, dialer.clone())?, dialer)));
-    // Without one, the other thread says why.
-    let Ok((relay, dialer)) = made else { return };
+    // If these fail, the other thread says why.
+    let Ok(service) = Service::parse(&address) else { return };
+    let (Ok(dialer), address) = (service.dialer(reach), service.address) else { return };
+    let Ok(relay) = Directory::new(&address, dialer.clone()) else { return };
+    tokio::spawn(probe(relay.clone(), "/xrpc/_health", door.health().clone()));
     let pools = Pools::default();
     while let Some(question) = questions.recv().await {
         let (Question::Ask(Asked { id, .. }) | Question::Hosts(Asked { id, .. })) = &question;

@@ -87,16 +87,18 @@ pub(crate) fn tell<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>) ->
 }
 
 async fn serve(config: Config, questions: Requests<Asked<Subscribe>>) {
-    follow(config, None, questions).await;
+    let dialer = Dialer::new(config.reach);
+    follow(config, dialer, None, questions).await;
 }
 
 /// Serves each question from the server that it names, or all from `only`.
 pub(crate) async fn follow(
-    Config { reach, may_be_relay, door }: Config,
+    Config { may_be_relay, door, .. }: Config,
+    dialer: Result<Dialer, String>,
     only: Option<String>,
     mut questions: Requests<Asked<Subscribe>>,
 ) {
-    let dialer = match Dialer::new(reach) {
+    let dialer = match dialer {
         Ok(dialer) => dialer,
         Err(why) => {
             door.put(Done::Failed(why));
