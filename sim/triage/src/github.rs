@@ -1,18 +1,26 @@
 //! Issues on GitHub, through its REST API, and webhooks.
 //!
-//! Issues are found by listing their label: the search index lags behind, and strangers cannot set labels. No request
-//! is repeated, because one whose answer was lost may have filed an issue. A job that runs again lists them first.
+//! Issues are found by listing their label: the search index lags behind, and strangers cannot set labels. Only a
+//! request that a rate limit refused is repeated: one whose answer was lost may have filed an issue. A job that runs
+//! again lists them first.
 
 use crate::{Issue, State, Tracker};
 use serde_json::{Value, json};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use ureq::Agent;
-use ureq::http::{Request, request::Builder};
+use ureq::http::{Request, Response, request::Builder};
+use ureq::tls::{Certificate, TlsConfig};
 
 const LABEL: &str = "stormproof";
 const PAGE: usize = 100;
 /// A page of the longest issues fits.
 const ANSWER_MAX: u64 = 64 << 20;
+/// How often a request is repeated after a rate limit.
+const REPEATS_MAX: u32 = 3;
+/// The longest wait for the end of a rate limit, in seconds.
+const WAIT_MAX: u64 = 300;
+/// GitHub asks for this wait, doubled each time, if a rate limit names none.
+const WAIT_UNNAMED: u64 = 60;
 
 /// The issues of one repository.
 pub struct GitHub {
@@ -30,19 +38,49 @@ impl GitHub {
 
     fn ask(&self, method: &str, rest: &str, body: Option<&Value>) -> Result<Value, String> {
         let address = format!("{}{rest}", self.issues);
-        let request = (Request::builder().method(method).uri(&address))
-            .header("Authorization", format!("Bearer {}", self.token))
-            .header("Accept", "application/vnd.github+json")
-            .header("X-GitHub-Api-Version", "2022-11-28");
         let failed = |why| format!("{method} {address}: {why}");
-        let (status, answer) = send(&self.agent, request, body).map_err(|error| failed(error.to_string()))?;
-        let remedy = match status {
-            200..300 => return Ok(answer),
-            300..405 => "; check the repository's name, and that GITHUB_TOKEN has the permission `issues: write`",
-            _ => "",
-        };
-        Err(failed(format!("{status} {}{remedy}", answer["message"].as_str().unwrap_or_default())))
+        let mut repeats = 0;
+        loop {
+            let request = (Request::builder().method(method).uri(&address))
+                .header("Authorization", format!("Bearer {}", self.token))
+                .header("Accept", "application/vnd.github+json")
+                .header("X-GitHub-Api-Version", "2022-11-28");
+            let answer = send(&self.agent, request, body).map_err(|error| failed(explain(&error)))?;
+            let status = answer.status().as_u16();
+            let remedy = match (status, rate_limit(&answer, repeats)) {
+                (200..300, _) => return Ok(answer.into_body()),
+                (_, Some(seconds)) if seconds <= WAIT_MAX && repeats < REPEATS_MAX => {
+                    std::thread::sleep(Duration::from_secs(seconds));
+                    repeats += 1;
+                    continue;
+                }
+                (_, Some(seconds)) => &format!("; this is a rate limit: run the command again in {seconds} s"),
+                (300..405, _) => {
+                    "; check the repository's name, and that GITHUB_TOKEN has the permission `issues: write`"
+                }
+                _ => "",
+            };
+            return Err(failed(format!("{status} {}{remedy}", answer.body()["message"].as_str().unwrap_or_default())));
+        }
     }
+}
+
+/// The seconds to wait, if the answer is a rate limit. GitHub also uses 403 for a missing permission.
+fn rate_limit(answer: &Response<Value>, repeats: u32) -> Option<u64> {
+    let status = Some(answer.status().as_u16()).filter(|status| [403, 429].contains(status))?;
+    let number = |name: &str| answer.headers().get(name)?.to_str().ok()?.parse::<u64>().ok();
+    let is_used_up = number("x-ratelimit-remaining") == Some(0);
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let until_reset = number("x-ratelimit-reset").filter(|_| is_used_up).map(|at| at.saturating_sub(now).max(1));
+    let says_so = answer.body()["message"].as_str().is_some_and(|text| text.to_lowercase().contains("rate limit"));
+    let unnamed = (status == 429 || is_used_up || says_so).then_some(WAIT_UNNAMED << repeats);
+    number("retry-after").max(until_reset).or(unnamed)
+}
+
+fn explain(error: &ureq::Error) -> String {
+    let why = error.to_string();
+    let remedy = "; add its authority to the system's, or name it in SSL_CERT_FILE";
+    format!("{why}{}", if why.contains("UnknownIssuer") { remedy } else { "" })
 }
 
 impl Tracker for GitHub {
@@ -91,23 +129,27 @@ fn issue(listed: &Value) -> Option<Issue> {
 
 /// Posts to a webhook. Errors leave out its address, which is often a secret.
 pub fn post(address: &str, body: &Value) -> Result<(), String> {
-    match send(&agent(), Request::post(address), Some(body)) {
-        Ok((200..300, _)) => Ok(()),
-        Ok((status, _)) => Err(format!("the webhook answered {status}")),
-        Err(error) => Err(format!("cannot reach the webhook: {}", error.to_string().replace(address, "its address"))),
+    match send(&agent(), Request::post(address), Some(body)).map(|answer| answer.status().as_u16()) {
+        Ok(200..300) => Ok(()),
+        Ok(status) => Err(format!("the webhook answered {status}")),
+        Err(error) => Err(format!("cannot reach the webhook: {}", explain(&error).replace(address, "its address"))),
     }
 }
 
+/// Trusts the system's authorities, for an enterprise server, and Mozilla's, for a system without any.
 fn agent() -> Agent {
+    let system = rustls_native_certs::load_native_certs().certs;
+    let roots = system.iter().chain(webpki_root_certs::TLS_SERVER_ROOT_CERTS);
+    let tls = TlsConfig::builder().root_certs(roots.map(|root| Certificate::from_der(root).to_owned()).into()).build();
     let config = Agent::config_builder().user_agent("stormproof-triage").timeout_global(Some(Duration::from_secs(60)));
-    config.http_status_as_error(false).max_redirects(0).build().into()
+    config.tls_config(tls).http_status_as_error(false).max_redirects(0).build().into()
 }
 
-fn send(agent: &Agent, request: Builder, body: Option<&Value>) -> Result<(u16, Value), ureq::Error> {
+fn send(agent: &Agent, request: Builder, body: Option<&Value>) -> Result<Response<Value>, ureq::Error> {
     let mut answer = match body {
         Some(body) => agent.run(request.header("Content-Type", "application/json").body(body.to_string())?)?,
         None => agent.run(request.body(())?)?,
     };
     let bytes = answer.body_mut().with_config().limit(ANSWER_MAX).read_to_vec()?;
-    Ok((answer.status().as_u16(), serde_json::from_slice(&bytes).unwrap_or_default()))
+    Ok(answer.map(|_| serde_json::from_slice(&bytes).unwrap_or_default()))
 }

@@ -53,6 +53,7 @@ const BANS: [Ban; 7] = [
         instead: "Context::now, Context::wall and a timer",
         allowed: &[
             CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED,
+            TRIAGE,
         ],
     },
     Ban {

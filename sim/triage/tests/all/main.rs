@@ -6,8 +6,10 @@ mod stand_in;
 
 use proptest::proptest;
 use serde_json::json;
+use stand_in::Refusal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 use triage::{Action, Cause, GitHub, Issue, Night, State, Tracker};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -119,6 +121,55 @@ fn the_command_reports_a_night_without_results_and_explains_a_refusal() {
     assert_eq!(run("good"), (Some(0), "causes: 1, changes: 0\n".into()));
     let posts = &hub.lock().unwrap().posts;
     assert_eq!((posts.len(), &posts[0]["id"]), (1, &json!("2026-12-25/unfinished/file")));
+}
+
+#[test]
+fn a_rate_limit_is_waited_out_or_named_and_a_missing_permission_is_not() {
+    let (api, hub) = stand_in::start();
+    let tracker = GitHub::new(&api, "acme/store", "good");
+    let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap();
+    let refusal = |status, headers: &str, message| Refusal { status, headers: headers.to_owned(), message };
+    let quota = |left: u64, reset: u64| format!("x-ratelimit-remaining: {left}\r\nx-ratelimit-reset: {reset}\r\n");
+    let list = |refusals: Vec<Refusal>| {
+        hub.lock().unwrap().refusals = refusals;
+        tracker.issues()
+    };
+
+    let began = now();
+    assert_eq!(list(vec![refusal(403, "retry-after: 1\r\n", "Slow down")]), Ok(Vec::new()));
+    assert!(now() >= began + Duration::from_secs(1));
+    let reset = now().as_secs() + 2;
+    assert_eq!(list(vec![refusal(403, &quota(0, reset), "Slow down")]), Ok(Vec::new()));
+    assert!(now().as_secs() >= reset);
+
+    let later = now().as_secs() + 3_600;
+    let at_once = refusal(429, "retry-after: 0\r\n", "Slow down");
+    for (refusals, remedy) in [
+        (vec![refusal(403, &quota(0, later), "Slow down")], "run the command again in 3"),
+        (vec![refusal(403, "retry-after: 301\r\n", "Slow down")], "run the command again in 301 s"),
+        ([vec![refusal(403, "", "A secondary rate limit")], vec![at_once; 3]].concat(), "again in 480 s"),
+        (vec![refusal(403, &quota(9, later), "Not accessible")], "the permission `issues: write`"),
+    ] {
+        let why = list(refusals).unwrap_err();
+        assert!(why.contains(remedy), "{why}");
+    }
+}
+
+#[test]
+fn an_enterprise_server_is_trusted_if_the_system_trusts_its_authority() {
+    let (api, certificate) = stand_in::start_private();
+    let file = format!("{}/authority-{}.pem", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    let run = |authority: &str| {
+        std::fs::write(&file, authority).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof-triage"));
+        command.args(["file", "missing", "--night", "2026-12-25", "--github", "acme/store"]);
+        command.envs([("GITHUB_API_URL", &*api), ("GITHUB_TOKEN", "good"), ("SSL_CERT_FILE", &file)]).output().unwrap()
+    };
+    let refused = run("");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("name it in SSL_CERT_FILE"), "{refused:?}");
+    let trusted = run(&certificate);
+    assert!(trusted.status.success() && trusted.stdout.starts_with(b"file #1"), "{trusted:?}");
+    std::fs::remove_file(&file).unwrap();
 }
 
 proptest! {

@@ -1,9 +1,10 @@
 //! GitHub's issues on loopback. It can hang up before or after it carries out a request, which leaves behind the same
 //! as a job that is killed there.
 
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
 #[derive(Default)]
@@ -13,6 +14,36 @@ pub struct Hub {
     pub posts: Vec<Value>,
     /// Steps until it hangs up; each request has two.
     pub fuse: Option<u64>,
+    /// The answers to the next requests, last first, which are not carried out.
+    pub refusals: Vec<Refusal>,
+}
+
+#[derive(Clone)]
+pub struct Refusal {
+    pub status: u16,
+    /// Lines, each with its end.
+    pub headers: String,
+    pub message: &'static str,
+}
+
+/// An enterprise server: its address, and the certificate that it has signed itself.
+pub fn start_private() -> (String, String) {
+    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+    let key = signed.signing_key.serialize_der().try_into().unwrap();
+    let config = Arc::new(config.with_single_cert(vec![signed.cert.der().clone()], key).unwrap());
+    let (listener, mut hub) = (TcpListener::bind("127.0.0.1:0").unwrap(), Hub::default());
+    let address = format!("https://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let mut tls = ServerConnection::new(Arc::clone(&config)).unwrap();
+            if tls.complete_io(&mut stream).is_ok() {
+                hub.serve(StreamOwned::new(tls, stream));
+            }
+        }
+    });
+    (address, signed.cert.pem())
 }
 
 pub fn start() -> (String, Arc<Mutex<Hub>>) {
@@ -29,8 +60,8 @@ impl Hub {
         is_due
     }
 
-    fn serve(&mut self, mut stream: TcpStream) {
-        let mut reader = BufReader::new(&stream);
+    fn serve(&mut self, mut stream: impl Read + Write) {
+        let mut reader = BufReader::new(&mut stream);
         let head: Vec<String> =
             reader.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
         let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
@@ -41,10 +72,15 @@ impl Hub {
         }
         let words: Vec<&str> = head[0].split(' ').collect();
         let body = serde_json::from_slice(&body).unwrap_or_default();
-        let (status, answer) = self.answer((words[0], words[1]), header("authorization"), body);
+        let refusal = self.refusals.pop();
+        let (status, answer) = match &refusal {
+            Some(refusal) => (refusal.status, json!({ "message": refusal.message })),
+            None => self.answer((words[0], words[1]), header("authorization"), body),
+        };
         if !self.hangs_up() {
-            let answer = answer.to_string();
-            let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", answer.len());
+            let (answer, headers) = (answer.to_string(), refusal.map(|refusal| refusal.headers).unwrap_or_default());
+            let length = answer.len();
+            let head = format!("HTTP/1.1 {status} -\r\n{headers}connection: close\r\ncontent-length: {length}\r\n\r\n");
             stream.write_all((head + &answer).as_bytes()).unwrap();
         }
     }
