@@ -43,7 +43,7 @@ impl Tls {
             .map_err(|error| format!("{}: {error}; name the key of {}", key.display(), certificate.display()))
     }
 
-    fn roots(&self) -> Result<RootCertStore, String> {
+    pub(crate) fn roots(&self) -> Result<RootCertStore, String> {
         let mut roots = RootCertStore::empty();
         let Some(path) = &self.authorities else {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
