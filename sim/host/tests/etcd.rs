@@ -121,6 +121,26 @@ fn a_watch_has_no_gaps_and_says_from_where_on_it_can_go_on() {
 }
 
 #[test]
+fn a_quiet_watch_is_not_thrown_out_for_its_pings() {
+    let Some((_servers, etcd)) = start("quiet", 1) else { return };
+    let mut watcher = etcd.watch(&Keys::one("q"), 1).unwrap();
+    // etcd hangs up at the third ping that follows another within 5 s.
+    assert_eq!(watcher.next(Duration::from_secs(15)), Ok(vec![]));
+    put(&etcd, "q", "").unwrap();
+    assert_eq!(watcher.next(PATIENCE).unwrap().len(), 1);
+}
+
+#[test]
+fn a_request_that_is_too_large_is_refused_for_good() {
+    let Some((_servers, etcd)) = start("large", 1) else { return };
+    // etcd refuses the first, and its gRPC library the second.
+    for bytes in [1_600 << 10, 3 << 20] {
+        let refused = put(&etcd, "a", &"v".repeat(bytes));
+        assert!(matches!(&refused, Err(EtcdError::Invalid(why)) if why.contains("--max-request-bytes")), "{refused:?}");
+    }
+}
+
+#[test]
 fn a_lease_takes_its_keys_with_it() {
     let Some((_servers, etcd)) = start("leases", 1) else { return };
     let lease_of = |lease| Step::Put { key: b"l".to_vec(), value: vec![], lease };

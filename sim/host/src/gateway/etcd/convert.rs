@@ -1,12 +1,7 @@
 //! Between the client library's types and ours.
 
-use super::types::{
-    Compare, EtcdError, Event, Keys, Range, Read, Relation, Row, Step, StepDone, Target, Transacted, Transaction,
-};
+use super::types::{Compare, Event, Keys, Range, Read, Relation, Row, Step, StepDone, Target, Transacted, Transaction};
 use etcd_client as client;
-
-/// gRPC's code for a request that is wrong whatever the state of the server.
-const INVALID_ARGUMENT: i32 = 3;
 
 /// etcd counts in `i64`; what it cannot reach it cannot hold either.
 pub(super) fn signed(number: u64) -> i64 {
@@ -106,47 +101,4 @@ pub(super) fn event(seen: &client::Event) -> Option<Event> {
         client::EventType::Put => Event::Put(found),
         client::EventType::Delete => Event::Deleted { key: found.key, revision: found.modified },
     })
-}
-
-/// What to make of an error. etcd's sentences are part of its interface (`rpctypes/error.go`).
-pub(super) fn error(error: &client::Error) -> EtcdError {
-    match error {
-        client::Error::GRpcStatus(status) => said(status.code() as i32, status.message()),
-        client::Error::LeaseKeepAliveError(why) if why.contains("lease not found") => EtcdError::NoLease,
-        client::Error::InvalidArgs(why) => EtcdError::Invalid(why.clone()),
-        other => EtcdError::Unavailable(other.to_string()),
-    }
-}
-
-fn said(code: i32, message: &str) -> EtcdError {
-    let contains = |words: &str| message.contains(words);
-    if contains("required revision has been compacted") {
-        EtcdError::Compacted(0)
-    } else if contains("required revision is a future revision") {
-        EtcdError::Future
-    } else if contains("requested lease not found") {
-        EtcdError::NoLease
-    } else if contains("lease already exists") {
-        EtcdError::LeaseExists
-    } else if code == INVALID_ARGUMENT || contains("too large lease TTL") {
-        EtcdError::Invalid(message.to_owned())
-    } else {
-        EtcdError::Unavailable(message.to_owned())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn errors_are_told_apart_by_what_the_caller_does_next() {
-        assert_eq!(said(11, "etcdserver: mvcc: required revision has been compacted"), EtcdError::Compacted(0));
-        assert_eq!(said(11, "etcdserver: mvcc: required revision is a future revision"), EtcdError::Future);
-        assert_eq!(said(5, "etcdserver: requested lease not found"), EtcdError::NoLease);
-        assert_eq!(said(9, "etcdserver: lease already exists"), EtcdError::LeaseExists);
-        assert!(matches!(said(3, "etcdserver: duplicate key given in txn request"), EtcdError::Invalid(_)));
-        assert!(matches!(said(14, "etcdserver: request timed out"), EtcdError::Unavailable(_)));
-        assert!(matches!(said(11, "message too long"), EtcdError::Unavailable(_)));
-    }
 }
