@@ -13,15 +13,27 @@ pub struct Servers {
     pub addresses: Vec<String>,
     /// The prefix of every key.
     pub name: String,
+    #[cfg(feature = "etcd")]
+    options: gateway::Options,
 }
 
 impl Servers {
-    /// Reads `etcd://HOST:PORT[,HOST:PORT...][/NAME]`.
+    /// Reads `etcd://HOST:PORT[,HOST:PORT...][/NAME][?OPTIONS]`. Opens none of the files that the options name.
     ///
     /// # Errors
     /// Says how to write it.
     pub fn read(url: &str) -> Result<Servers, String> {
         let wrong = || "write etcd://HOST:PORT,HOST:PORT or etcd://HOST:PORT/NAME".to_owned();
+        #[cfg(feature = "etcd")]
+        let (url, options) = gateway::Options::split(url)?;
+        // Such a build reads a URL only to say that it has no gateway.
+        #[cfg(not(feature = "etcd"))]
+        let url = url.split_once('?').map_or(url, |(base, _)| base);
+        if url.contains('@') {
+            return Err(
+                "a URL is no place for a secret: write etcd://HOST:PORT?user=NAME&password=file:PATH".to_owned()
+            );
+        }
         let rest = url.strip_prefix("etcd://").ok_or_else(wrong)?;
         let (addresses, name) = rest.split_once('/').unwrap_or((rest, "stormproof"));
         let addresses: Vec<String> = addresses.split(',').map(str::to_owned).collect();
@@ -32,7 +44,12 @@ impl Servers {
         if !plain || !addresses.iter().all(dialled) {
             return Err(wrong());
         }
-        Ok(Servers { addresses, name: name.to_owned() })
+        Ok(Servers {
+            addresses,
+            name: name.to_owned(),
+            #[cfg(feature = "etcd")]
+            options,
+        })
     }
 }
 
@@ -49,7 +66,16 @@ mod tests {
 
     #[test]
     fn a_wrong_engine_is_refused_with_its_remedy() {
-        for bad in ["nats://a:1", "etcd://", "etcd://a", "etcd://a:b", "etcd://:1", "etcd://a:1/", "etcd://a:1/x/y"] {
+        for bad in [
+            "nats://a:1",
+            "etcd://",
+            "etcd://a",
+            "etcd://a:b",
+            "etcd://:1",
+            "etcd://a:1/",
+            "etcd://a:1/x/y",
+            "etcd://me:secret@a:1",
+        ] {
             assert!(Servers::read(bad).unwrap_err().contains("write etcd://HOST:PORT"), "{bad}");
         }
     }

@@ -5,12 +5,12 @@
 //! still in flight.
 
 use super::Finished;
-use super::space::{Room, Space};
+use super::space::{ITEM_BYTES, Room, Space};
 use component::Answered;
 use consensus::rcs::message::{Answer, Ask, Change, Refusal, Watch};
 use contract::Addr;
 use host::Door;
-use host::gateway::etcd::{Etcd, EtcdError, Event, Read, Watcher};
+use host::gateway::etcd::{Etcd, EtcdError, Event, Keys, Read, Watcher};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -28,6 +28,8 @@ const PAST: Duration = Duration::from_millis(500);
 const CHANGES_MAX: usize = 10_000;
 /// The most bytes kept.
 const BYTES_MAX: usize = 16 << 20;
+/// The most bytes of changes in one revision that fit in a message.
+const REVISION_BYTES_MAX: usize = contract::codec::BODY_MAX - (4 << 10);
 /// The most polls that may wait. Further clients are told to retry.
 const POLLS_MAX: usize = 4_096;
 
@@ -44,6 +46,8 @@ pub struct Feed {
 struct Shared {
     log: Log,
     polls: Vec<Poll>,
+    /// Whether the log is of a history that etcd no longer has.
+    is_void: bool,
 }
 
 struct Poll {
@@ -108,19 +112,34 @@ impl Feed {
         }
     }
 
+    /// The last revision received; 0 before the watch starts.
+    pub fn seen(&self) -> u64 {
+        self.lock().log.seen
+    }
+
+    /// Drops the log and starts again from the current revision, after etcd was restored from a backup.
+    pub fn start_over(&self) {
+        self.lock().is_void = true;
+    }
+
     /// Returns the store's revision, or a refusal if the requested one was compacted. Asking the store makes all
     /// gateways refuse at the same revision.
     fn reached(&self, watch: &Watch) -> Result<u64, Answer> {
-        let read = Read { keys: self.space.all(), revision: watch.from.max(1), limit: 1, linearizable: true };
-        match self.etcd.range(&read) {
-            Ok(page) => Ok(page.revision),
+        match self.revision(watch.from.max(1)) {
+            Ok(revision) => Ok(revision),
             Err(EtcdError::Future) => Ok(0),
-            Err(EtcdError::Compacted(_)) => Err(match self.etcd.floor() {
+            Err(EtcdError::Compacted(_)) => Err(match self.etcd.floor_by(&self.space.progress()) {
                 Ok(floor) => Answer::Refused(Refusal::Compacted(floor)),
                 Err(_) => Answer::Retry { leader: None },
             }),
             Err(_) => Err(Answer::Retry { leader: None }),
         }
+    }
+
+    /// The store's revision, if it can be read at revision `at`. Reads one key, because etcd counts all keys of a range.
+    fn revision(&self, at: u64) -> Result<u64, EtcdError> {
+        let read = Read { keys: Keys::one(self.space.progress()), revision: at, limit: 1, linearizable: true };
+        Ok(self.etcd.range(&read)?.revision)
     }
 
     /// Fetches changes from etcd that the log does not hold.
@@ -137,10 +156,13 @@ impl Feed {
         }
     }
 
-    /// Watches forever and restarts after errors.
+    /// Watches for as long as somebody else has the feed, and restarts after errors.
     fn run(&self) {
         let mut watcher = None;
-        loop {
+        while Arc::strong_count(&self.shared) > 1 {
+            if std::mem::take(&mut self.lock().is_void) {
+                (watcher, self.lock().log) = (None, Log::default());
+            }
             let told = match &mut watcher {
                 None => self.begin().map(|begun| watcher = Some(begun)).map(|()| Vec::new()),
                 Some(watcher) => watcher.next(TICK),
@@ -162,14 +184,12 @@ impl Feed {
 
     /// Starts a watch after the last revision seen, or initially after the current one.
     fn begin(&self) -> Result<Watcher, EtcdError> {
-        let begun = self.lock().log.seen;
-        if begun == 0 {
-            let keys = self.space.all();
-            let now = self.etcd.range(&Read { keys, revision: 0, limit: 1, linearizable: true })?.revision;
+        // Also shows a missing right, which a watch cannot tell from an expired token.
+        let now = self.revision(0)?;
+        if self.seen() == 0 {
             self.lock().log.begin(now);
         }
-        let seen = self.lock().log.seen;
-        self.etcd.watch(&self.space.all(), seen + 1)
+        self.etcd.watch(&self.space.all(), self.seen() + 1)
     }
 
     /// Records changes, then answers the polls that are due.
@@ -180,7 +200,7 @@ impl Feed {
             shared.log.push(revision, self.space.change(event));
         }
         shared.log.bound();
-        let Shared { log, polls } = &mut *shared;
+        let Shared { log, polls, .. } = &mut *shared;
         let now = Instant::now();
         polls.retain(|poll| {
             let waited = now.saturating_duration_since(poll.asked);
@@ -265,6 +285,10 @@ fn page<'a>(watch: &Watch, changes: impl Iterator<Item = &'a Change>, seen: u64)
             break;
         }
     }
+    if taken.iter().map(|change| ITEM_BYTES + size(change)).sum::<usize>() > REVISION_BYTES_MAX {
+        // etcd deletes any number of keys in one revision. A client that cannot be told so has to list the keys again.
+        return (true, Answer::Refused(Refusal::Compacted(taken[0].revision() + 1)));
+    }
     (!taken.is_empty(), Answer::Changes { from: watch.from, until, changes: taken })
 }
 
@@ -314,6 +338,14 @@ mod tests {
         assert_eq!(log.tell(&watch(20, 0)), Told::Nothing(changes(20, 19, vec![])), "20 has not been");
         assert_eq!(log.tell(&watch(10, 0)), Told::Past);
         assert_eq!(Log::default().tell(&watch(1, 0)), Told::Past);
+    }
+
+    #[test]
+    fn a_revision_that_fits_in_no_message_makes_its_watchers_list_again() {
+        let mut log = log();
+        (0..1_100).for_each(|_| log.push(16, Some(deleted(&"a".repeat(1_000), 16))));
+        assert_eq!(log.tell(&watch(14, 0)), Told::Changes(changes(14, 15, vec![deleted("a3", 14)])));
+        assert_eq!(log.tell(&watch(16, 0)), Told::Changes(Answer::Refused(Refusal::Compacted(17))));
     }
 
     #[test]

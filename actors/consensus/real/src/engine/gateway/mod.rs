@@ -8,19 +8,28 @@
 //! | transaction | one transaction that also compares and writes the session's key: [`sessions`] |
 //! | lease | a lease with a number chosen here, so that a retried grant finds it; whole seconds |
 //! | watch | a long poll, answered from one background watch of `NAME/`: [`feed`] |
-//! | read | a read, linearizable unless requested otherwise |
+//! | read | a read, linearizable unless requested otherwise: [`rows`] |
+//! | progress of watches | key `NAME/progress`, written when other programs have created revisions: [`monitor`] |
+//! | bounded history | key `NAME/compacted` with the last revision that a gateway chose: [`compactor`] |
 //!
 //! Writing a session's key creates a revision in etcd. Revisions therefore grow with every operation of a session, even
 //! where our own store's would not. Sessions expire after an hour without an operation; their number is not limited.
 //! Requests run on threads, which return answers through the process's [`Door`].
 
+mod compactor;
 mod feed;
+mod monitor;
+mod nesting;
 mod operations;
+mod options;
 mod retell;
+mod rows;
 mod sessions;
 mod space;
 #[cfg(test)]
 mod tests;
+
+pub(super) use options::Options;
 
 use super::Servers;
 use component::{Answered, Asked};
@@ -30,7 +39,8 @@ use contract::cell::{self, Blueprint};
 use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, message};
 use feed::Feed;
 use host::Door;
-use host::gateway::etcd::{Etcd, Read};
+use host::gateway::etcd::Etcd;
+use monitor::Monitor;
 use operations::Service;
 use serde::{Deserialize, Serialize};
 use space::Space;
@@ -49,27 +59,23 @@ const WAITING: usize = 1_024;
 pub fn blueprint(servers: &Servers, process: &str, index: usize, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
     let config = Config { servers: servers.clone(), index, door: door.clone() };
     match process {
-        "member" => Ok(cell::blueprint::<Gateway>(config)),
+        "member" => {
+            door.health().require(monitor::CHECK);
+            Ok(cell::blueprint::<Gateway>(config))
+        }
         "log" => Ok(cell::blueprint::<Idle>(())),
         other => Err(format!("no part of etcd can stand in for process `{other}` of role rcs")),
     }
 }
 
-/// Checks that one of the servers answers.
+/// Checks that one of the servers would take a write from this user.
 ///
 /// # Errors
-/// Why the last one does not.
+/// Why none does, and the remedy.
 pub fn reach(servers: &Servers) -> Result<(), String> {
-    let etcd = Etcd::connect(&servers.addresses, 0)?;
-    let mut last = Ok(());
-    for _ in &servers.addresses {
-        let all = Space::of(&servers.name).all();
-        match etcd.range(&Read { keys: all, revision: 0, limit: 1, linearizable: true }) {
-            Ok(_) => return Ok(()),
-            Err(error) => last = Err(format!("{}: {error} (is it running?)", servers.addresses.join(", "))),
-        }
-    }
-    last
+    servers.options.access.verify()?;
+    let etcd = Etcd::connect_as(&servers.addresses, 0, &servers.options.access)?;
+    etcd.probe(&monitor::probe(&Space::of(&servers.name))).map(drop)
 }
 
 /// The configuration of a gateway.
@@ -119,10 +125,16 @@ impl Actor for Gateway {
     type Timer = ();
 
     fn boot(config: &Config, _: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let etcd = Etcd::connect(&config.servers.addresses, config.index).map_err(Halt::new)?;
-        let space = Space::of(&config.servers.name);
+        let Servers { addresses, name, options } = &config.servers;
+        let etcd = Etcd::connect_as(addresses, config.index, &options.access).map_err(Halt::new)?;
+        let space = Space::of(name);
         let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.door.clone()).map_err(Halt::new)?;
+        let health = config.door.health().clone();
+        let monitor = Monitor::new(Arc::clone(&etcd), space.clone(), feed.clone(), health, options);
         let service = Arc::new(Service::new(etcd, space));
+        let served = Arc::downgrade(&service);
+        let started = std::thread::Builder::new().name("etcd-monitor".to_owned()).spawn(move || monitor.run(&served));
+        started.map_err(|error| Halt::new(format!("no thread to monitor etcd: {error}")))?;
         let (jobs, waiting) = sync_channel(WAITING);
         let waiting = Arc::new(Mutex::new(waiting));
         for number in 0..WORKERS {

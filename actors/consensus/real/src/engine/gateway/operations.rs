@@ -1,8 +1,8 @@
 //! Reads and operations on etcd. Retries do not apply an operation twice.
 
-use super::retell;
 use super::sessions::{self, Found, Outcome, SESSION_SECONDS};
 use super::space::{Room, Space, rows_asked};
+use super::{nesting, retell, rows};
 use consensus::rcs::Limits;
 use consensus::rcs::message::{Answer, Done, Operation, OperationId, Read, Refusal, Step, StepDone, Transaction};
 use host::gateway::etcd::{self, Etcd, EtcdError};
@@ -38,11 +38,13 @@ impl Service {
     pub fn read(&self, read: &Read) -> Answer {
         let Read { keys, revision, limit, linearizable, traced: _ } = read;
         let (keys, limit) = (self.space.keys(keys), rows_asked(*limit));
-        let found = self.etcd.range(&etcd::Read { keys, revision: *revision, limit, linearizable: *linearizable });
+        let found =
+            rows::page(&self.etcd, &etcd::Read { keys, revision: *revision, limit, linearizable: *linearizable });
         match found {
             Ok(page) => {
                 let shown = if *revision == 0 { page.revision } else { *revision };
-                Answer::Range(self.space.range(page, shown, &mut Room::new()))
+                let range = self.space.range(page, shown, &mut Room::new());
+                rows::check_progress(&range).map_or_else(|error| self.failed(error), |()| Answer::Range(range))
             }
             Err(error) => self.failed(error),
         }
@@ -90,7 +92,7 @@ impl Service {
             then: branch(&wanted.then, true),
             otherwise: branch(&wanted.otherwise, false),
         };
-        let done = match self.etcd.transact(&guarded(&key, id.number, etcd::Step::Nested(inner))) {
+        let done = match self.etcd.transact(&guarded(&key, id.number, etcd::Step::Nested(nesting::fold(inner)))) {
             Err(EtcdError::NoLease) => return self.transact_without_lease(id),
             done => done?,
         };
@@ -105,7 +107,7 @@ impl Service {
         // Each etcd transaction has its own revision. Before its first change the store was at the previous one.
         let mut shown = revision - 1;
         let mut steps = Vec::new();
-        for step in inner.steps {
+        for step in nesting::unfold(inner.steps) {
             steps.push(match step {
                 etcd::StepDone::Put => StepDone::Put,
                 etcd::StepDone::Deleted(count) => StepDone::Deleted(count),
@@ -240,14 +242,18 @@ impl Service {
     /// The first remaining revision, if the store was already compacted at `revision` or later.
     fn compacted(&self, revision: u64) -> Result<Option<u64>, EtcdError> {
         if revision < 2 {
-            return Ok(Some(self.etcd.floor()?));
+            return Ok(Some(self.floor()?));
         }
-        let keys = self.space.all();
+        let keys = etcd::Keys::one(self.space.progress());
         match self.etcd.range(&etcd::Read { keys, revision: revision - 1, limit: 1, linearizable: true }) {
-            Err(EtcdError::Compacted(_)) => self.etcd.floor().map(Some),
+            Err(EtcdError::Compacted(_)) => self.floor().map(Some),
             Err(error) if error != EtcdError::Future => Err(error),
             _ => Ok(None),
         }
+    }
+
+    fn floor(&self) -> Result<u64, EtcdError> {
+        self.etcd.floor_by(&self.space.progress())
     }
 
     /// Claims an operation that is not a transaction, or returns its earlier outcome.
@@ -283,7 +289,7 @@ impl Service {
 
     fn failed(&self, error: EtcdError) -> Answer {
         match error {
-            EtcdError::Compacted(0) => match self.etcd.floor() {
+            EtcdError::Compacted(0) => match self.floor() {
                 Ok(floor) => Answer::Refused(Refusal::Compacted(floor)),
                 Err(_) => Answer::Retry { leader: None },
             },

@@ -1,9 +1,10 @@
 //! Reconstructs the answer of an earlier transaction from the state of the store just before it.
 
-use super::space::{ROWS_MAX, Room, Space};
+use super::rows;
+use super::space::{Room, Space, rows_asked};
 use consensus::rcs::message::{Keys, Range, Row, Step, StepDone};
 use contract::Blob;
-use host::gateway::etcd::{self, Etcd, EtcdError, Read};
+use host::gateway::etcd::{Etcd, EtcdError, Read};
 use std::collections::BTreeMap;
 
 /// Whether the step changed the store.
@@ -41,14 +42,17 @@ impl Past<'_> {
     fn step(&mut self, step: &Step, changed: bool) -> Result<StepDone, EtcdError> {
         match step {
             Step::Put { key, value, lease } => {
-                let before = self.rows(&Keys::One(key.clone()))?.remove(key);
+                let before = self.rows(&Keys::One(key.clone()), |_| true)?.remove(key);
                 let (created, version) = before.map_or((self.revision, 1), |row| (row.created, row.version + 1));
                 let (key, value, modified, lease) = (key.clone(), value.clone(), self.revision, *lease);
                 self.changes.insert(key.clone(), Some(Row { key, value, created, modified, version, lease }));
                 Ok(StepDone::Put)
             }
             Step::Delete(keys) => {
-                let there = self.rows(keys)?;
+                let there = self.rows(keys, |row| {
+                    row.value = Blob::from(&[][..]);
+                    true
+                })?;
                 let count = there.len() as u64;
                 self.changes.extend(there.into_keys().map(|key| (key, None)));
                 Ok(StepDone::Deleted(count))
@@ -56,8 +60,13 @@ impl Past<'_> {
             Step::Range { keys, limit } => {
                 let shown = if changed { self.revision } else { self.revision - 1 };
                 let mut range = Range { revision: shown, ..Range::default() };
-                for row in self.rows(keys)?.into_values() {
-                    let full = *limit > 0 && range.rows.len() as u64 >= *limit;
+                let (limit, mut count, mut room) = (rows_asked(*limit), 0, self.room.clone());
+                let rows = self.rows(keys, |row| {
+                    count += 1;
+                    count <= limit && room.take(row.key.len() + row.value.len())
+                })?;
+                for row in rows.into_values() {
+                    let full = range.rows.len() as u64 >= limit;
                     if full || !self.room.take(row.key.len() + row.value.len()) {
                         range.more = true;
                         break;
@@ -69,27 +78,20 @@ impl Past<'_> {
         }
     }
 
-    /// The rows as the steps so far have left them.
-    fn rows(&self, keys: &Keys) -> Result<BTreeMap<Blob, Row>, EtcdError> {
+    /// The rows as the steps so far have left them. `keep` sees each unchanged row, and the first for which it returns
+    /// false is the last of those.
+    fn rows(&self, keys: &Keys, mut keep: impl FnMut(&mut Row) -> bool) -> Result<BTreeMap<Blob, Row>, EtcdError> {
         let mut rows = BTreeMap::new();
-        let mut wanted = self.space.keys(keys);
-        loop {
-            let read = Read { keys: wanted, revision: self.revision - 1, limit: ROWS_MAX, linearizable: true };
-            let page = self.etcd.range(&read)?;
-            let last = page.rows.last().map(|row| row.key.clone());
-            rows.extend(page.rows.into_iter().filter_map(|row| self.space.row(row)).map(|row| (row.key.clone(), row)));
-            match last {
-                // The next key in byte order is this one with a zero byte appended.
-                Some(last) if page.more => wanted = etcd::Keys { first: [&*last, &[0]].concat(), end: read.keys.end },
-                _ => break,
-            }
-        }
-        for (key, row) in self.changes.iter().filter(|(key, _)| keys.contains(key)) {
-            match row {
-                Some(row) => drop(rows.insert(key.clone(), row.clone())),
-                None => drop(rows.remove(key)),
-            }
-        }
+        let read = Read { keys: self.space.keys(keys), revision: self.revision - 1, limit: 0, linearizable: true };
+        rows::scan(self.etcd, read, |row| {
+            let unchanged = self.space.row(row).filter(|row| !self.changes.contains_key(&row.key));
+            let Some(mut row) = unchanged else { return true };
+            let goes_on = keep(&mut row);
+            rows.insert(row.key.clone(), row);
+            goes_on
+        })?;
+        let written = self.changes.values().flatten().filter(|row| keys.contains(&row.key));
+        rows.extend(written.map(|row| (row.key.clone(), row.clone())));
         Ok(rows)
     }
 }

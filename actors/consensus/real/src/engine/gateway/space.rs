@@ -5,9 +5,9 @@ use contract::Blob;
 use host::gateway::etcd;
 
 /// The size counted for each row or change in addition to its key and value, in bytes.
-const ITEM_BYTES: usize = 64;
+pub const ITEM_BYTES: usize = 64;
 /// The most bytes of rows or changes in one answer, so that it fits in a message.
-const ANSWER_BYTES: usize = 256 << 10;
+pub const ANSWER_BYTES: usize = 256 << 10;
 /// The most rows requested from etcd at a time.
 pub const ROWS_MAX: u64 = 1_000;
 
@@ -27,6 +27,16 @@ impl Space {
     /// All keys, including those of sessions.
     pub fn all(&self) -> etcd::Keys {
         etcd::Keys::beginning_with(self.all.clone())
+    }
+
+    /// The key whose changes advance the feed.
+    pub fn progress(&self) -> Vec<u8> {
+        [&*self.all, b"progress"].concat()
+    }
+
+    /// The key that records how far gateways have compacted.
+    pub fn compacted(&self) -> Vec<u8> {
+        [&*self.all, b"compacted"].concat()
     }
 
     /// A session's key.
@@ -73,14 +83,14 @@ impl Space {
         }
     }
 
-    /// Converts a row; `None` for a session's key.
+    /// Converts a row; `None` for one of the gateway's own keys.
     pub fn row(&self, row: etcd::Row) -> Option<rcs::Row> {
         let etcd::Row { key, value, created, modified, version, lease } = row;
         let key = Blob::from(key.strip_prefix(&*self.users)?);
         Some(rcs::Row { key, value: value.into(), created, modified, version, lease })
     }
 
-    /// Converts a change; `None` for a session's key.
+    /// Converts a change; `None` for one of the gateway's own keys.
     pub fn change(&self, event: etcd::Event) -> Option<rcs::Change> {
         match event {
             etcd::Event::Put(row) => self.row(row).map(rcs::Change::Put),
@@ -111,6 +121,7 @@ pub fn rows_asked(limit: u64) -> u64 {
 }
 
 /// The space left in an answer.
+#[derive(Clone)]
 pub struct Room(usize);
 
 impl Room {

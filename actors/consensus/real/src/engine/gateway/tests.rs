@@ -8,7 +8,7 @@ mod etcd_servers;
 
 use super::feed::Feed;
 use super::operations::Service;
-use super::space::Space;
+use super::space::{ANSWER_BYTES, Space};
 use consensus::rcs::message::{
     Answer, Change, Compare, Done, Keys, Operation, OperationId, Read, Refusal, Relation, Row, Step, StepDone, Target,
     Transaction, Watch,
@@ -17,7 +17,7 @@ use contract::plan::Directory;
 use contract::{Blob, ProcessId};
 use etcd_servers::Servers;
 use host::Door;
-use host::gateway::etcd::Etcd;
+use host::gateway::etcd::{self, Etcd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -160,6 +160,57 @@ fn a_repeated_transaction_reports_what_became_of_it_the_first_time() {
     let unknown = OperationId { session: 99, number: 1, traced: 0 };
     assert_eq!(rig.ask(0, unknown, &change(vec![])), Answer::Refused(Refusal::NoSession));
     assert_eq!(rig.rows(Keys::Prefix(blob(""))).iter().map(|row| &*row.key).collect::<Vec<_>>(), [b"k3"]);
+}
+
+#[test]
+fn the_longest_transactions_fit_a_default_etcd_or_are_refused_with_the_remedy() {
+    let Some(rig) = Rig::start("longest", 1) else { return };
+    let mut session = rig.open();
+    let puts = |count: usize| (0..count).map(|n| put(&format!("k{n:03}"), "", 0));
+    let absent = Compare { key: blob("none"), target: Target::Created(0), relation: Relation::Equal };
+    for count in [126, 127, 128] {
+        let (_, done) = rig.done(&mut session, &change(puts(count - 1).chain([range("k")]).collect()));
+        let Done::Transacted { held: true, steps } = done else { panic!("{done:?}") };
+        assert_eq!(steps.len(), count);
+        assert!(matches!(steps.last(), Some(StepDone::Range(all)) if all.rows.len() == count - 1));
+    }
+    let (_, done) = rig.done(&mut session, &create("k000", vec![], puts(127).collect()));
+    assert_eq!(done, Done::Transacted { held: false, steps: vec![StepDone::Put; 127] });
+    let comparing = |compares, steps| {
+        let compare = vec![absent.clone(); compares];
+        Operation::Transact(Transaction { compare, then: puts(steps).collect(), otherwise: vec![] })
+    };
+    assert_eq!(
+        rig.done(&mut session, &comparing(127, 1)).1,
+        Done::Transacted { held: true, steps: vec![StepDone::Put] }
+    );
+    let refused = rig.twice(&mut session, &comparing(128, 0));
+    assert!(matches!(&refused, Answer::Refused(Refusal::Invalid(why)) if why.contains("--max-txn-ops")), "{refused:?}");
+}
+
+#[test]
+fn a_page_is_full_whatever_the_size_of_its_values() {
+    let Some(rig) = Rig::start("pages", 1) else { return };
+    let mut session = rig.open();
+    for hundred in 0..11 {
+        rig.done(&mut session, &change((0..100).map(|n| put(&format!("a{hundred:02}{n:02}"), "", 0)).collect()));
+    }
+    let keys: Vec<Blob> = rig.rows(Keys::Prefix(blob("a"))).into_iter().map(|row| row.key).collect();
+    assert_eq!(keys, (0..1_000).map(|n| blob(&format!("a{n:04}"))).collect::<Vec<_>>());
+    let large = "v".repeat(ANSWER_BYTES / 8);
+    for n in 0..40 {
+        rig.done(&mut session, &change(vec![put(&format!("b{n:02}"), &large, 0)]));
+    }
+    let all =
+        etcd::Read { keys: etcd::Keys::beginning_with("test/k/b"), revision: 0, limit: 1_000, linearizable: true };
+    let fetched = patiently(|| super::rows::page(&rig.etcd, &all).ok());
+    assert!(fetched.more && fetched.rows.len() < 40, "what no answer can hold is not fetched");
+    assert_eq!(rig.rows(Keys::Prefix(blob("b"))).len(), 7);
+    // The second answer is reconstructed from pages, and must equal the first.
+    let steps = vec![Step::Delete(Keys::Between(blob("a0001"), blob("a0051"))), range("a"), range("b")];
+    rig.done(&mut session, &change(steps));
+    let (_, done) = rig.done(&mut session, &change(vec![Step::Delete(Keys::Prefix(blob("")))]));
+    assert_eq!(done, Done::Transacted { held: true, steps: vec![StepDone::Deleted(1_090)] });
 }
 
 #[test]
