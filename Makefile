@@ -25,6 +25,8 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The program from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
+# Where the servers that Debian lacks are installed.
+SERVERS := $(TARGET)/servers
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests hosted madsim peers
@@ -200,14 +202,14 @@ runbook: procedures ## Also follows "A secured cluster", and checks alerts and d
 
 ##@ Integration tests with other software
 
-engines: engines-installed ## Runs the routing service's tests on our replicas and on etcd with leader kills, and a log on S2; installs both.
-	cargo clippy --locked -p stormproof-host -p stormproof-rcs -p stormproof-scenarios --features stormproof-scenarios/etcd --all-targets -- -D warnings
+engines: ## Runs scenarios on secured etcd, SeaweedFS and NATS servers that are killed and paused, and a log on S2; installs them.
+	tests/engines/install.sh $(SERVERS) etcd nats seaweedfs
 	cargo test --locked -p stormproof-host --features etcd --test etcd
 	cargo test --locked -p stormproof-rcs --features etcd --lib -- --nocapture
-	cargo test --locked -p stormproof-scenarios --features etcd --test engines -- --nocapture
-	cargo clippy --locked -p stormproof-logbook -p stormproof-scenarios --features stormproof-scenarios/s2 --all-targets -- -D warnings
 	cargo test --locked -p stormproof-logbook --features s2-stand-in --test s2
-	cargo build --locked -p stormproof-scenarios --features s2
+	cargo test --locked -p stormproof-snapshots --features objects --test conformance
+	cargo test --locked -p stormproof-scenarios --features engines --test engines -- --nocapture
+	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS)
 	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
 
 # Debian's etcd-server would start an etcd of its own: a policy-rc.d that says no is in the way while it is installed.
@@ -235,8 +237,11 @@ queue-test: ## Sweeps over a NATS queue whose workers and server are killed; ins
 	cargo clippy --locked -p stormproof-scenarios --features queue --all-targets -- -D warnings
 	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
 
-objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; needs SeaweedFS (`weed`).
-	tests/objects.sh
+objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; installs SeaweedFS.
+	tests/engines/install.sh $(SERVERS) seaweedfs
+	cargo test --locked -p stormproof-snapshots --features objects --test conformance
+	cargo build --locked --features objects
+	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
 
 territories-elsewhere: engines-installed ## Runs territories on etcd, S2 and S3 in place of our own services; needs SeaweedFS (`weed`).
 	cargo build --locked -p stormproof-scenarios --features etcd,objects,s2

@@ -5,7 +5,7 @@ set -eu
 weed=${WEED:-weed}
 for program in "$weed" etcd; do
     command -v "$program" > /dev/null || {
-        echo "$program is missing: run make engines-installed, and see tests/objects.sh for SeaweedFS" >&2
+        echo "$program is missing: run make engines-installed, and see tests/engines/install.sh for SeaweedFS" >&2
         exit 1
     }
 done

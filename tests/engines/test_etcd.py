@@ -75,7 +75,7 @@ class Etcd:
         tls: list[Word] = ["--cacert", self.case.authority.ca, "--cert", self.root.cert, "--key", self.root.key]
         return call("etcdctl", f"--endpoints={endpoints}", *tls, *words, env={"ETCDCTL_API": "3"})
 
-    def ask(self, *words: Word, at: int | None = None) -> Any:
+    def ask(self, *words: Word, at: int | None = None) -> Any:  # noqa: ANN401 (it is any JSON)
         """The answer as JSON; None if there is none now."""
         try:
             return json.loads(self.ctl("--write-out=json", "--command-timeout=2s", *words, at=at))
