@@ -303,7 +303,8 @@ class Health(EtcdCase):
         etcd = Etcd(self, 1)
         (node,) = self.gateways(etcd.root_url())
         version = tuple(map(int, re.findall(r"\d+", call("etcd", "--version"))[:3]))
-        is_old = version < {(3, 4): (3, 4, 42), (3, 5): (3, 5, 28), (3, 6): (3, 6, 9)}.get(version[:2], ())
+        sound = [(3, 4, 42), (3, 5, 28), (3, 6, 9)]
+        is_old = any(version[:2] == it[:2] and version < it for it in sound)
         self.put("key")
         node.wait_ready()
         until("the advice fits the version", lambda: node.metric("engine_warnings") == is_old)

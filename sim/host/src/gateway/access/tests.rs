@@ -1,3 +1,5 @@
+//! Options are read as written, mistakes are refused with their remedy, and no secret is shown.
+
 use super::*;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
