@@ -207,7 +207,7 @@ engines: ## Runs scenarios on secured etcd, SeaweedFS and NATS servers that are 
 	cargo test --locked -p stormproof-host --features etcd --test etcd
 	cargo test --locked -p stormproof-rcs --features etcd --lib -- --nocapture
 	cargo test --locked -p stormproof-logbook --features s2-stand-in --test s2
-	cargo test --locked -p stormproof-snapshots --features objects --test conformance
+	cargo test --locked -p stormproof-snapshots --features objects --test conformance --no-run
 	cargo test --locked -p stormproof-scenarios --features engines --test engines -- --nocapture
 	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS)
 	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
@@ -239,7 +239,7 @@ queue-test: ## Sweeps over a NATS queue whose workers and server are killed; ins
 
 objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; installs SeaweedFS.
 	tests/engines/install.sh $(SERVERS) seaweedfs
-	cargo test --locked -p stormproof-snapshots --features objects --test conformance
+	cargo test --locked -p stormproof-snapshots --features objects --test conformance --no-run
 	cargo build --locked --features objects
 	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
 
