@@ -49,10 +49,17 @@ class Atproto(Private):
     def test_a_url_without_options_still_leads_only_to_public_addresses(self) -> None:
         self.nodes(URL, URL)["directory-0"].wait_troubled("no public address")
 
+    def test_a_login_that_the_release_accepted_gives_a_warning_and_is_never_printed(self) -> None:
+        url = f"https://me:{SECRET}@localhost:{PORT}?ca=tls/ca.pem&cert=tls/client.pem&key=tls/client.key"
+        nodes = self.nodes(url, url)
+        for gateway in nodes["directory-0"], nodes["relay-0"]:
+            gateway.wait_ready()
+            self.assertEqual(gateway.metric("engine_warnings"), 1)
+
     def test_options_that_cannot_be_honoured_are_refused(self) -> None:
         for url, why in {
             f"{URL}?token=env:TOKEN": "option 1 of the URL is unknown",
-            f"https://me:{SECRET}@localhost:{PORT}": "takes no login",
+            f"https://me:{SECRET}/@localhost:{PORT}": "takes no login",
             f"http://localhost:{PORT}?ca=tls/ca.pem": "the scheme decides",
             f"{URL}?ca=missing.pem": "name a PEM file",
         }.items():

@@ -1,7 +1,7 @@
 //! The real network of the AT Protocol in place of the simulated servers and their directory.
 
 use crate::dial::Reach;
-use crate::service::{CHECK, Service};
+use crate::service::Service;
 use crate::{accounts, relays, servers};
 use contract::cell::Blueprint;
 use host::Door;
@@ -26,9 +26,10 @@ pub fn servers(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
 
 /// The blueprint that replaces the relay.
 pub fn relay(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
+    let service = Service::parse(url)?;
     // It connects to nothing else, so a private relay needs none of the system's authorities.
-    let reach = if Service::parse(url)?.is_private() { Reach::Everywhere } else { reach(url) };
-    door.health().require(CHECK);
+    let reach = if service.is_private() { Reach::Everywhere } else { reach(url) };
+    service.announce(door.health());
     Ok(relays::blueprint(relays::Config { address: url.to_owned(), reach, door: door.clone() }))
 }
 
@@ -44,7 +45,6 @@ fn reach(url: &str) -> Reach {
 
 /// The blueprint that replaces the directory. Accounts name the places of their documents, so they may not lead into this network.
 pub fn directory(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    Service::parse(url)?;
-    door.health().require(CHECK);
+    Service::parse(url)?.announce(door.health());
     Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: door.clone() }))
 }

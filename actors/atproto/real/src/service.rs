@@ -12,28 +12,42 @@ use hyper::StatusCode;
 use std::time::Duration;
 
 /// The name of the check.
-pub(crate) const CHECK: &str = "connection";
+const CHECK: &str = "connection";
+const NO_LOGIN: &str = "a directory or relay takes no login: remove what precedes the `@` in its URL";
 /// The pause between two probes.
 const PROBE_EVERY: Duration = Duration::from_secs(5);
 
 pub(crate) struct Service {
-    /// The URL without its options.
+    /// The URL without its login and options.
     pub address: String,
     tls: Option<Tls>,
+    has_login: bool,
 }
 
 impl Service {
     /// Reads no file.
     pub(crate) fn parse(url: &str) -> Result<Service, String> {
         let (address, Access { tls, .. }) = Access::split(url, &[])?;
-        if address.contains('@') {
-            return Err("this service takes no login: remove what precedes the `@`".to_owned());
-        }
         let has_options = address.len() < url.len();
+        // 0.1.0 accepted a login and never sent it, so its cluster files may have one.
+        let (scheme, rest) = address.split_once("://").ok_or("write https://HOST or http://HOST:PORT")?;
+        let (login, host) = rest.rsplit_once('@').unwrap_or(("", rest));
+        if login.contains(['/', '?', '#']) {
+            return Err(NO_LOGIN.to_owned());
+        }
+        let address = format!("{scheme}://{host}");
         if has_options && tls.is_some() != address.starts_with("https:") {
             return Err("the scheme decides on TLS: write https://HOST?ca=PATH, or http://HOST:PORT alone".to_owned());
         }
-        Ok(Service { address: Directory::read(address)?, tls })
+        Ok(Service { address: Directory::read(&address)?, tls, has_login: !login.is_empty() })
+    }
+
+    /// The gateway is not ready before its first probe.
+    pub(crate) fn announce(&self, health: &Health) {
+        health.require(CHECK);
+        if self.has_login {
+            health.advise(NO_LOGIN);
+        }
     }
 
     /// Reads the files of its options.
