@@ -29,8 +29,7 @@ impl Address {
         if access.user.as_ref().is_some_and(|user| !user.chars().all(|c| c.is_ascii_graphic())) {
             return Err("`user` has a space or a special character: write the access key id".to_owned());
         }
-        let declines_tls = url[base.len()..].split(['?', '&']).any(|option| option == "tls=false");
-        let wants_tls = if declines_tls { Some(false) } else { access.tls.as_ref().map(|_| true) };
+        let wants_tls = if access.declines_tls { Some(false) } else { access.tls.as_ref().map(|_| true) };
         let address = Address { bucket: bucket.to_owned(), prefix: Path::from(prefix), access, wants_tls };
         address.access.option("endpoint").map(|endpoint| address.is_secure(Some(endpoint))).transpose()?;
         Ok(address)

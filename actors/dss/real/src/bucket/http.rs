@@ -4,9 +4,8 @@ use host::gateway::access::Tls;
 use object_store::aws::AmazonS3ConfigKey;
 use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
 use object_store::{ClientConfigKey, ClientOptions, Error};
+use rustls::ClientConfig;
 use rustls::crypto::ring::default_provider;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -52,8 +51,7 @@ impl Connector {
                 None
             }
             None if is_secure => Some(tls.config()?),
-            // A system without authorities can still use plain HTTP.
-            None => Some(tls.config().or_else(|_| trusting_nobody())?),
+            None => Some(Tls::fallback()?),
         };
         Ok(Connector { options, tls })
     }
@@ -74,10 +72,4 @@ impl HttpConnector for Connector {
         let client = builder.no_gzip().no_brotli().no_zstd().no_deflate().build();
         client.map(HttpClient::new).map_err(|error| Error::Generic { store: "S3", source: error.into() })
     }
-}
-
-fn trusting_nobody() -> Result<ClientConfig, String> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-    Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth())
 }

@@ -30,6 +30,8 @@ const ESCAPED: &AsciiSet = &CONTROLS.add(b'%').add(b'&');
 pub struct Access {
     /// `None` for connections in plain text.
     pub tls: Option<Tls>,
+    /// Whether the URL says `tls=false`, which a scheme or an endpoint may contradict.
+    pub declines_tls: bool,
     /// Comes with a password.
     pub user: Option<String>,
     /// Comes with a user.
@@ -81,7 +83,8 @@ impl Access {
             _ => return Err("`cert` and `key` belong together: add the other".to_owned()),
         };
         let has_files = authorities.is_some() || identity.is_some();
-        let is_secure = match options.remove("tls").as_deref() {
+        let switch = options.remove("tls");
+        let is_secure = match switch.as_deref() {
             None => has_files,
             Some("true") => true,
             Some("false") if has_files => return Err("`ca` and `cert` need TLS: remove `tls=false`".to_owned()),
@@ -89,7 +92,7 @@ impl Access {
             Some(_) => return Err("write `tls=true` or `tls=false`".to_owned()),
         };
         let tls = is_secure.then_some(Tls { authorities, identity });
-        Ok(Access { tls, user, password, token, others: options })
+        Ok(Access { tls, declines_tls: switch.is_some() && !is_secure, user, password, token, others: options })
     }
 
     /// The value of an option that only this service has.

@@ -31,9 +31,22 @@ impl Tls {
     /// # Errors
     /// Which file cannot be used, and what to do about it.
     pub fn config(&self) -> Result<ClientConfig, String> {
+        self.trusting(self.roots()?)
+    }
+
+    /// For a client that expects plain text but needs a configuration: it trusts the system's authorities, if there are any.
+    ///
+    /// # Errors
+    /// If rustls was built without a safe version of TLS.
+    pub fn fallback() -> Result<ClientConfig, String> {
+        let system = Tls::default();
+        system.trusting(system.roots().unwrap_or_else(|_| RootCertStore::empty()))
+    }
+
+    fn trusting(&self, roots: RootCertStore) -> Result<ClientConfig, String> {
         let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
         let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        let builder = builder.with_root_certificates(self.roots()?);
+        let builder = builder.with_root_certificates(roots);
         let Some(Identity { certificate, key }) = &self.identity else { return Ok(builder.with_no_client_auth()) };
         let private = PrivateKeyDer::from_pem_slice(read(key)?.as_bytes());
         let private =

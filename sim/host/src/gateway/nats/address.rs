@@ -4,8 +4,7 @@ use super::NAME;
 use crate::gateway::access::{Access, Secret, Tls, redacted};
 use async_nats::{ConnectOptions, ServerAddr};
 use percent_encoding::percent_decode_str;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
+use rustls::ClientConfig;
 
 /// A parsed URL. It has no `Debug`, because it may hold a password.
 pub(super) struct Address {
@@ -40,7 +39,7 @@ impl Address {
             wrong("write nats://HOST:PORT or nats://HOST:PORT/NAME, NAME of letters, digits, - and _")
         })?;
         if scheme == "tls" {
-            if url[base.len()..].split(['?', '&']).any(|option| option == "tls=false") {
+            if access.declines_tls {
                 return Err(wrong("remove `tls=false`, or write nats://"));
             }
             access.tls.get_or_insert_default();
@@ -81,15 +80,7 @@ impl Address {
     /// A server may demand TLS although the URL does not. The client's own configuration for that case panics in a
     /// program whose rustls has two providers of cryptography, so it always gets ours.
     fn tls(&self) -> Result<ClientConfig, String> {
-        if let Some(tls) = &self.access.tls {
-            return tls.config();
-        }
-        // Plain connections must work on a system without authorities.
-        Tls::default().config().or_else(|_| {
-            let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-            let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-            Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth())
-        })
+        self.access.tls.as_ref().map_or_else(Tls::fallback, Tls::config)
     }
 }
 
