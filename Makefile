@@ -212,9 +212,8 @@ engines: ## Runs scenarios on secured etcd, SeaweedFS and NATS servers that are 
 	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS)
 	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
 
-# Debian's etcd-server would start an etcd of its own: a policy-rc.d that says no is in the way while it is installed.
 engines-installed: ## Installs Debian's etcd and protoc where they are missing.
-	command -v etcd && command -v protoc && test -f /usr/include/google/protobuf/descriptor.proto || tests/install-engines.sh
+	tests/engines/install.sh $(SERVERS) etcd
 
 etcd-peers: engines-installed ## Compares our replies with etcd's, and runs etcdctl and Rust and Python clients while the leader is killed; needs Python 3.11.
 	cargo clippy --locked -p stormproof-rcs --features grpc,peers --all-targets -- -D warnings
