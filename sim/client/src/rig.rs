@@ -37,8 +37,10 @@ impl Rig {
     /// Starts so many nodes of each role, with knobs at their defaults except for the given ones.
     pub fn start(roles: &[Role], counts: &[(&str, usize)], knobs: &[(&str, u64)]) -> Rig {
         static NEXT: AtomicU32 = AtomicU32::new(0);
-        let unique = format!("stormproof-client-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        let mut rig = Rig::plan(roles, counts, knobs, std::env::temp_dir().join(unique));
+        let name = || format!("stormproof-client-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        // A killed process with the same id may have left its data.
+        let unused = std::iter::repeat_with(|| std::env::temp_dir().join(name())).find(|dir| !dir.exists());
+        let mut rig = Rig::plan(roles, counts, knobs, unused.expect("the names do not end"));
         (0..rig.plan.nodes.len()).for_each(|node| rig.start_node(node));
         rig
     }

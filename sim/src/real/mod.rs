@@ -317,10 +317,18 @@ fn last_words(log: &Path) -> String {
 struct Folder(PathBuf);
 
 impl Folder {
+    /// A run that was killed leaves its folder, and in containers the next run has the same process id.
     fn new() -> Result<Folder, String> {
-        let path = std::env::temp_dir().join(format!("stormproof-{}", std::process::id()));
-        std::fs::create_dir_all(&path).map_err(|error| format!("cannot make {}: {error}", path.display()))?;
-        Ok(Folder(path))
+        _ = std::fs::create_dir_all(std::env::temp_dir());
+        let mut attempt = 0_u32;
+        loop {
+            let path = std::env::temp_dir().join(format!("stormproof-{}-{attempt}", std::process::id()));
+            match std::fs::create_dir(&path) {
+                Ok(()) => return Ok(Folder(path)),
+                Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => attempt += 1,
+                Err(error) => return Err(format!("cannot make {}: {error}", path.display())),
+            }
+        }
     }
 }
 
@@ -328,5 +336,18 @@ impl Drop for Folder {
     fn drop(&mut self) {
         // If this fails, the system cleans up its temporary folder.
         let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Folder;
+
+    #[test]
+    fn a_run_never_gets_the_data_of_another_with_the_same_process_id() {
+        let left = Folder::new().unwrap();
+        std::fs::write(left.0.join("data"), "old").unwrap();
+        assert_eq!(std::fs::read_dir(&Folder::new().unwrap().0).unwrap().count(), 0);
+        assert!(left.0.join("data").exists());
     }
 }
