@@ -26,7 +26,7 @@ class Server:
     """Keeps a transcript of the calls to one server, without what may differ: ids and terms."""
 
     def __init__(self, address):
-        self.channel, self.leases, self.transcript, self.revision = grpc.insecure_channel(address), [], [], 1
+        self.channel, self.leases, self.transcript, self.revision = grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)]), [], [], 1
 
     def method(self, name, kind="unary_unary"):
         method = METHODS[name]
@@ -163,10 +163,68 @@ def long_ranges(server):
     events(server, watch(server, **ALL, start_revision=start + 1, prev_kv=True)[1])
 
 
+def large_values(server):
+    keys, start = dict(key=b"large/", range_end=b"large0"), server.revision
+    for number, size in enumerate((1 << 20, 140_000, 1_500_000, 1_600_000)):
+        server.call("Put", key=b"large/%d" % number, value=bytes([number]) * size)
+    for options in ({}, dict(limit=1), dict(keys_only=True), dict(count_only=True)):
+        server.call("Range", **keys, **options)
+    server.call("Put", key=b"large/0", ignore_value=True, prev_kv=True)
+    same = dict(key=b"large/0", target=3, value=bytes(1 << 20))
+    put, delete = dict(request_put=dict(key=b"large/1", value=b"new")), dict(request_delete_range=dict(key=b"large/2", prev_kv=True))
+    server.call("Txn", compare=[same], success=[put, dict(request_range=keys), delete, dict(request_range=keys), dict(request_put=dict(key=b"large/4"))])
+    server.call("DeleteRange", **keys, prev_kv=True)
+    server.call("Put", key=b"end")
+    events(server, watch(server, **ALL, start_revision=start + 1, prev_kv=True)[1])
+
+
+def many_keys(server):
+    keys, lease = dict(key=b"many/", range_end=b"many0"), server.call("LeaseGrant", TTL=600).ID
+
+    def puts(batch, count=128):
+        return [dict(request_put=dict(key=b"many/%060d" % (batch * 128 + nth), value=b"v", lease=lease, prev_kv=True)) for nth in range(count)]
+
+    compare = [dict(key=b"none/%d" % nth) for nth in range(128)]
+    for batch in range(160):
+        server.call("Txn", compare=compare, success=puts(batch), failure=puts(batch))
+    server.call("Txn", success=puts(0, 129))
+    for options in (dict(limit=3), dict(count_only=True), dict(keys_only=True), dict(limit=3, min_mod_revision=server.revision)):
+        server.call("Range", **keys, **options)
+    server.note("LeaseTimeToLive", sorted(server.method("LeaseTimeToLive")(dict(ID=lease, keys=True)).keys))
+    whole, pieces = watch(server, **ALL, prev_kv=True)[1], watch(server, **keys, fragment=True)[1]
+    server.call("DeleteRange", **keys, prev_kv=True)
+    server.call("Put", key=b"end")
+    events(server, whole)
+    fragments = [next(pieces)]
+    while fragments[-1].fragment:
+        fragments.append(next(pieces))
+    server.note("Watch", [len(fragments) > 1, sum(len(it.events) for it in fragments)])
+    server.call("LeaseRevoke", ID=lease)
+
+
+def progress(ours):
+    """As in etcd since 3.4.31, which is newer than Debian's: progress follows the events up to its revision."""
+    send, responses = watch(ours, key=b"quiet")
+    for number in range(40):
+        ours.call("Put", key=b"late", value=bytes(100_000))
+    start = ours.revision - 39
+    send(dict(create_request=dict(key=b"late", start_revision=start)))
+    send(dict(progress_request={}))
+    seen = []
+    while (response := next(responses)).watch_id != -1:
+        seen += [event.kv.mod_revision for event in response.events if response.watch_id == 1]
+    assert seen == list(range(start, ours.revision + 1)) and response.header.revision == ours.revision, (seen, response)
+    # A client would resume before the start of this watch, so the request has no answer.
+    for request in (dict(create_request=dict(key=b"x", start_revision=ours.revision + 9)), dict(progress_request={}), dict(cancel_request=dict(watch_id=2))):
+        send(request)
+    assert next(responses).created and next(responses).canceled
+    responses.cancel()
+
+
 def watches(server):
     send, responses = watch(server, key=b"w", watch_id=7)
     creates = [dict(key=b"w", watch_id=7), dict(key=b"b", range_end=b"a"), dict(key=b"w", start_revision=server.revision + 2)]
-    for request in [*(dict(create_request=it) for it in creates), dict(progress_request={}), dict(cancel_request=dict(watch_id=7))]:
+    for request in [dict(progress_request={}), *(dict(create_request=it) for it in creates), dict(cancel_request=dict(watch_id=7))]:
         send(request)
         server.note("Watch", next(responses), request)
     for value in (b"too early", b"seen", b"later"):
@@ -228,8 +286,6 @@ def differences(ours):
         ("UNIMPLEMENTED", "Defragment", {}),
         ("OUT_OF_RANGE", "LeaseGrant", dict(TTL=86_401)),
         ("INVALID_ARGUMENT", "Put", dict(key=bytes(1_025))),
-        ("INVALID_ARGUMENT", "Put", dict(key=b"a", value=bytes(200_000))),
-        ("INVALID_ARGUMENT", "Put", dict(key=b"a", value=bytes(1_000_000))),
     ]:
         assert ours.call(method, **request) is None and ours.transcript[-1][2].startswith(code), ours.transcript[-1][::2]
 
@@ -237,7 +293,7 @@ def differences(ours):
 def check():
     rig.start_etcd()
     ours, etcd = Server(rig.OURS[0]), Server(rig.ETCD)
-    for part in (random_requests, long_ranges, watches, leases, elections):
+    for part in (random_requests, long_ranges, large_values, many_keys, watches, leases, elections):
         part(etcd)
         part(ours)
         for (what, request, found), (_, _, expected) in zip(ours.transcript, etcd.transcript, strict=True):
@@ -248,4 +304,5 @@ def check():
     assert errors[0].keys() == errors[1].keys(), errors
     print(f"as etcd: {len(etcd.transcript)} responses and events, with {errors[1].total()} errors of {len(errors[1])} kinds")
     differences(ours)
+    progress(ours)
     ours.call("DeleteRange", **ALL)

@@ -48,7 +48,7 @@ pub const METRICS: &[Role] = &[
             count(
                 "rcs_busy",
                 "requests that were turned away",
-                &["member.busy", "member.polls_full", "member.reads_full"],
+                &["member.busy", "member.polls_full", "member.reads_full", "member.transfers_full"],
             ),
             count("rcs_leases_ended", "leases that ended; their locks get higher fencing tokens", &["lease.ended"]),
             count("rcs_write_errors", "writes that the disk refused", &["wal.append_failed"]),

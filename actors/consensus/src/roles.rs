@@ -1,9 +1,10 @@
 //! The roles that scenario files can name.
 
 use crate::exam::Examiner;
-use crate::member::Member;
+use crate::member::MemberV2;
 use crate::resource::Resource;
 use crate::wal::Log;
+use crate::workload::bulk::Bulk;
 use crate::workload::client::Client;
 use crate::workload::holder::Holder;
 use crate::workload::operator::Operator;
@@ -15,7 +16,7 @@ component::roles! {
         core contract::plan::Core::Majority,
         ready crate::METRICS,
     {
-        "member" => Member,
+        "member" => MemberV2,
         "log" => Log,
     }
     client "rcs_client": "clients of the Routing Coordination Service: registers, locks, watches, and an operator" {
@@ -32,6 +33,7 @@ component::roles! {
     }
     client "rcs_writer": "writes values of all sizes to the routing service, and reads them back" { "writer" => Writer }
     client "rcs_reader": "a command that reads back the keys of `rcs_writer`" { "reader" => Reader }
+    client "rcs_bulk": "writes, reads and watches more in the routing service than fits into a message" { "bulk" => Bulk }
     client "rcs_admin": "a command that compacts, transfers leadership, or removes and re-adds a member" {
         "operator" => Operator,
     }

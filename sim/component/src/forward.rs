@@ -1,6 +1,6 @@
 //! Keeps a released service's types when its successor handles more messages.
 
-/// Declares a service that hands everything to another one. Both have the module's `Config`, and one timer.
+/// Declares a service that hands everything to another one. Both have the module's `Config`, and the same timers.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! forward {
@@ -15,7 +15,7 @@ macro_rules! forward {
         impl $crate::Service for $old {
             type Config = Config;
             type Heard = $heard;
-            type Timer = ();
+            type Timer = <$new as $crate::Service>::Timer;
 
             fn boot(config: &std::sync::Arc<Config>, ctx: &mut $crate::Ctx<'_, Self>) -> Result<Self, $crate::contract::Halt> {
                 $new::boot(config, &mut ctx.lend()).map($old)
@@ -26,8 +26,8 @@ macro_rules! forward {
                 self.0.hear(convert(heard), &mut ctx.lend())
             }
 
-            fn wake(&mut self, (): (), ctx: &mut $crate::Ctx<'_, Self>) -> Result<(), $crate::contract::Halt> {
-                self.0.wake((), &mut ctx.lend())
+            fn wake(&mut self, timer: Self::Timer, ctx: &mut $crate::Ctx<'_, Self>) -> Result<(), $crate::contract::Halt> {
+                self.0.wake(timer, &mut ctx.lend())
             }
         }
     };

@@ -56,7 +56,7 @@ impl std::error::Error for CodecError {}
 /// bincode's limit counts decoded sizes, and one encoded byte can decode to a 16-byte `u128`.
 const CLAIM_PER_BYTE: usize = 16;
 /// The most that any input may claim.
-const CLAIM_MAX: usize = BODY_MAX * CLAIM_PER_BYTE;
+const CLAIM_MAX: usize = usize::MAX / 2;
 
 /// Appends the encoding of `value` to `out`. On an error, `out` is unchanged.
 pub fn encode_into<T: Serialize>(value: &T, out: &mut Vec<u8>) -> Result<(), CodecError> {
@@ -79,13 +79,23 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
     Ok(out)
 }
 
+/// Encodes a value of any size, for a caller that splits it into messages or records.
+pub fn encode_large<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+    bincode::serde::encode_to_vec(value, bincode::config::standard()).map_err(invalid)
+}
+
 /// Decodes `bytes`, which must hold exactly one value. `T` must not contain a sequence of zero-sized
 /// values (`Vec<()>`): its elements take no bytes, so a forged length could cause unbounded work.
 ///
 /// On 32-bit machines bincode 2 truncates sequence lengths to 32 bits, so a forged length of 2^32 decodes as 0
 /// there and is refused elsewhere. No real value has such a length, so valid input decodes the same everywhere.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
-    match decode_front(bytes)? {
+    if bytes.len() > BODY_MAX { Err(CodecError::TooLong) } else { decode_large(bytes) }
+}
+
+/// Like [`decode`], for the result of [`encode_large`]. The caller limits its size.
+pub fn decode_large<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    match front(bytes)? {
         (value, used) if used == bytes.len() => Ok(value),
         (_, used) => Err(CodecError::Invalid(format!("{} bytes after the value", bytes.len() - used))),
     }
@@ -93,14 +103,15 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
 
 /// Like [`decode`], for the value with which `bytes` begin. Also returns its length.
 pub fn decode_front<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), CodecError> {
-    if bytes.len() > BODY_MAX {
-        return Err(CodecError::TooLong);
-    }
+    if bytes.len() > BODY_MAX { Err(CodecError::TooLong) } else { front(bytes) }
+}
+
+fn front<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), CodecError> {
     let mut decoder =
         DecoderImpl::new(SliceReader::new(bytes), bincode::config::standard().with_limit::<CLAIM_MAX>(), ());
     // The limit must be a constant, so a short input starts with most of it used up. A second limit would compile every
     // decoder twice.
-    let used_up = CLAIM_MAX - BODY_MAX.max(bytes.len() * CLAIM_PER_BYTE);
+    let used_up = CLAIM_MAX - bytes.len().saturating_mul(CLAIM_PER_BYTE).clamp(BODY_MAX, CLAIM_MAX);
     decoder.claim_bytes_read(used_up).map_err(invalid)?;
     let BorrowCompat(value) = BorrowDecode::borrow_decode(&mut decoder).map_err(invalid)?;
     let rest = decoder.reader().take_bytes(0).map_err(invalid)?;

@@ -7,18 +7,28 @@
 mod logged;
 
 use consensus::planted::Planted;
+use consensus::raft::{self, Payload};
+use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::message::{Keys, Operation, OperationId, Read, Step, Transaction, Watch};
 use consensus::rcs::{self, Command, Limits, Store};
 use contract::Blob;
-use contract::codec::{RecordAt, read_record, write_record};
+use contract::codec::{RecordAt, decode_large, read_record, write_record};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    if let Ok(entry) = logged::decode(bytes) {
+    let mut reader = logged::Reader::default();
+    for entry in bytes.split(|byte| *byte == b'|') {
+        let Ok(Some(entry)) = reader.read(&Payload::Command(entry.into())) else { continue };
+        assert!(!reader.is_within_command());
         Store::new(entry.limits.unwrap_or_default(), Planted::default()).apply(1, &entry.command);
-        let again = logged::encode(entry.limits, &entry.command).expect("a decoded entry is not longer than its bytes");
-        assert_eq!(logged::decode(&again), Ok(entry));
+        let again = match entry.is_wide {
+            true => logged::encode_wide(entry.limits, &entry.command, 7),
+            false => logged::encode(entry.limits, &entry.command).map(|one| vec![one]),
+        };
+        let again = again.expect("a decoded entry is not longer than its bytes").into_iter();
+        assert_eq!(again.fold(Ok(None), |_, part| reader.read(&Payload::Command(part))), Ok(Some(entry)));
     }
+    let _ = (decode_large::<Request>(bytes), decode_large::<Reply>(bytes));
     let _ = Store::from_pages(Limits::default(), Planted::default(), &[bytes.into()]);
     // Also tries the input with valid checksums, which mutations never produce. Each body follows its length; the last
     // is a command.

@@ -1,13 +1,14 @@
-//! Compares the routing service with etcd through the same client, `etcd-client`: `beside-etcd PROGRAM [ROUNDS [SECONDS]]`.
+//! Compares the routing service with etcd through the same client, `etcd-client`: `beside-etcd PROGRAM [ROUNDS [SECONDS [KEYS]]]`.
 //!
 //! Both have three nodes on loopback with their default settings, and sync each write to the same disk before they
 //! acknowledge it. Each client has a connection of its own and waits for its reply. Clients are spread over the nodes,
-//! beginning with the leader. The systems take turns, and each number is the median of the rounds.
+//! beginning with the leader. The systems take turns, and each number is the median of the rounds. A short round
+//! may see no snapshot of a large store, so one long round of writes follows.
 
 // This benchmark uses real processes and clocks.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-use etcd_client::Client;
+use etcd_client::{Client, Txn, TxnOp};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -15,7 +16,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 const NODES: usize = 3;
-const KEYS: usize = 1_024;
+/// A prime, which spreads consecutive requests over all keys.
+const STRIDE: usize = 7_919;
+/// The long round, in lengths of a short one.
+const LONG: u32 = 10;
 const VALUE: [u8; 256] = [b'v'; 256];
 /// How long a cluster may be without a leader.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -27,29 +31,30 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let program = args.first().ok_or("usage: beside-etcd PROGRAM [ROUNDS [SECONDS]]")?;
+    let program = args.first().ok_or("usage: beside-etcd PROGRAM [ROUNDS [SECONDS [KEYS]]]")?;
     let rounds: usize = args.get(1).map_or(Ok(5), |text| text.parse())?.max(1);
     let length = Duration::from_secs(args.get(2).map_or(Ok(2), |text| text.parse())?);
+    let keys: usize = args.get(3).map_or(Ok(1_024), |text| text.parse())?.max(1);
     let mut systems = [System::ours(program)?, System::etcd(23_200, &[])?];
+    let load = |write, clients, skip, length| Load { keys, write, clients, skip, length };
     for system in &systems {
+        system.fill(keys).await?;
         // Fills the history, which our snapshots contain.
-        system.load(true, 256, 0, Duration::from_secs(3)).await?;
+        system.load(load(true, 256, 0, Duration::from_secs(3))).await?;
     }
-    println!("| request | clients | per second: ours | etcd | ratio | p50 ms: ours | etcd | p99 ms: ours | etcd |");
-    println!("|---|---|---|---|---|---|---|---|---|");
+    println!("{keys} keys\n");
+    println!(
+        "| request | clients | per second: ours | etcd | ratio | p50 ms: ours | etcd | p99 ms: ours | etcd | max ms: ours | etcd |"
+    );
+    println!("|---|---|---|---|---|---|---|---|---|---|---|");
     for request in ["put", "get"] {
         for (clients, skip, place) in [(1, 0, ", at the leader"), (1, 1, ", at a follower"), (16, 0, ""), (256, 0, "")]
         {
-            let mut results = [Vec::new(), Vec::new()];
-            for turn in (0..rounds).flat_map(|round| [round % 2, 1 - round % 2]) {
-                results[turn].push(systems[turn].load(request == "put", clients, skip, length).await?);
-            }
-            let [[ours, etcd], p50, p99] = [0, 1, 2]
-                .map(|column| results.each_ref().map(|rounds| quantile(rounds.iter().map(|it| it[column]), 0.5)));
-            let latencies = [p50, p99].concat().iter().map(|ms| format!(" {ms:.2} |")).collect::<String>();
-            println!("| {request} | {clients}{place} | {ours:.0} | {etcd:.0} | {:.2} |{latencies}", ours / etcd);
+            let row = compare(&systems, rounds, load(request == "put", clients, skip, length)).await?;
+            println!("| {request} | {clients}{place} | {row}");
         }
     }
+    println!("| put | 64, for {:?} | {}", LONG * length, compare(&systems, 1, load(true, 64, 0, LONG * length)).await?);
     println!("\n| from a kill of the leader to the next write | median ms | maximum ms |\n|---|---|---|");
     let mut quick = System::etcd(23_300, &["--election-timeout=300", "--heartbeat-interval=50"])?;
     let [ours, etcd] = &mut systems;
@@ -61,6 +66,29 @@ async fn main() -> Result<()> {
         println!("| {name} | {:.0} | {:.0} |", quantile(gaps.clone(), 0.5), quantile(gaps, 1.0));
     }
     Ok(())
+}
+
+/// The figures of one row of the table.
+async fn compare(systems: &[System; 2], rounds: usize, load: Load) -> Result<String> {
+    let mut results = [Vec::new(), Vec::new()];
+    for turn in (0..rounds).flat_map(|round| [round % 2, 1 - round % 2]) {
+        results[turn].push(systems[turn].load(load).await?);
+    }
+    let [[ours, etcd], p50, p99, max] =
+        [0, 1, 2, 3].map(|column| results.each_ref().map(|rounds| quantile(rounds.iter().map(|it| it[column]), 0.5)));
+    let latencies = [p50, p99, max].concat().iter().map(|ms| format!(" {ms:.2} |")).collect::<String>();
+    Ok(format!("{ours:.0} | {etcd:.0} | {:.2} |{latencies}", ours / etcd))
+}
+
+/// What the clients do in one round.
+#[derive(Clone, Copy)]
+struct Load {
+    keys: usize,
+    write: bool,
+    clients: usize,
+    /// The first client's node, counted from the leader.
+    skip: usize,
+    length: Duration,
 }
 
 fn quantile(values: impl IntoIterator<Item = f64>, share: f64) -> f64 {
@@ -144,8 +172,17 @@ impl System {
         Err("no node leads".into())
     }
 
-    /// Requests per second, and their median and 99th percentile in milliseconds. Any error ends the benchmark.
-    async fn load(&self, write: bool, clients: usize, skip: usize, length: Duration) -> Result<[f64; 3]> {
+    async fn fill(&self, keys: usize) -> Result<()> {
+        let mut client = self.connect(self.leader().await?).await?;
+        for batch in Vec::from_iter(0..keys).chunks(100) {
+            let puts: Vec<TxnOp> = batch.iter().map(|key| TxnOp::put(format!("key/{key}"), VALUE, None)).collect();
+            client.txn(Txn::new().and_then(puts)).await?;
+        }
+        Ok(())
+    }
+
+    /// Requests per second, and their median, 99th percentile and maximum in milliseconds. Any error ends the benchmark.
+    async fn load(&self, Load { keys, write, clients, skip, length }: Load) -> Result<[f64; 4]> {
         let (first, mut connected) = (self.leader().await? + skip, Vec::new());
         for number in 0..clients {
             connected.push(self.connect(first + number).await?);
@@ -155,7 +192,8 @@ impl System {
             running.spawn(async move {
                 let mut latencies = Vec::new();
                 while began.elapsed() < length {
-                    let (key, sent) = (format!("key/{}", (number + latencies.len() * clients) % KEYS), Instant::now());
+                    let key = format!("key/{}", (number + latencies.len() * clients) * STRIDE % keys);
+                    let sent = Instant::now();
                     if write {
                         client.put(key, VALUE, None).await?;
                     } else if client.get(key, None).await?.kvs().first().is_none_or(|kv| kv.value() != VALUE) {
@@ -167,7 +205,8 @@ impl System {
             });
         }
         let all = running.join_all().await.into_iter().collect::<Result<Vec<_>>>()?.concat();
-        Ok([all.len() as f64 / began.elapsed().as_secs_f64(), quantile(all.clone(), 0.5), quantile(all, 0.99)])
+        let rate = all.len() as f64 / began.elapsed().as_secs_f64();
+        Ok([rate, quantile(all.clone(), 0.5), quantile(all.clone(), 0.99), quantile(all, 1.0)])
     }
 
     /// Milliseconds from a SIGKILL of the leader until a follower acknowledges a write.

@@ -26,6 +26,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod blocking;
+mod bulk;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod engine;
@@ -46,7 +47,8 @@ pub use lock::Lock;
 pub use watch::Watch;
 
 use client::AskError;
-use consensus::rcs::message::{Answer, Ask, Done, Operation, Read};
+use consensus::rcs::bulk::{Reply, Request, TOO_LARGE};
+use consensus::rcs::message::{Answer, Ask, Done, Operation, Read, Refusal};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, Wall};
 use sessions::Sessions;
@@ -165,10 +167,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn transact(&self, transaction: Transaction) -> Result<Transacted, Error> {
-        match self.write(Operation::Transact(transaction), self.deadline).await? {
-            Written { revision, done: Done::Transacted { held, steps } } => Ok(Transacted { revision, held, steps }),
-            Written { revision, done } => Err(Error::of(Answer::Done { revision, done })),
-        }
+        self.write(Operation::Transact(transaction), self.deadline).await?.transacted()
     }
 
     /// Follows the changes of `keys` from revision `from` on.
@@ -183,14 +182,27 @@ impl Client {
         patience: Duration,
         deadline: Option<Duration>,
     ) -> Result<(Answer, u32), AskError> {
-        // An election takes 300 to 600 ms, and the next leader should be found soon after it.
-        let retry = Retry { first: Duration::from_millis(200), longest: Duration::from_millis(400), deadline };
-        let mut asking = self.asks.open(ask, retry).await?.patient(patience);
+        let mut asking = self.asks.open(ask.clone(), retry(deadline)).await?.patient(patience);
         loop {
             match asking.next().await? {
-                Answer::Retry { leader } => asking.elsewhere(leader.map(|slot| format!("{ROLE}-{slot}")).as_deref()),
+                Answer::Retry { leader } => asking.elsewhere(leader.map(member).as_deref()),
+                Answer::Refused(Refusal::Invalid(why)) if why == TOO_LARGE => break,
                 answer => return Ok((answer, asking.attempts())),
             }
+        }
+        drop(asking);
+        self.request_in_parts(Request::Plain(ask), patience, deadline).await
+    }
+
+    async fn request_in_parts(
+        &self,
+        request: Request,
+        patience: Duration,
+        deadline: Option<Duration>,
+    ) -> Result<(Answer, u32), AskError> {
+        match Box::pin(self.bulk(&request, patience, deadline)).await? {
+            (Reply::Plain(answer), attempts) => Ok((answer, attempts)),
+            _ => Err(AskError::Unsendable("a member sent the reply to another request".to_owned())),
         }
     }
 
@@ -208,6 +220,25 @@ impl Client {
 struct Written {
     revision: u64,
     done: Done,
+}
+
+impl Written {
+    fn transacted(self) -> Result<Transacted, Error> {
+        match self {
+            Written { revision, done: Done::Transacted { held, steps } } => Ok(Transacted { revision, held, steps }),
+            Written { revision, done } => Err(Error::of(Answer::Done { revision, done })),
+        }
+    }
+}
+
+fn retry(deadline: Option<Duration>) -> Retry {
+    // An election takes 300 to 600 ms, and the next leader should be found soon after it.
+    Retry { first: Duration::from_millis(200), longest: Duration::from_millis(400), deadline }
+}
+
+/// The name of the node in this slot.
+fn member(slot: u32) -> String {
+    format!("{ROLE}-{slot}")
 }
 
 fn put(key: &[u8], value: &[u8], lease: u64) -> Step {

@@ -4,6 +4,7 @@
 
 use crate::error::Error;
 use crate::{Client, Written};
+use consensus::rcs::bulk::Request;
 use consensus::rcs::message::{Answer, Ask, Done, Operation, OperationId, Refusal};
 use contract::Duration;
 use std::sync::{Mutex, PoisonError};
@@ -34,18 +35,27 @@ impl Drop for Taken<'_> {
 impl Client {
     /// Does `operation` at most once.
     pub(crate) async fn write(&self, operation: Operation, deadline: Duration) -> Result<Written, Error> {
+        self.write_as(|id| Request::Plain(Ask::Do { id, operation: operation.clone() }), deadline).await
+    }
+
+    /// Does the write that `request` makes of an id, at most once.
+    pub(crate) async fn write_as(
+        &self,
+        request: impl Fn(OperationId) -> Request,
+        deadline: Duration,
+    ) -> Result<Written, Error> {
         let idle = self.sessions.with(Vec::pop);
         let reused = idle.is_some();
         let first = match idle {
             Some(idle) => idle,
             None => self.open_session(deadline).await?,
         };
-        match self.write_in(first, &operation, deadline).await? {
+        match self.write_in(first, &request, deadline).await? {
             // The service keeps only the sessions that were used last. The operation was sent once and not found, so it
             // was not done.
             (Answer::Refused(Refusal::NoSession), 1) if reused => {
                 let session = self.open_session(deadline).await?;
-                let (answer, _) = self.write_in(session, &operation, deadline).await?;
+                let (answer, _) = self.write_in(session, &request, deadline).await?;
                 Written::of(answer)
             }
             (answer, _) => Written::of(answer),
@@ -66,13 +76,16 @@ impl Client {
     async fn write_in(
         &self,
         last: OperationId,
-        operation: &Operation,
+        request: &impl Fn(OperationId) -> Request,
         deadline: Duration,
     ) -> Result<(Answer, u32), Error> {
         let id = OperationId { number: last.number + 1, ..last };
         let mut session = Taken { sessions: &self.sessions, last: Some(id) };
-        let ask = Ask::Do { id, operation: operation.clone() };
-        let answered = self.request(ask, Duration::ZERO, Some(deadline)).await.map_err(Error::of_write)?;
+        let answered = match request(id) {
+            Request::Plain(ask) => self.request(ask, Duration::ZERO, Some(deadline)).await,
+            request => self.request_in_parts(request, Duration::ZERO, Some(deadline)).await,
+        };
+        let answered = answered.map_err(Error::of_write)?;
         if answered.0 == Answer::Refused(Refusal::NoSession) {
             session.last = None;
             // The other idle sessions have probably ended too.

@@ -4,7 +4,7 @@
 //! operator polls the status until the change shows. Requesting a change that is already in force has no effect.
 
 use super::serving::Serving;
-use super::{Member, Phase};
+use super::{MemberV2, Phase};
 use crate::raft::{Change, Configuration, MemberId, NotTaken};
 use crate::rcs::limits::ITEM_BYTES;
 use component::{Call, Ctx};
@@ -77,7 +77,7 @@ pub struct Status {
     pub commit: u64,
 }
 
-impl Member {
+impl MemberV2 {
     pub(super) fn on_admin(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let answer = match &mut self.phase {
             Phase::Serving(serving) => serving.administer(ask, ctx)?,
@@ -89,7 +89,7 @@ impl Member {
 }
 
 impl Serving {
-    fn administer(&mut self, ask: Ask, ctx: &mut Ctx<'_, Member>) -> Result<Answer, Halt> {
+    fn administer(&mut self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) -> Result<Answer, Halt> {
         let change = match ask {
             Ask::Status => {
                 let core = &self.core;

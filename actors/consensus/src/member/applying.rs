@@ -1,8 +1,8 @@
 //! Applies committed entries to the store, and passes the results to waiting clients, watchers and oracles.
 
-use super::logged::{self, Logged};
-use super::serving::Serving;
-use super::{Member, Timer, payload_max};
+use super::logged::{Logged, Reader};
+use super::serving::{Serving, Width};
+use super::{MemberV2, Timer};
 use crate::raft::{Entry, Payload, Snapshot};
 use crate::rcs::message::Answer;
 use crate::rcs::store::{Applied, LeaseEvent, digest};
@@ -13,7 +13,7 @@ use contract::{Halt, mark};
 use std::fmt::{Display, Write};
 
 impl Serving {
-    pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         for entry in entries {
             self.apply_one(&entry, ctx)?;
         }
@@ -22,15 +22,12 @@ impl Serving {
         Ok(())
     }
 
-    fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let at = entry.at;
-        let logged =
-            match &entry.payload {
-                Payload::Command(bytes) => Some(logged::decode(bytes).map_err(|error| {
-                    Halt::new(format!("entry {} is not a command of this version: {error}", at.index))
-                })?),
-                Payload::Noop | Payload::Configure(_) => None,
-            };
+        let logged = self.reader.read(&entry.payload);
+        let logged = logged
+            .map_err(|error| Halt::new(format!("entry {} is not a command of this version: {error}", at.index)))?;
+        self.snapshots.note_entry(if let Payload::Command(bytes) = &entry.payload { bytes.len() } else { 0 });
         assert!(at.index == self.applied + 1, "entries are applied in order, each once");
         self.applied = at.index;
         if is_jump(std::mem::replace(&mut self.applied_term, at.term), at.term) {
@@ -38,28 +35,29 @@ impl Serving {
         }
         self.state_committed(entry, logged.as_ref(), ctx);
         let waiting = self.proposals.remove(&at.index);
-        let Some(Logged { limits, command }) = logged else { return Ok(()) };
+        let Some(Logged { limits, command, is_wide }) = logged else { return Ok(()) };
         match limits {
             Some(limits) => self.set_limits(limits, ctx),
             // A log of 0.1.0 does not record its limits. A snapshot does, so the settings can be changed once there is one.
-            None => self.snapshot_due |= self.store.applied() == 0,
+            None => self.snapshots.due |= self.store.applied() == 0,
         }
-        let applied = self.store.apply(at.index, &command);
+        let limits = *self.store.limits();
+        let applied = self.store.apply_within(if is_wide { limits.wide() } else { limits }, at.index, &command);
         self.state(&command, &applied, ctx);
         self.note_lease(&applied, ctx);
         if let Some(proposal) = waiting {
             let answer = applied.answer.filter(|_| proposal.term == at.term);
             let answer = answer.unwrap_or(Answer::Retry { leader: None });
-            proposal.calls.into_iter().for_each(|call| call.answer(answer.clone(), ctx));
+            proposal.callers.into_iter().for_each(|caller| self.transfers.answer(caller, answer.clone(), ctx));
         }
         Ok(())
     }
 
     /// Handles the first entry after a restore.
-    fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, Member>) {
+    fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, MemberV2>) {
         self.store.jump_to(term);
         // 0.1.0 would replay the log without the jump, but refuses the snapshot.
-        self.snapshot_due = true;
+        self.snapshots.due = true;
         let revision = self.store.revision();
         ctx.mark(mark!("rcs.restored", revision = revision));
         ctx.mark(mark!("store.compacted", revision = revision));
@@ -68,14 +66,15 @@ impl Serving {
 
     /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
     /// the replay before it, which may include entries that the lost history dropped.
-    fn state_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, Member>) {
+    fn state_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, MemberV2>) {
         if self.awaits_jump() {
             return;
         }
         let what: &dyn Display = match (logged, &entry.payload) {
             (Some(logged), _) => &logged.command,
             (None, Payload::Configure(_)) => &"Configure",
-            (None, _) => &"Noop",
+            (None, Payload::Command(_)) => &"Part of a transaction",
+            (None, Payload::Noop) => &"Noop",
         };
         // `format!` would grow the text three times.
         let mut name = String::with_capacity(64);
@@ -84,7 +83,7 @@ impl Serving {
         ctx.mark(mark!("log.committed", log = log, index = entry.at.index, digest = summary(entry), entry = name));
     }
 
-    fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, Member>) {
+    fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, MemberV2>) {
         if self.store.applied() > 0 && limits != *self.store.limits() {
             let Limits { answer_bytes, history, sessions, .. } = limits;
             ctx.mark(mark!("rcs.reconfigured", answer_bytes = answer_bytes, history = history, sessions = sessions));
@@ -93,7 +92,7 @@ impl Serving {
     }
 
     /// Reports to the oracles what the command did.
-    fn state(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
+    fn state(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
         if applied.repeated {
             ctx.mark(mark!("rcs.repeated"));
         }
@@ -121,11 +120,12 @@ impl Serving {
     }
 
     /// Replaces the store with the snapshot's state.
-    pub(super) fn install(&mut self, snapshot: &Snapshot, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    pub(super) fn install(&mut self, snapshot: &Snapshot, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let store = Store::restore(self.config.planted, &snapshot.pages)
             .map_err(|error| Halt::new(format!("a snapshot cannot be read: {error}")))?;
         assert!(store.revision() >= self.store.revision(), "a snapshot does not lead back");
-        self.store = store;
+        (self.store, self.reader) = (store, Reader::default());
+        self.snapshots = self.snapshots.after(&snapshot.pages);
         self.applied = snapshot.meta.at.index;
         self.applied_term = snapshot.meta.at.term;
         self.proposals.clear();
@@ -133,16 +133,8 @@ impl Serving {
         Ok(())
     }
 
-    fn take_snapshot(&mut self, ctx: &Ctx<'_, Member>) {
-        let due = std::mem::take(&mut self.snapshot_due);
-        if due || self.applied >= self.core.snapshot_index() + self.config.snapshot_entries {
-            let pages = self.store.pages(self.config.tuning.page_bytes.min(payload_max(ctx)));
-            self.core.snapshot_taken(self.applied, pages);
-        }
-    }
-
     /// Gives every lease its full time, since a new leader does not know when it was last renewed.
-    pub(super) fn begin_leases(&mut self, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn begin_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
         let now = ctx.now();
         let config = &self.config;
         self.leases =
@@ -150,7 +142,7 @@ impl Serving {
         self.schedule_leases(ctx);
     }
 
-    fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
+    fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
         match applied.lease {
             Some(LeaseEvent::Runs { lease, ttl_ms, .. }) if self.core.leads() => {
                 self.leases.insert(lease, ctx.now() + self.config.patience(ttl_ms));
@@ -161,12 +153,12 @@ impl Serving {
         }
     }
 
-    fn schedule_leases(&self, ctx: &mut Ctx<'_, Member>) {
+    fn schedule_leases(&self, ctx: &mut Ctx<'_, MemberV2>) {
         ctx.wake_at(Timer::Lease, self.leases.values().min().copied());
     }
 
     /// Proposes to end the leases whose time has passed. They end when that entry is applied.
-    pub(super) fn end_leases(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    pub(super) fn end_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.leases.iter().filter(|(_, at)| **at <= now).map(|(lease, _)| *lease).collect();
         for lease in over {
@@ -175,7 +167,7 @@ impl Serving {
                 self.leases.remove(&lease);
                 continue;
             };
-            self.propose(&Command::Expire { lease, renewals }, ctx)?;
+            self.propose(&Command::Expire { lease, renewals }, Width::Plain, ctx)?;
             // Proposes it again later in case this entry is lost.
             if let Some(at) = self.leases.get_mut(&lease) {
                 *at = now + self.config.tuning.longest_election();

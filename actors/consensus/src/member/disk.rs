@@ -1,8 +1,9 @@
 //! The member's side of the append process: its session, loading the disk, and numbered writes.
 
-use super::{Config, Member};
+use super::snapshots::Page;
+use super::{Config, MemberV2};
 use crate::raft::{Entry, Recovered, Snapshot, SnapshotMeta};
-use crate::wal::message::{Answer, Ask, Founding, Held, Request, Task, Write};
+use crate::wal::message::{AHEAD, Answer, Ask, Founding, Held, Request, Task, Write};
 use component::{Ctx, To};
 use contract::Blob;
 use contract::calls::Retry;
@@ -37,24 +38,26 @@ pub(super) enum News {
     Founded,
     /// The core's writes up to this number are durable.
     Saved(u64),
+    /// The last page that was sent of the snapshot up to this index is durable.
+    Staged(u64),
     /// The session has ended: the member must start over.
     Ended,
 }
 
 impl Disk {
     /// Requests a session.
-    pub(super) fn open(config: &Config, ctx: &mut Ctx<'_, Member>) -> Self {
+    pub(super) fn open(config: &Config, ctx: &mut Ctx<'_, MemberV2>) -> Self {
         let retry = Retry { first: config.log_retry, longest: config.log_retry, deadline: None };
         let disk = Disk { log: config.log, retry, session: 0, loading: None };
         disk.ask(Ask::Open, ctx);
         disk
     }
 
-    fn ask(&self, ask: Ask, ctx: &mut Ctx<'_, Member>) {
+    fn ask(&self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
         ctx.ask(self.log, Request { session: self.session, ask }, self.retry);
     }
 
-    pub(super) fn hear(&mut self, heard: component::Answer<Request>, ctx: &mut Ctx<'_, Member>) -> News {
+    pub(super) fn hear(&mut self, heard: component::Answer<Request>, ctx: &mut Ctx<'_, MemberV2>) -> News {
         let Request { session, ask } = heard.question;
         // Answers to requests of earlier sessions are ignored.
         let Some(answer) = heard.answer.filter(|_| session == self.session) else { return News::None };
@@ -62,6 +65,7 @@ impl Disk {
             (_, Answer::Ended, _) => return News::Ended,
             (Ask::Save { task: Task::Found(_), .. }, Answer::Saved, _) => return News::Founded,
             (Ask::Save { seq, .. }, Answer::Saved, _) => return News::Saved(seq),
+            (Ask::Stage { seq: seq @ AHEAD.., .. }, Answer::Staged, _) => return News::Staged(seq - AHEAD),
             (_, Answer::Opened { session, held }, _) => {
                 self.session = session;
                 self.loading = Some(Box::new(Loading { held: *held, pages: Vec::new(), entries: Vec::new() }));
@@ -74,7 +78,7 @@ impl Disk {
     }
 
     /// Requests the next missing part.
-    fn load_on(&mut self, ctx: &mut Ctx<'_, Member>) -> News {
+    fn load_on(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> News {
         let Some(loading) = self.loading.take() else { return News::None };
         if let Some(ask) = loading.next() {
             self.ask(ask, ctx);
@@ -87,13 +91,18 @@ impl Disk {
     }
 
     /// Makes the founding durable. It is the session's only task: the member then opens the disk again.
-    pub(super) fn found(&self, founding: Founding, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn found(&self, founding: Founding, ctx: &mut Ctx<'_, MemberV2>) {
         assert!(self.session != 0 && self.loading.is_none(), "a disk is read before it is written");
         self.ask(Ask::Save { seq: 1, task: Task::Found(founding) }, ctx);
     }
 
+    /// Sends the next page of a snapshot that no write names yet.
+    pub(super) fn stage(&self, Page { index, number, data }: Page, ctx: &mut Ctx<'_, MemberV2>) {
+        self.ask(Ask::Stage { seq: AHEAD + index, page: number, data }, ctx);
+    }
+
     /// Sends the core's next write.
-    pub(super) fn write(&self, seq: u64, write: Write, snapshot: Option<&Snapshot>, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn write(&self, seq: u64, write: Write, snapshot: Option<&Snapshot>, ctx: &mut Ctx<'_, MemberV2>) {
         assert!(self.session != 0 && self.loading.is_none(), "a disk is read before it is written");
         let pages = snapshot.into_iter().flat_map(|snapshot| snapshot.pages.iter().cloned());
         for (page, data) in (0..).zip(pages) {

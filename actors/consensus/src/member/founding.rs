@@ -12,7 +12,7 @@
 //! to a cluster.
 
 use super::disk::Disk;
-use super::{Member, Phase, Timer};
+use super::{MemberV2, Phase, Timer};
 use crate::raft::{Configuration, MemberId};
 use crate::wal::message::Founding;
 use component::Ctx;
@@ -119,7 +119,7 @@ impl Founders {
     }
 }
 
-impl Member {
+impl MemberV2 {
     /// Sends hellos to all others until this member is in the configuration and hears a leader.
     pub(super) fn say_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
         for slot in (0..self.config.peers.len() as u32).filter(|slot| *slot != self.config.me) {

@@ -17,14 +17,16 @@ mod applying;
 mod disk;
 mod logged;
 mod serving;
+mod snapshots;
 mod standing;
+mod transfers;
 mod waiting;
 
 use crate::planted::Planted;
 use crate::raft::{Envelope, Tuning};
-use crate::rcs::Limits;
 use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Ask};
+use crate::rcs::{Limits, bulk};
 use crate::wal::message::{Held, Request};
 use component::{Ctx, Service, To};
 use contract::{Addr, Duration, Halt, mark};
@@ -32,6 +34,7 @@ use disk::{Disk, News};
 use founding::{Founders, Hello};
 use serving::Serving;
 use std::sync::Arc;
+use transfers::Caller;
 
 component::config! {
     /// Configuration of a member.
@@ -43,7 +46,7 @@ component::config! {
         tuning: Tuning = part(),
         writes: usize = count(2, 1..=16, "writes that the append process has not confirmed"),
         log_retry: Duration = millis(200, 20..=5_000, "silence after which something is said to the append process again"),
-        snapshot_entries: u64 = count(1_000, 10..=1_000_000, "entries between two snapshots"),
+        snapshot_entries: u64 = count(1_000, 10..=1_000_000, "entries between two snapshots; a large store waits for more"),
         poll: Duration = millis(2_000, 100..=10_000, "after this a watch is answered although nothing has changed"),
         polls: usize = count(256, 8..=65_536, "watches that wait for changes; more are asked to try another member"),
         reads: usize = count(256, 8..=65_536, "reads that wait to be confirmed; more are asked to try another member"),
@@ -79,7 +82,7 @@ impl Config {
 }
 
 /// The most data that a member puts into a message. Half is left for the encoding.
-fn payload_max(ctx: &Ctx<'_, Member>) -> usize {
+fn payload_max(ctx: &Ctx<'_, MemberV2>) -> usize {
     // A row with the longest key must fit.
     (ctx.message_bytes_max() / 2).max(1_280)
 }
@@ -102,6 +105,31 @@ component::hears! {
     }
 }
 
+component::hears! {
+    /// Messages that a [`MemberV2`] receives: those of [`Heard`], and more.
+    #[non_exhaustive]
+    pub enum Input {
+        /// From other members.
+        Peer(Envelope),
+        /// From replicas that look for their cluster.
+        Hello(Hello),
+        /// From the append process.
+        Log(component::Answer<Request>),
+        /// From clients.
+        Client(component::Ask<Ask>),
+        /// The leader's answers to forwarded client requests.
+        Relayed(component::Answer<Ask>),
+        /// From operators.
+        Admin(component::Ask<admin::Ask>),
+        /// From clients with large requests or replies.
+        Bulk(component::Ask<bulk::Step>),
+    }
+}
+
+component::forward! {
+    Member => MemberV2, Heard => Input { Peer, Hello, Log, Client, Relayed, Admin }
+}
+
 /// The member's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
@@ -117,7 +145,7 @@ pub enum Timer {
 
 /// One replica.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct MemberV2 {
     config: Arc<Config>,
     disk: Disk,
     phase: Phase,
@@ -131,28 +159,30 @@ enum Phase {
     Serving(Box<Serving>),
 }
 
-impl Service for Member {
+impl Service for MemberV2 {
     type Config = Config;
-    type Heard = Heard;
+    type Heard = Input;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         assert!((config.me as usize) < config.peers.len(), "a member has a place among its peers");
-        Ok(Member { config: Arc::clone(config), disk: Disk::open(config, ctx), phase: Phase::Opening })
+        Ok(MemberV2 { config: Arc::clone(config), disk: Disk::open(config, ctx), phase: Phase::Opening })
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (heard, &mut self.phase) {
-            (Heard::Log(answer), _) => self.on_disk(answer, ctx)?,
-            (Heard::Hello(hello), _) => self.on_hello(hello, ctx),
-            (Heard::Admin(component::Ask { call, question }), _) => self.on_admin(call, question, ctx)?,
-            (Heard::Client(component::Ask { call, question }), Phase::Serving(serving)) => {
-                serving.on_client(call, question, ctx)?;
+            (Input::Log(answer), _) => self.on_disk(answer, ctx)?,
+            (Input::Hello(hello), _) => self.on_hello(hello, ctx),
+            (Input::Admin(component::Ask { call, question }), _) => self.on_admin(call, question, ctx)?,
+            (Input::Client(component::Ask { call, question }), Phase::Serving(serving)) => {
+                serving.on_client(Caller::Plain(call), bulk::Request::Plain(question), ctx)?;
             }
-            (Heard::Client(asked), _) => asked.call.answer(Answer::Retry { leader: None }, ctx),
-            (Heard::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
-            (Heard::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
-            (Heard::Peer(_) | Heard::Relayed(_), _) => {}
+            (Input::Client(asked), _) => asked.call.answer(Answer::Retry { leader: None }, ctx),
+            (Input::Bulk(asked), Phase::Serving(serving)) => serving.on_step(asked.call, asked.question, ctx)?,
+            (Input::Bulk(asked), _) => asked.call.answer(bulk::Progress::Retry { leader: None }, ctx),
+            (Input::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
+            (Input::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
+            (Input::Peer(_) | Input::Relayed(_), _) => {}
         }
         self.write_on(ctx);
         Ok(())
@@ -171,7 +201,7 @@ impl Service for Member {
     }
 }
 
-impl Member {
+impl MemberV2 {
     fn on_disk(&mut self, answer: component::Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (self.disk.hear(answer, ctx), &mut self.phase) {
             (News::Loaded(read), _) => {
@@ -186,8 +216,9 @@ impl Member {
             }
             (News::Founded, _) => self.on_founded(ctx),
             (News::Saved(seq), Phase::Serving(serving)) => serving.io(ctx, |core, io| core.saved(seq, io))?,
+            (News::Staged(index), Phase::Serving(serving)) => serving.snapshots.note_staged(index),
             (News::Ended, _) => self.begin_anew(ctx),
-            (News::None | News::Saved(_), _) => {}
+            (News::None | News::Saved(_) | News::Staged(_), _) => {}
         }
         Ok(())
     }
@@ -206,8 +237,12 @@ impl Member {
     fn write_on(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Phase::Serving(serving) = &mut self.phase else { return };
         serving.report_standing(ctx);
+        if let Some(page) = serving.next_page(ctx) {
+            self.disk.stage(page, ctx);
+        }
         while let Some((seq, write, snapshot)) = serving.next_write() {
-            self.disk.write(seq, write, snapshot.as_ref(), ctx);
+            let unwritten = snapshot.filter(|snapshot| !serving.snapshots.is_written(snapshot.meta.at.index));
+            self.disk.write(seq, write, unwritten.as_ref(), ctx);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Whether a member may serve clients, and whether an operator can count on it.
 
-use super::Member;
+use super::MemberV2;
 use super::serving::Serving;
 use crate::restore::is_jump;
 use component::Ctx;
@@ -26,7 +26,7 @@ impl Serving {
         !self.awaits_jump() && (self.core.term() > 0 || self.is_member())
     }
 
-    pub(super) fn report_standing(&mut self, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn report_standing(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
         let votes = self.core.is_full_voter() && !self.awaits_jump();
         let others = self.core.configuration().voters.iter().filter(|voter| voter.slot != self.config.me).count();
         let missing = self.config.peers.len().saturating_sub(others + usize::from(votes));

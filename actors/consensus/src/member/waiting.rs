@@ -5,18 +5,20 @@
 
 use super::applying::text;
 use super::serving::Serving;
-use super::{Member, Timer};
+use super::transfers::Caller;
+use super::{MemberV2, Timer};
 use crate::rcs::Store;
+use crate::rcs::bulk::{Reply, Request};
 use crate::rcs::message::{Answer, Ask, Keys, Read, Watch};
-use component::{Call, Ctx};
+use component::Ctx;
 use contract::{Halt, Time, mark};
 
 /// A waiting request.
 #[derive(Clone, Debug)]
 pub(super) struct Wait {
-    call: Call<Ask>,
-    /// A read or a watch.
-    question: Ask,
+    caller: Caller,
+    /// Anything but a write.
+    request: Request,
     /// When to stop waiting.
     until: Time,
     stage: Stage,
@@ -37,109 +39,121 @@ fn is_news(answer: &Answer) -> bool {
     !matches!(answer, Answer::Changes { changes, .. } if changes.is_empty())
 }
 
-fn answer(question: &Ask, store: &Store) -> Answer {
-    match question {
-        Ask::Read(read) => store.read(read),
-        Ask::Watch(watch) => store.changes(watch),
-        Ask::Do { .. } => unreachable!("operations wait for their entries"),
+fn reply(request: &Request, store: &Store) -> Reply {
+    match request {
+        Request::Plain(Ask::Read(read)) => Reply::Plain(store.read(read)),
+        Request::Plain(Ask::Watch(watch)) => Reply::Plain(store.changes(watch)),
+        Request::Keys(read) => Reply::Plain(store.read_keys(read)),
+        Request::Count(read) => store.count(read).map_or_else(|why| Reply::Plain(Answer::Refused(why)), Reply::Count),
+        Request::Leased(lease) => Reply::Leased(store.lease(*lease).iter().flat_map(|it| &it.keys).cloned().collect()),
+        Request::Plain(Ask::Do { .. }) | Request::Wide { .. } => unreachable!("operations wait for their entries"),
     }
 }
 
 impl Serving {
-    pub(super) fn on_read(&mut self, call: Call<Ask>, read: Read, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
-        if read.linearizable {
-            return self.confirm(call, Ask::Read(read), ctx);
+    pub(super) fn on_read(
+        &mut self,
+        caller: Caller,
+        request: Request,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<(), Halt> {
+        match &request {
+            Request::Plain(Ask::Read(read)) | Request::Keys(read) | Request::Count(read) if !read.linearizable => {
+                self.transfers.reply(caller, reply(&request, &self.store), ctx);
+                Ok(())
+            }
+            _ => self.confirm(caller, request, ctx),
         }
-        call.answer(self.store.read(&read), ctx);
-        Ok(())
     }
 
-    pub(super) fn on_watch(&mut self, call: Call<Ask>, watch: Watch, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn on_watch(&mut self, caller: Caller, watch: Watch, ctx: &mut Ctx<'_, MemberV2>) {
         let answer = self.store.changes(&watch);
         let quiet = || self.waits.values().filter(|wait| wait.stage == Stage::Quiet);
         if is_news(&answer) {
-            call.answer(answer, ctx);
+            self.transfers.answer(caller, answer, ctx);
         } else if self.core.leader().is_none() {
             // This member may lag forever; the watcher should ask another one.
             ctx.mark(mark!("member.poll_without_leader"));
-            call.answer(Answer::Retry { leader: None }, ctx);
-        } else if quiet().any(|wait| (wait.call.from, wait.call.id) == (call.from, call.id)) {
+            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+        } else if quiet().any(|wait| wait.caller.repeats(caller)) {
             // Repeating a request does not extend its wait.
         } else if quiet().count() >= self.config.polls {
             ctx.mark(mark!("member.polls_full"));
-            call.answer(Answer::Retry { leader: None }, ctx);
+            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
         } else {
-            let until = ctx.now() + self.config.poll;
-            self.waits.insert(ctx.random(), Wait { call, question: Ask::Watch(watch), until, stage: Stage::Quiet });
+            let (request, until) = (Request::Plain(Ask::Watch(watch)), ctx.now() + self.config.poll);
+            self.waits.insert(ctx.random(), Wait { caller, request, until, stage: Stage::Quiet });
             self.schedule_waits(ctx);
         }
     }
 
     /// Answers once the store has everything that is committed by now.
-    fn confirm(&mut self, call: Call<Ask>, question: Ask, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    fn confirm(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         if self.waits.values().filter(|wait| wait.stage != Stage::Quiet).count() >= self.config.reads {
             ctx.mark(mark!("member.reads_full"));
-            call.answer(Answer::Retry { leader: None }, ctx);
+            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
             return Ok(());
         }
         let (context, until) = (ctx.random(), ctx.now() + self.config.tuning.longest_election());
-        self.waits.insert(context, Wait { call, question, until, stage: Stage::Asked });
+        self.waits.insert(context, Wait { caller, request, until, stage: Stage::Asked });
         self.schedule_waits(ctx);
         self.io(ctx, |core, io| core.read(context, io))
     }
 
-    pub(super) fn read_at(&mut self, context: u64, index: u64, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn read_at(&mut self, context: u64, index: u64, ctx: &mut Ctx<'_, MemberV2>) {
         if let Some(wait) = self.waits.get_mut(&context) {
             wait.stage = Stage::Applied(index);
         }
         self.serve_waits(ctx);
     }
 
-    pub(super) fn read_lost(&mut self, context: u64, ctx: &mut Ctx<'_, Member>) {
+    pub(super) fn read_lost(&mut self, context: u64, ctx: &mut Ctx<'_, MemberV2>) {
         if let Some(wait) = self.waits.remove(&context) {
-            wait.call.answer(Answer::Retry { leader: self.other_leader() }, ctx);
+            self.transfers.answer(wait.caller, Answer::Retry { leader: self.other_leader() }, ctx);
         }
     }
 
     /// Answers the reads whose index has been applied, and the watches that have changes to report.
-    pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, Member>) {
-        let (store, applied) = (&self.store, self.applied);
-        self.waits.retain(|_, Wait { call, question, stage, .. }| {
+    pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+        let Serving { store, applied, waits, transfers, .. } = self;
+        waits.retain(|_, Wait { caller, request, stage, .. }| {
             let ready = match stage {
                 Stage::Quiet => true,
                 Stage::Asked => false,
-                Stage::Applied(index) => *index <= applied,
+                Stage::Applied(index) => index <= applied,
             };
-            let answer = ready.then(|| answer(question, store));
-            let Some(answer) = answer.filter(|answer| *stage != Stage::Quiet || is_news(answer)) else { return true };
-            if let (Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. }), Answer::Range(_)) =
-                (question, &answer)
-            {
-                ctx.mark(mark!("apply", op = *op, key = text(key), version = store.stamp(key)));
+            let Some(reply) = ready.then(|| reply(request, store)) else { return true };
+            match (request, &reply) {
+                (_, Reply::Plain(answer)) if *stage == Stage::Quiet && !is_news(answer) => return true,
+                (
+                    Request::Plain(Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. })),
+                    Reply::Plain(Answer::Range(_)),
+                ) => ctx.mark(mark!("apply", op = *op, key = text(key), version = store.stamp(key))),
+                _ => {}
             }
-            call.answer(answer, ctx);
+            transfers.reply(*caller, reply, ctx);
             false
         });
     }
 
     /// Rejects reads that have waited too long, and starts to confirm that quiet watches have missed nothing.
-    pub(super) fn end_waits(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
+    pub(super) fn end_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.waits.iter().filter(|(_, wait)| wait.until <= now).map(|(id, _)| *id).collect();
         for context in over {
-            let Some(Wait { call, question, stage, .. }) = self.waits.remove(&context) else { continue };
+            let Some(Wait { caller, request, stage, .. }) = self.waits.remove(&context) else { continue };
             if stage == Stage::Quiet {
-                self.confirm(call, question, ctx)?;
+                self.confirm(caller, request, ctx)?;
             } else {
                 self.core.forget_read(context);
-                call.answer(Answer::Retry { leader: self.other_leader() }, ctx);
+                self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
             }
         }
         self.schedule_waits(ctx);
         Ok(())
     }
 
-    fn schedule_waits(&self, ctx: &mut Ctx<'_, Member>) {
+    fn schedule_waits(&self, ctx: &mut Ctx<'_, MemberV2>) {
         ctx.wake_at(Timer::Wait, self.waits.values().map(|wait| wait.until).min());
     }
 }

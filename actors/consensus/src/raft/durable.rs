@@ -27,6 +27,8 @@ pub(super) struct Durable {
     hard_seq: u64,
     /// Whether a snapshot waits to be written.
     pub(super) snapshot: bool,
+    /// The number of the last write with a snapshot.
+    snapshot_seq: u64,
     /// The next write's number.
     next_seq: u64,
     /// Writes up to this number are durable.
@@ -46,6 +48,7 @@ impl Durable {
             hard,
             hard_seq: 0,
             snapshot: false,
+            snapshot_seq: 0,
             next_seq: 1,
             saved: 0,
             writes: VecDeque::new(),
@@ -97,8 +100,10 @@ impl Raft {
             durable.hard_seq = durable.next_seq;
         }
         durable.taken += entries.len() as u64;
-        durable.snapshot = false;
         let seq = durable.next_seq;
+        if std::mem::take(&mut durable.snapshot) {
+            durable.snapshot_seq = seq;
+        }
         durable.next_seq += 1;
         durable.writes.push_back((seq, durable.taken));
         assert!(durable.taken <= last, "only entries of the log are written");
@@ -110,6 +115,11 @@ impl Raft {
     /// The number of writes that are not durable yet.
     pub fn writes_on_their_way(&self) -> usize {
         self.durable.writes.len()
+    }
+
+    /// Whether the latest snapshot is not durable yet.
+    pub(crate) fn is_saving_snapshot(&self) -> bool {
+        self.durable.snapshot || self.durable.saved < self.durable.snapshot_seq
     }
 
     /// Every write up to `seq` is durable.

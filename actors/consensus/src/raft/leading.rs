@@ -153,6 +153,16 @@ impl Raft {
         Ok(at)
     }
 
+    /// Like [`Raft::propose`], for commands that must be consecutive. Returns the position of the last.
+    pub(crate) fn propose_all(&mut self, first: Blob, rest: Vec<Blob>, io: &mut Io<'_>) -> Result<Position, NotTaken> {
+        let mut at = self.propose(first, io)?;
+        for command in rest {
+            at = self.append_own(Payload::Command(command), io);
+            self.replicate_all(io);
+        }
+        Ok(at)
+    }
+
     /// Appends an entry to the leader's own log (Leader Append-Only).
     pub(super) fn append_own(&mut self, payload: Payload, io: &mut Io<'_>) -> Position {
         assert!(self.leads(), "only a leader appends of its own");

@@ -13,6 +13,11 @@ pub const ITEM_BYTES: usize = 64;
 /// The largest size of an answer or a request, in bytes.
 const BYTES_MAX: usize = 480 << 10;
 
+/// The largest value of a wide transaction, in bytes: etcd's limit for a whole request.
+pub const WIDE_VALUE_BYTES: usize = 1_536 << 10;
+/// The size of a wide transaction, in bytes. An etcd request grows when its steps are spelled out.
+pub(crate) const WIDE_REQUEST_BYTES: usize = 4 << 20;
+
 /// Limits of a store; each is a knob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
@@ -67,6 +72,21 @@ impl Limits {
             && self.sessions > 0
             && self.leases > 0
             && self.ttl_least_ms <= self.ttl_most_ms
+    }
+
+    /// The limits of a [wide transaction](super::bulk::Request::Wide). Its log entries depend on these numbers, so other
+    /// numbers need another kind of entry.
+    #[must_use]
+    pub fn wide(self) -> Limits {
+        Limits {
+            value_bytes: WIDE_VALUE_BYTES,
+            // etcd's 128 in each of three lists, and in both branches a read before each step.
+            steps: 5 * 128,
+            request_bytes: WIDE_REQUEST_BYTES,
+            // About ten million short keys in one revision.
+            answer_bytes: 1 << 30,
+            ..self
+        }
     }
 
     /// Checks that `operation` is valid, whatever the store holds.

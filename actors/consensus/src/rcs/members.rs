@@ -11,8 +11,8 @@ use contract::{Duration, Time, codec};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Room for the id that is sent with a request.
-const HEADER_BYTES: usize = 32;
+/// Room for the id that is sent with a request or an answer.
+pub(crate) const HEADER_BYTES: usize = 32;
 
 component::config! {
     /// Configuration of a client.

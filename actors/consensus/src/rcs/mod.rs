@@ -1,5 +1,6 @@
 //! The Routing Coordination Service: etcd's data model on a replicated log.
 
+pub mod bulk;
 pub mod cache;
 pub mod client;
 pub mod command;

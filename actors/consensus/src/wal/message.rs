@@ -8,6 +8,11 @@ use crate::raft::{Configuration, Entry, Hard, SnapshotMeta};
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
+/// In [`Ask::Stage`], `AHEAD + index` takes the place of a write's number. It stands for the snapshot up to that index, which
+/// is still being encoded. Its pages come in order, and each is durable before it is answered. The write that names the
+/// snapshot then needs no pages, so it does not delay the writes behind it.
+pub(crate) const AHEAD: u64 = 1 << 63;
+
 /// A member's request to its append process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {

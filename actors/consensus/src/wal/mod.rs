@@ -17,6 +17,7 @@
 //! **Sessions.** A member that starts opens a session, which ends every earlier one. So the writes of at most one
 //! member are done, each once, in the order of their numbers.
 
+mod ahead;
 mod kept;
 pub mod message;
 pub mod record;
@@ -26,18 +27,22 @@ mod session;
 
 use crate::raft::fitting;
 use crate::restore::raise_term;
+use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
 use contract::{Blob, Disk, Duration, Halt, mark};
 use journal::{Failure, Names, Segment};
 use kept::{Kept, Snapshot};
-use message::{Answer, Ask, Founding, Request, Task, Write};
+use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
 use record::{Says, Step};
 use recovery::Verdict;
 use segment::{LOG, SNAPSHOT};
 use session::Session;
 use std::borrow::Cow;
 use std::sync::Arc;
+
+/// A snapshot up to this size is taken at once, and as often as the settings say.
+pub(crate) const SMALL_SNAPSHOT_BYTES: usize = 256 << 10;
 
 component::config! {
     /// Configuration of an append process.
@@ -79,6 +84,7 @@ pub struct Log {
     /// The file's length when it was created.
     born: u64,
     session: Option<Session>,
+    ahead: Ahead,
 }
 
 /// Why a task was not done.
@@ -123,7 +129,15 @@ impl Service for Log {
                 ctx.mark(mark!("wal.left_behind", error = error.to_string()));
             }
         }
-        Ok(Log { config: Arc::clone(config), kept, names, born: file.len(), file, session: None })
+        Ok(Log {
+            config: Arc::clone(config),
+            kept,
+            names,
+            born: file.len(),
+            file,
+            session: None,
+            ahead: Ahead::default(),
+        })
     }
 
     fn hear(&mut self, heard: component::Ask<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -148,6 +162,9 @@ impl Service for Log {
                 // for it.
                 let pages = self.kept.snapshot.iter().flat_map(|snapshot| &snapshot.pages);
                 pages.skip(page as usize).take(1).for_each(|data| call.answer(Answer::Page(data.clone()), ctx));
+            }
+            Ask::Stage { seq: seq @ AHEAD.., page, data } => {
+                return self.write_ahead(call, seq - AHEAD, page, data, ctx);
             }
             Ask::Stage { seq, page, data } => {
                 if session.awaits(seq, self.config.window) && page < self.config.pages {
@@ -214,14 +231,38 @@ impl Log {
         if same.is_none() {
             ctx.mark(mark!("wal.session", id = session));
             self.session = Some(Session::new(session, call.id));
+            self.ahead.remove(&mut ctx.disk());
         }
         call.answer(Answer::Opened { session, held: Box::new(self.kept.held()) }, ctx);
+    }
+
+    fn write_ahead(
+        &mut self,
+        call: Call<Request>,
+        index: u64,
+        page: u32,
+        data: Blob,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
+        check_pages(page as usize + 1, &self.config)?;
+        if index <= self.kept.covered().index {
+            call.answer(Answer::Staged, ctx);
+            return Ok(());
+        }
+        match self.ahead.add(index, page, data, &mut self.names, &mut ctx.disk()) {
+            Ok(()) => call.answer(Answer::Staged, ctx),
+            // The member will send it again.
+            Err(Failure::Refused(error)) => ctx.mark(mark!("wal.append_failed", error = error.to_string())),
+            Err(failure) => return Err(halt(failure)),
+        }
+        Ok(())
     }
 
     /// Does the tasks that are ready, in order.
     fn advance(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         while !ctx.timer_is_set(Timer::Retry) {
-            let Some((task, call, pages)) = self.session.as_mut().and_then(Session::take_next) else { break };
+            let next = self.session.as_mut().and_then(|session| session.take_next(&self.ahead));
+            let Some((task, call, pages)) = next else { break };
             let done = match &task {
                 Task::Found(founding) => self.found(founding, &mut ctx.disk()),
                 Task::Write(write) => self.write(write, pages, ctx),
@@ -276,28 +317,36 @@ impl Log {
         Ok(())
     }
 
-    /// Whether the file exceeds its limit and has more than doubled since it was created.
+    /// Whether the file exceeds its limit and has more than doubled since it was created. Behind a large snapshot the log
+    /// grows as large before the next one, and a rewrite would free nothing.
     fn is_long(&self) -> bool {
-        self.file.len() > self.config.file_bytes && self.file.len() / 2 > self.born
+        let pages = self.kept.snapshot.as_ref().map_or(&[][..], |snapshot| &snapshot.pages);
+        let needed = pages.len().saturating_sub(1) * pages.first().map_or(0, |page| page.len());
+        let slack = needed.saturating_sub(SMALL_SNAPSHOT_BYTES) as u64;
+        self.file.len() > self.config.file_bytes + slack && self.file.len() / 2 > self.born
     }
 
     /// Does a write by creating a new log file, and removes the files that this replaces.
     fn rewrite(&mut self, write: &Write, pages: Vec<Blob>, disk: &mut Disk<'_>) -> Result<(), Undone> {
-        let mut next = self.kept.clone();
+        let (mut next, ahead, mut new_file) = (self.kept.clone(), self.ahead.named_by(write), None);
         if let Some((meta, count)) = &write.snapshot {
             if *count == 0 || meta.at.index < next.covered().index {
                 return Err(Undone::Refused("a snapshot has pages and goes forward"));
             }
-            next.install(Snapshot { meta: meta.clone(), pages, name: self.names.next(SNAPSHOT) });
+            next.install(ahead.unwrap_or_else(|| Snapshot {
+                meta: meta.clone(),
+                pages,
+                name: *new_file.insert(self.names.next(SNAPSHOT)),
+            }));
         }
         let added = next.fit(write).map_err(Undone::Refused)?;
         next.apply(write, added);
-        if let (Some(_), Some(snapshot)) = (&write.snapshot, &next.snapshot) {
-            segment::write_snapshot(snapshot.name, &snapshot.pages, disk)?;
+        if let (Some(name), Some(snapshot)) = (new_file, &next.snapshot) {
+            segment::write_snapshot(name, &snapshot.pages, disk)?;
         }
         let made = segment::create(self.names.next(LOG), &next, self.config.sector_bytes, disk);
-        if let (Err(Failure::Refused(_)), Some(_), Some(snapshot)) = (&made, &write.snapshot, &next.snapshot) {
-            let _ = disk.unlink(&snapshot.name.to_string());
+        if let (Err(Failure::Refused(_)), Some(name)) = (&made, new_file) {
+            let _ = disk.unlink(&name.to_string());
         }
         let file = made?;
         self.born = file.len();
@@ -306,6 +355,9 @@ impl Log {
         let old = std::mem::replace(&mut self.kept, next).snapshot;
         if let Some(old) = old.filter(|_| write.snapshot.is_some()) {
             let _ = disk.unlink(&old.name.to_string());
+        }
+        if let Some(snapshot) = &self.kept.snapshot {
+            self.ahead.settle(snapshot, disk);
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! A member's session: its writes may arrive in any order and more than once, and are done once, in order.
 
+use super::ahead::Ahead;
 use super::message::{Request, Task, Write};
 use component::Call;
 use contract::Blob;
@@ -48,11 +49,13 @@ impl Session {
         self.staged.entry(seq).or_default().insert(page, data);
     }
 
-    /// Takes the next task and the pages that it names, if all of that has arrived.
-    pub fn take_next(&mut self) -> Option<(Task, Call<Request>, Vec<Blob>)> {
+    /// Takes the next task and the pages that it names, if all of that has arrived. Pages that came `ahead` are left there.
+    pub(super) fn take_next(&mut self, ahead: &Ahead) -> Option<(Task, Call<Request>, Vec<Blob>)> {
         let seq = self.done + 1;
         let mut pages = Vec::new();
-        if let (Task::Write(Write { snapshot: Some((_, count)), .. }), _) = self.tasks.get(&seq)? {
+        if let (Task::Write(write @ Write { snapshot: Some((_, count)), .. }), _) = self.tasks.get(&seq)?
+            && ahead.named_by(write).is_none()
+        {
             let staged = self.staged.get(&seq);
             pages.extend((0..*count).map_while(|page| staged?.get(&page).cloned()));
             if pages.len() != *count as usize {

@@ -7,9 +7,11 @@
 //! | `watcher-i` | lists keys and follows their changes | `watch` |
 //! | `operator` | removes and re-adds members, transfers leadership, compacts | `agreement`, `convergence` |
 //! | `writer`, `reader` | write values of all sizes, read them back | `revisions` |
+//! | `bulk` | writes and reads what fits into no message | `revisions` |
 //!
 //! Each may be killed. It then starts over, and ignores answers to its previous incarnation.
 
+pub(crate) mod bulk;
 pub mod client;
 pub mod holder;
 pub mod operator;

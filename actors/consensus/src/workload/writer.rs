@@ -103,19 +103,22 @@ impl<const WRITES: bool> Workload<WRITES> {
             Answer::Done { revision, .. } => Fact::Written { value: self.value, revision },
             Answer::Refused(Refusal::Invalid(_)) => Fact::Refused { value: self.value },
             Answer::Range(Range { revision, .. }) if !self.linearizable => Fact::ReadLocally { revision },
-            Answer::Range(Range { revision, rows, .. }) => {
-                let Some(row) = rows.first() else { return Fact::Read { value: 0, modified: 0, revision } };
-                let value = row.value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-                assert!(*row.value == *bytes_of(value), "a value is read as it was written");
-                Fact::Read { value, modified: row.modified, revision }
-            }
+            Answer::Range(range) => read_fact(&range),
             other => panic!("unexpected reply {other:?}"),
         }
     }
 }
 
+/// What a linearizable read of one key has found.
+pub(super) fn read_fact(&Range { revision, ref rows, .. }: &Range) -> Fact {
+    let Some(row) = rows.first() else { return Fact::Read { value: 0, modified: 0, revision } };
+    let value = row.value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+    assert!(*row.value == *bytes_of(value), "a value is read as it was written");
+    Fact::Read { value, modified: row.modified, revision }
+}
+
 /// Repeats `value` up to the length that its lower half gives.
-fn bytes_of(value: u64) -> Vec<u8> {
+pub(super) fn bytes_of(value: u64) -> Vec<u8> {
     let length = value as u32 as usize;
     let mut bytes = value.to_le_bytes().repeat(length.div_ceil(8));
     bytes.truncate(length);

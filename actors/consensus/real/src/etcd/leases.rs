@@ -8,6 +8,7 @@ use super::{Gateway, Result, detached, mismatch};
 use crate::{Error, Written};
 use consensus::member::admin::{Answer, Ask};
 use consensus::rcs::Limits;
+use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::message::{Done, Operation};
 use futures_util::TryStreamExt;
 use std::sync::Arc;
@@ -73,15 +74,18 @@ impl Gateway {
         let Some(lease) = lease else { return Ok(TimeToLiveResponse { header, id, ttl: -1, ..Default::default() }) };
         let keys = match lease.keys {
             _ if !request.keys => Vec::new(),
-            Some(keys) => keys.iter().map(|key| key.to_vec()).collect(),
-            None => return Err(Status::resource_exhausted("the lease has too many keys to list them")),
+            Some(keys) => keys,
+            None => match self.query(Request::Leased(id)).await? {
+                Reply::Leased(keys) => keys,
+                _ => return Err(mismatch()),
+            },
         };
         Ok(TimeToLiveResponse {
             header,
             id,
             ttl: lease.left_ms as i64 / 1_000,
             granted_ttl: lease.ttl_ms / 1_000,
-            keys,
+            keys: keys.iter().map(|key| key.to_vec()).collect(),
         })
     }
 

@@ -12,8 +12,8 @@ use std::sync::atomic::Ordering;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
-/// The release of etcd whose answers ours are compared with. Clients choose features by it.
-const VERSION: &str = "3.4.23";
+/// Clients choose features by it. Kubernetes relies on watch progress from this release on.
+const VERSION: &str = "3.4.31";
 const NO_LEADER: &str = "etcdserver: no leader";
 /// How often the member on this node is asked for its term and its leader.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -82,6 +82,16 @@ impl Gateway {
             }
             sleep(LOOK_EVERY).await;
         }
+    }
+
+    /// Whether this node is known to run a member. If it runs a gateway to an engine, only ordinary requests are served.
+    pub(super) fn has_member(&self) -> bool {
+        self.term.load(Ordering::Relaxed) > 0
+    }
+
+    /// Like [`Gateway::has_member`], also in the first moments after a start.
+    pub(super) async fn finds_member(&self) -> bool {
+        self.has_member() || self.own_status().await.is_ok()
     }
 
     pub(super) fn has_leader(&self) -> Result<()> {

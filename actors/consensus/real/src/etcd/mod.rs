@@ -19,6 +19,7 @@ pub use server::{Config, Limits, Server};
 
 use crate::error::FUTURE;
 use crate::{Client, Error, Keys, Range, Transacted, Transaction, Written};
+use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::message::{Answer, Ask, Operation, Read};
 use contract::Duration;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -80,11 +81,23 @@ impl Gateway {
 
     /// Reads one page of keys at `revision`; 0 for the newest.
     async fn page(&self, keys: Keys, revision: u64, linearizable: bool) -> Result<Range, Error> {
+        self.read(Read { keys, revision, limit: 0, linearizable, traced: 0 }).await
+    }
+
+    async fn read(&self, read: Read) -> Result<Range, Error> {
         let _permit = admit(&self.reads).await?;
-        let read = Read { keys, revision, limit: 0, linearizable, traced: 0 };
         match self.rcs.request(Ask::Read(read), Duration::ZERO, Some(DEADLINE)).await? {
             (Answer::Range(range), _) => Ok(range),
             (answer, _) => Err(Error::of(answer)),
+        }
+    }
+
+    /// A read that only [our own members](Gateway::has_member) serve.
+    async fn query(&self, request: Request) -> Result<Reply, Error> {
+        let _permit = admit(&self.reads).await?;
+        match Box::pin(self.rcs.bulk(&request, Duration::ZERO, Some(DEADLINE))).await?.0 {
+            Reply::Plain(refused @ Answer::Refused(_)) => Err(Error::of(refused)),
+            reply => Ok(reply),
         }
     }
 
@@ -98,10 +111,21 @@ impl Gateway {
         self.rcs.write(operation, DEADLINE).await
     }
 
+    /// Sends a wide transaction only if an ordinary one is refused, because members of 0.1.0 cannot apply it.
     async fn transact(&self, transaction: Transaction) -> Result<Transacted, Error> {
         let _permit = admit(&self.writes).await?;
-        self.rcs.transact(transaction).await
+        match self.rcs.transact(transaction.clone()).await {
+            Err(Error::Invalid(_)) if Box::pin(self.finds_member()).await => check_wide(transaction.clone())?,
+            done => return done,
+        }
+        let wide = |id| Request::Wide { id, transaction: transaction.clone() };
+        Box::pin(self.rcs.write_as(wide, DEADLINE)).await?.transacted()
     }
+}
+
+fn check_wide(transaction: Transaction) -> Result<(), Error> {
+    let checked = consensus::rcs::Limits::default().wide().check(&Operation::Transact(transaction));
+    checked.map_err(|refusal| Error::of(Answer::Refused(refusal)))
 }
 
 async fn admit(limit: &Semaphore) -> Result<SemaphorePermit<'_>, Error> {

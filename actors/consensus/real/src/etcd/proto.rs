@@ -66,12 +66,13 @@ messages! {
     }
     WatchCreate {
         1 key: Bytes [bytes], 2 range_end: Bytes [bytes], 3 start_revision: i64 [int64], 4 progress_notify: bool [bool],
-        5 filters: Vec<i32> [int32, repeated], 6 prev_kv: bool [bool], 7 watch_id: i64 [int64],
+        5 filters: Vec<i32> [int32, repeated], 6 prev_kv: bool [bool], 7 watch_id: i64 [int64], 8 fragment: bool [bool],
     }
     WatchCancel { 1 watch_id: i64 [int64] }
     WatchResponse {
         1 header: Head [message], 2 watch_id: i64 [int64], 3 created: bool [bool], 4 canceled: bool [bool],
-        5 compact_revision: u64 [uint64], 6 cancel_reason: String [string], 11 events: Vec<Event> [message, repeated],
+        5 compact_revision: u64 [uint64], 6 cancel_reason: String [string], 7 fragment: bool [bool],
+        11 events: Vec<Event> [message, repeated],
     }
     Event { 1 kind: i32 [int32], 2 kv: Option<KeyValue> [message], 3 prev_kv: Option<KeyValue> [message] }
 

@@ -1,12 +1,16 @@
-//! Reads. The store returns pages in key order; counting, filtering and sorting are done here.
+//! Reads. The store returns pages in key order; filtering and sorting are done here.
 
 use super::proto::{KeyValue, RangeRequest, RangeResponse};
-use super::{Gateway, Result};
-use crate::{Keys, Range, Row};
+use super::{Gateway, Result, mismatch};
+use crate::{Keys, Range, Row, Step};
+use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::limits::{ITEM_BYTES, Limits};
+use consensus::rcs::message::{Answer, Read};
 use std::cmp::Ordering;
-use tonic::Status;
+use tonic::{Code, Status};
 
+/// How often a read of the newest revision starts over, if that is compacted before the last page.
+const RESTARTS_MAX: usize = 3;
 /// Values of `sort_order` and `sort_target`.
 const DESCEND: i32 = 2;
 const BY_KEY: i32 = 0;
@@ -32,14 +36,23 @@ pub(super) fn keys(key: &[u8], range_end: &[u8]) -> Result<Keys> {
 
 impl Gateway {
     pub(super) async fn range(&self, request: RangeRequest) -> Result<RangeResponse> {
-        self.range_within(&request, &mut { self.config.limits.response_bytes }).await
+        let mut restarts = 0..RESTARTS_MAX;
+        loop {
+            match self.range_within(&request, &mut { self.config.limits.response_bytes }).await {
+                Err(error)
+                    if error.code() == Code::OutOfRange && request.revision <= 0 && restarts.next().is_some() => {}
+                ended => return ended,
+            }
+        }
     }
 
     /// Reads a range, and subtracts its size from `room`.
     pub(super) async fn range_within(&self, request: &RangeRequest, room: &mut usize) -> Result<RangeResponse> {
         let (keys, revision) = (request.keys()?, request.revision.max(0) as u64);
         // A member that lags would take a revision that the client has seen for a future one.
-        let first = self.page(keys, revision, !request.serializable || revision > 0).await?;
+        let linearizable = !request.serializable || revision > 0;
+        let first =
+            self.page_for(request, Read { keys, revision, limit: request.rows(), linearizable, traced: 0 }).await?;
         let mut response = self.complete(request, first, room).await?;
         if revision > 0 {
             response.header = self.header(self.revision().await?);
@@ -47,7 +60,39 @@ impl Gateway {
         Ok(response)
     }
 
-    /// Makes the response from a first page and those after it. Reads them all despite a limit, to count the keys.
+    /// Reads a page, without its values if the request does not need them.
+    async fn page_for(&self, request: &RangeRequest, read: Read) -> Result<Range> {
+        if request.needs_values() || !self.has_member() {
+            return Ok(self.read(read).await?);
+        }
+        let Reply::Plain(Answer::Range(page)) = self.query(Request::Keys(read)).await? else { return Err(mismatch()) };
+        Ok(page)
+    }
+
+    /// All of `keys` in the middle of the transaction that made `revision`, after its `earlier` steps. That state has no
+    /// revision of its own, but a transaction changes each key once.
+    pub(super) async fn between_writes(&self, keys: &Keys, revision: u64, earlier: &[Step]) -> Result<Range> {
+        let is_changed = |row: &Row| {
+            earlier.iter().any(|step| match step {
+                Step::Put { key, .. } => *key == row.key,
+                Step::Delete(keys) => keys.contains(&row.key),
+                Step::Range { .. } => false,
+            })
+        };
+        let mut rows = Vec::new();
+        for at in [revision - 1, revision] {
+            let mut rest = Some(keys.clone());
+            while let Some(unread) = rest {
+                let page = self.page(unread, at, true).await?;
+                rest = page.rows.last().filter(|_| page.more).map(|last| keys.after(&last.key));
+                rows.extend(page.rows.into_iter().filter(|row| is_changed(row) == (at == revision)));
+            }
+        }
+        rows.sort_by(|a, b| a.key.cmp(&b.key));
+        Ok(Range { revision, rows, more: false })
+    }
+
+    /// Makes the response from a first page and those after it. The keys beyond its limit are only counted.
     pub(super) async fn complete(
         &self,
         request: &RangeRequest,
@@ -56,7 +101,7 @@ impl Gateway {
     ) -> Result<RangeResponse> {
         let (keys, order) = (request.keys()?, ORDERS[request.sort_target as usize]);
         let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        let in_order = request.sort_target == BY_KEY && request.sort_order != DESCEND;
+        let in_order = request.is_in_order();
         let (mut kvs, mut count) = (Vec::new(), 0);
         loop {
             count += page.rows.len() as u64;
@@ -65,7 +110,7 @@ impl Gateway {
                     break;
                 }
                 let mut kv = KeyValue::from(row);
-                if request.keys_only && request.sort_target != BY_VALUE {
+                if !request.needs_values() {
                     kv.value = Vec::new();
                 }
                 let left = room.checked_sub(ITEM_BYTES + kv.key.len() + kv.value.len());
@@ -76,7 +121,14 @@ impl Gateway {
                 break;
             }
             let rest = page.rows.last().map_or_else(|| keys.clone(), |last| keys.after(&last.key));
-            page = self.page(rest, page.revision, true).await?;
+            let mut read = Read { keys: rest, revision: page.revision, limit: 0, linearizable: true, traced: 0 };
+            if (request.count_only || (in_order && kvs.len() > limit)) && self.has_member() {
+                let Reply::Count(unread) = self.query(Request::Count(read)).await? else { return Err(mismatch()) };
+                count += unread;
+                break;
+            }
+            read.limit = request.rows().saturating_sub(count);
+            page = self.page_for(request, read).await?;
         }
         kvs.sort_by(|a, b| if request.sort_order == DESCEND { order(b, a) } else { order(a, b) });
         let more = kvs.len() > limit;
@@ -95,6 +147,23 @@ impl RangeRequest {
             return Err(Status::invalid_argument("etcdserver: invalid sort option"));
         }
         keys(&self.key, &self.range_end)
+    }
+
+    /// How many rows of the store it needs, unless a filter drops some; 0 for all. One beyond the limit shows that there are more.
+    pub(super) fn rows(&self) -> u64 {
+        match self.limit {
+            _ if self.count_only => 1,
+            limit @ 1.. if self.is_in_order() => limit as u64 + 1,
+            _ => 0,
+        }
+    }
+
+    fn is_in_order(&self) -> bool {
+        self.sort_target == BY_KEY && self.sort_order != DESCEND
+    }
+
+    fn needs_values(&self) -> bool {
+        !self.count_only && (!self.keys_only || self.sort_target == BY_VALUE)
     }
 
     fn wants(&self, row: &Row) -> bool {

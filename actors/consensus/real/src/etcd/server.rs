@@ -65,8 +65,9 @@ impl Default for Limits {
             connections: 512,
             streams: 1_024,
             calls: 8_192,
-            request_bytes: 256 << 10,
-            response_bytes: 64 << 20,
+            request_bytes: consensus::rcs::limits::WIDE_VALUE_BYTES,
+            // As in etcd, whose limit is that of a protobuf message.
+            response_bytes: i32::MAX as usize,
             patience: Duration::from_secs(5),
         }
     }

@@ -6,14 +6,15 @@
 use super::proto::{self, DeleteRequest, DeleteResponse, PutRequest, PutResponse, RangeRequest, RangeResponse};
 use super::proto::{Acknowledged, CompactionRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 use super::range::keys;
-use super::{Gateway, Result, mismatch};
-use crate::{Compare, Error, Keys, Relation, Row, Step, StepDone, Target, Transacted, Transaction};
-use consensus::rcs::Limits;
-use consensus::rcs::message::{Answer, Operation};
+use super::{Gateway, Result, check_wide, mismatch};
+use crate::{Compare, Keys, Relation, Row, Step, StepDone, Target, Transacted, Transaction};
+use consensus::rcs::message::Operation;
 use tonic::Status;
 
 /// How often a request that reads first is tried while others change its keys.
 const ATTEMPTS_MAX: usize = 64;
+/// Items in each list of a transaction, as in etcd.
+const ITEMS_MAX: usize = 128;
 
 impl Gateway {
     pub(super) async fn put(&self, request: PutRequest) -> Result<PutResponse> {
@@ -35,7 +36,7 @@ impl Gateway {
 
     pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse> {
         let TxnRequest { compare, success, failure } = &request;
-        if compare.len() + success.len() + failure.len() > Limits::default().steps {
+        if compare.len().max(success.len()).max(failure.len()) > ITEMS_MAX {
             return Err(Status::invalid_argument("etcdserver: too many operations in txn request"));
         }
         let compare = compare.iter().map(comparison).collect::<Result<Vec<_>>>()?;
@@ -45,8 +46,7 @@ impl Gateway {
             return self.respond(if done.held { success } else { failure }, done, Vec::new()).await;
         }
         // The store will see only the branch that is taken.
-        let whole = Operation::Transact(Transaction { compare: Vec::new(), then, otherwise });
-        Limits::default().check(&whole).map_err(|refusal| Error::of(Answer::Refused(refusal)))?;
+        check_wide(Transaction { compare: Vec::new(), then, otherwise })?;
         for _ in 0..ATTEMPTS_MAX {
             if let Some(response) = Box::pin(self.attempt(&request, &compare)).await? {
                 return Ok(response);
@@ -100,9 +100,9 @@ impl Gateway {
         let (steps, history, reached) = (steps.into_iter(), history.into_iter(), revision - u64::from(wrote));
         let mut results = Results { gateway: self, steps, history, revision, reached, room };
         let mut responses = Vec::new();
-        for op in ops {
+        for (nth, op) in ops.iter().enumerate() {
             // Other codes would tell the client that nothing was written.
-            responses.push(results.next(op).await.map_err(|error| match wrote {
+            responses.push(results.next(op, &ops[..nth]).await.map_err(|error| match wrote {
                 true => Status::unknown(format!("written in revision {revision}, but: {}", error.message())),
                 false => error,
             })?);
@@ -123,14 +123,15 @@ struct Results<'a> {
 }
 
 impl Results<'_> {
-    async fn next(&mut self, op: &RequestOp) -> Result<ResponseOp> {
+    async fn next(&mut self, op: &RequestOp, earlier: &[RequestOp]) -> Result<ResponseOp> {
         let mut read = match op.read() {
             Some(request) if request.revision > 0 => self.history.next().ok_or_else(mismatch)?,
             Some(request) => {
-                let Some(StepDone::Range(page)) = self.steps.next() else { return Err(mismatch()) };
+                let Some(StepDone::Range(mut page)) = self.steps.next() else { return Err(mismatch()) };
                 // Further pages are read at a revision, and the state between two writes has none.
                 if page.more && page.revision == self.revision && self.steps.as_slice().iter().any(writes) {
-                    return Err(Status::resource_exhausted("a read between two writes does not fit into one answer"));
+                    page = Box::pin(self.gateway.between_writes(&request.keys()?, self.revision, &steps(earlier)?))
+                        .await?;
                 }
                 Box::pin(self.gateway.complete(&request, page, &mut self.room)).await?
             }
@@ -180,7 +181,7 @@ fn steps(ops: &[RequestOp]) -> Result<Vec<Step>> {
     for op in ops {
         if let Some(read) = op.read() {
             let keys = read.keys()?;
-            steps.extend((read.revision <= 0).then_some(Step::Range { keys, limit: 0 }));
+            steps.extend((read.revision <= 0).then_some(Step::Range { keys, limit: read.rows() }));
         }
         match (&op.range, &op.put, &op.delete) {
             (Some(_), None, None) => {}

@@ -1,11 +1,15 @@
 //! A stream of watches. It reads the feed from the oldest revision that one of them still needs, as fast as its client
 //! takes the events.
+//!
+//! A report of progress says that every event up to its revision was sent. Clients resume behind that revision, so it is
+//! never sent to a watch that has yet to catch up, or that starts later.
 
 use super::calls::Responses;
 use super::feed::Batch;
 use super::proto::{Event, KeyValue, WatchCreate, WatchRequest, WatchResponse};
 use super::{Gateway, Result, no_keys, range};
-use crate::{Change, Error, Keys};
+use crate::{Change, Error, Keys, Range};
+use consensus::rcs::message::Read;
 use contract::Duration;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -15,8 +19,11 @@ use tonic::Streaming;
 
 /// Watches of one stream.
 const WATCHES_MAX: usize = 4_096;
-/// A response ends with the revision in which it exceeds this size. Many clients take at most 4 MiB.
+/// A response ends with the revision in which it exceeds this size, or at once if the watch takes fragments.
+/// Many clients take at most 4 MiB.
 const RESPONSE_BYTES: usize = 1 << 20;
+/// Previous values that are read at once, for a revision that changes many keys.
+const PREVIOUS_MAX: u64 = 256;
 /// How often a watch with `progress_notify` is told the revision.
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 /// The id in responses that are not for one watch.
@@ -32,8 +39,15 @@ struct Watches {
     next_id: i64,
     /// All watches have been sent all events up to this revision.
     sent: u64,
-    /// The client has asked for progress, and is answered when `sent` reaches this revision.
-    progress: Option<u64>,
+    progress: Option<Asked>,
+}
+
+/// The store's revisions at the oldest and at the newest request for progress that is not answered. Each is answered when
+/// `sent` reaches it, so a client that keeps asking is not kept waiting.
+#[derive(Clone, Copy)]
+struct Asked {
+    oldest: u64,
+    newest: u64,
 }
 
 struct Watch {
@@ -44,6 +58,7 @@ struct Watch {
     kinds: [bool; 2],
     prev_kv: bool,
     progress_notify: bool,
+    fragment: bool,
 }
 
 impl Gateway {
@@ -72,9 +87,7 @@ impl Gateway {
                     notify_at = Instant::now() + PROGRESS_EVERY;
                 }
             }
-            if let Some(asked) = stream.progress.take_if(|asked| *asked <= stream.sent || stream.watches.is_empty()) {
-                stream.responses.send(self.about(NO_WATCH, asked.max(stream.sent))).await?;
-            }
+            stream.answer_progress().await?;
         }
         Ok(())
     }
@@ -83,8 +96,8 @@ impl Gateway {
         WatchResponse { header: self.header(revision), watch_id, ..WatchResponse::default() }
     }
 
-    /// The event for a change, if the watch wants it.
-    async fn event(&self, watch: &Watch, change: &Change) -> Result<Option<Event>> {
+    /// The event for a change, if the watch wants it. `before` has the rows that were read last for previous values.
+    async fn event(&self, watch: &Watch, change: &Change, last: &Change, before: &mut Range) -> Result<Option<Event>> {
         let (key, revision) = (change.key(), change.revision());
         let (kind, kv) = match change {
             Change::Put(row) => (PUT, row.into()),
@@ -97,11 +110,21 @@ impl Gateway {
         }
         let mut prev_kv = None;
         if watch.prev_kv && kv.create_revision != revision {
-            match self.page(Keys::One(key.clone()), revision - 1, true).await {
-                // etcd, too, leaves out a previous value that was compacted.
-                Err(Error::Compacted(_)) => {}
-                before => prev_kv = before?.rows.first().map(KeyValue::from),
+            if before.revision != revision - 1 || before.rows.last().is_none_or(|row| row.key < *key) {
+                // Only deletions come in great numbers, and their keys follow one another.
+                let keys = match change {
+                    Change::Deleted { .. } if key < last.key() => Keys::Between(key.clone(), last.key().clone()),
+                    _ => Keys::One(key.clone()),
+                };
+                let read = Read { keys, revision: revision - 1, limit: PREVIOUS_MAX, linearizable: true, traced: 0 };
+                *before = match self.read(read).await {
+                    // etcd, too, leaves out a previous value that was compacted.
+                    Err(Error::Compacted(_)) => Range::default(),
+                    read => read?,
+                };
             }
+            let found = before.rows.binary_search_by(|row| row.key.cmp(key));
+            prev_kv = found.ok().map(|at| KeyValue::from(&before.rows[at]));
         }
         Ok(Some(Event { kind, kv: Some(kv), prev_kv }))
     }
@@ -114,13 +137,28 @@ impl Watches {
         } else if let Some(cancel) = request.cancel {
             self.cancel(cancel.watch_id, 0).await?;
         } else if request.progress.is_some() {
-            self.progress = Some(self.gateway.revision().await?);
+            let newest = self.gateway.revision().await?;
+            self.progress = Some(Asked { oldest: self.progress.map_or(newest, |asked| asked.oldest), newest });
         }
         Ok(())
     }
 
+    /// As in etcd, a request for progress has no answer while a watch of the stream starts in the future.
+    async fn answer_progress(&mut self) -> Result<()> {
+        let Some(Asked { oldest, newest }) = self.progress else { return Ok(()) };
+        let reached = if self.watches.is_empty() { self.sent.max(newest) } else { self.sent };
+        if reached < oldest {
+            return Ok(());
+        }
+        self.progress = (reached < newest).then_some(Asked { oldest: newest, newest });
+        if self.watches.values().any(|watch| watch.next > reached + 1) {
+            return Ok(());
+        }
+        self.responses.send(self.gateway.about(NO_WATCH, reached)).await
+    }
+
     async fn create(&mut self, request: &WatchCreate) -> Result<()> {
-        let &WatchCreate { start_revision, prev_kv, progress_notify, watch_id, .. } = request;
+        let &WatchCreate { start_revision, prev_kv, progress_notify, watch_id, fragment, .. } = request;
         let revision = self.gateway.revision().await?;
         let keys = range::keys(if request.key.is_empty() { &[0] } else { &request.key }, &request.range_end)?;
         if let Some(why) = self.refusal(request, &keys) {
@@ -132,7 +170,7 @@ impl Watches {
         // The first revision has no changes to wait for.
         self.sent = (next - 1).clamp(1, if self.watches.is_empty() { revision } else { self.sent });
         let kinds = [PUT, DELETE].map(|kind| !request.filters.contains(&kind));
-        self.watches.insert(id, Watch { keys, next, kinds, prev_kv, progress_notify });
+        self.watches.insert(id, Watch { keys, next, kinds, prev_kv, progress_notify, fragment });
         self.responses.send(WatchResponse { created: true, ..self.gateway.about(id, revision) }).await?;
         // The feed may still have changes that the store has compacted.
         if next < revision
@@ -183,21 +221,24 @@ impl Watches {
 
     async fn on_batch(&mut self, batch: &Batch) -> Result<()> {
         for (&id, watch) in &mut self.watches {
-            let (mut events, mut bytes) = (Vec::new(), 0);
+            let (mut events, mut bytes, mut before) = (Vec::new(), 0, Range::default());
+            let response = |events, revision| WatchResponse { events, ..self.gateway.about(id, revision) };
             let changes = batch.since(watch.next);
-            for (index, change) in changes.iter().enumerate() {
-                if watch.keys.contains(change.key())
-                    && let Some(event) = self.gateway.event(watch, change).await?
-                {
+            for together in changes.chunk_by(|a, b| a.revision() == b.revision()) {
+                let last = &together[together.len() - 1];
+                for change in together.iter().filter(|change| watch.keys.contains(change.key())) {
+                    let Some(event) = self.gateway.event(watch, change, last, &mut before).await? else { continue };
+                    if watch.fragment && bytes > RESPONSE_BYTES {
+                        let response = response(std::mem::take(&mut events), last.revision());
+                        self.responses.send(WatchResponse { fragment: true, ..response }).await?;
+                        bytes = 0;
+                    }
                     bytes += event.encoded_len();
                     events.push(event);
                 }
-                let revision = change.revision();
-                let ends =
-                    changes.get(index + 1).is_none_or(|next| bytes > RESPONSE_BYTES && next.revision() > revision);
+                let ends = bytes > RESPONSE_BYTES || changes.last().map(Change::revision) == Some(last.revision());
                 if ends && std::mem::take(&mut bytes) > 0 {
-                    let events = std::mem::take(&mut events);
-                    self.responses.send(WatchResponse { events, ..self.gateway.about(id, revision) }).await?;
+                    self.responses.send(response(std::mem::take(&mut events), last.revision())).await?;
                 }
             }
             watch.next = watch.next.max(batch.until + 1);
@@ -206,7 +247,6 @@ impl Watches {
         Ok(())
     }
 
-    /// Clients resume after the revision that they are told, so a watch that is ahead of `sent` is told nothing.
     async fn notify(&self) -> Result<()> {
         for (&id, watch) in &self.watches {
             if watch.progress_notify && watch.next <= self.sent + 1 {

@@ -25,7 +25,7 @@ use super::message::{Answer, Done, Operation, OperationId, Refusal, Step, Transa
 use crate::planted::{Defect, Planted};
 use contract::Blob;
 use jump::Jump;
-pub(crate) use pages::digest;
+pub(crate) use pages::{Encoder, digest};
 use sessions::{Entry, Sessions};
 use std::collections::{BTreeMap, BTreeSet};
 use table::Table;
@@ -48,6 +48,8 @@ pub struct Store {
     leases: BTreeMap<u64, Lease>,
     sessions: Sessions,
     jump: Jump,
+    /// Whether an [`Encoder`] is at work. The table then keeps what was compacted, although nobody else can read it.
+    pinned: bool,
 }
 
 /// A lease. Its keys are deleted when it is no longer renewed; the leader's clock decides when that is.
@@ -111,16 +113,22 @@ impl Store {
             leases: BTreeMap::new(),
             sessions: Sessions::default(),
             jump: Jump::default(),
+            pinned: false,
         }
     }
 
     /// Applies the command in log entry `index`.
     pub fn apply(&mut self, index: u64, command: &Command) -> Applied {
+        self.apply_within(self.limits, index, command)
+    }
+
+    /// Like [`Store::apply`]; `limits` decide whether the command is too large.
+    pub(crate) fn apply_within(&mut self, limits: Limits, index: u64, command: &Command) -> Applied {
         assert!(index > self.applied, "entries are applied in order, each once");
         self.applied = index;
         let mut applied = Applied::default();
         match command {
-            Command::Client { id, operation } => self.client(*id, operation, &mut applied),
+            Command::Client { id, operation } => self.client(*id, operation, &limits, &mut applied),
             Command::Expire { lease, renewals } => self.expire(*lease, *renewals, &mut applied),
         }
         self.bound_history(&mut applied);
@@ -166,10 +174,10 @@ impl Store {
 
     /// The revision that last wrote or deleted the key; 0 if it was never written, or deleted before the compaction.
     pub fn stamp(&self, key: &Blob) -> u64 {
-        self.table.stamp(key)
+        self.table.stamp(key, self.compacted)
     }
 
-    fn client(&mut self, id: OperationId, operation: &Operation, applied: &mut Applied) {
+    fn client(&mut self, id: OperationId, operation: &Operation, limits: &Limits, applied: &mut Applied) {
         if *operation == Operation::OpenSession {
             self.sessions.open(self.entry_id(), self.limits.sessions);
             applied.answer = Some(self.done(Done::Session(self.entry_id())));
@@ -177,7 +185,7 @@ impl Store {
         }
         let answer = match self.sessions.enter(id, self.entry_id()) {
             Entry::New => {
-                let answer = match self.operate(id, operation, applied) {
+                let answer = match self.operate(id, operation, limits, applied) {
                     Ok(done) => self.done(done),
                     Err(refusal) => Answer::Refused(refusal),
                 };
@@ -197,13 +205,19 @@ impl Store {
         Answer::Done { revision: self.revision, done }
     }
 
-    fn operate(&mut self, id: OperationId, operation: &Operation, applied: &mut Applied) -> Result<Done, Refusal> {
-        self.limits.check(operation)?;
+    fn operate(
+        &mut self,
+        id: OperationId,
+        operation: &Operation,
+        limits: &Limits,
+        applied: &mut Applied,
+    ) -> Result<Done, Refusal> {
+        limits.check(operation)?;
         self.jump.check_leases(operation)?;
         match operation {
             Operation::OpenSession => unreachable!("it is done before sessions are looked at"),
             Operation::Transact(transaction) => {
-                let done = self.transact(transaction, &mut applied.changed)?;
+                let done = self.transact(transaction, limits.answer_bytes, &mut applied.changed)?;
                 if id.traced > 0 {
                     applied.points = self.points(transaction);
                 }
@@ -288,7 +302,9 @@ impl Store {
 
     fn compact_to(&mut self, revision: u64, applied: &mut Applied) {
         assert!(self.compacted < revision && revision <= self.revision, "what is forgotten was there");
-        self.table.compact(revision);
+        if !self.pinned {
+            self.table.compact(revision);
+        }
         self.compacted = revision;
         applied.compacted = Some(revision);
     }

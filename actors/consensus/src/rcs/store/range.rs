@@ -3,7 +3,8 @@
 use super::Store;
 use crate::planted::Defect;
 use crate::rcs::limits::ITEM_BYTES;
-use crate::rcs::message::{Answer, Change, Keys, Range, Read, Refusal, Row, Watch};
+use crate::rcs::message::{Answer, Change, Done, Range, Read, Refusal, Row, StepDone, Watch};
+use contract::Blob;
 
 /// The bytes that are left in an answer.
 pub(super) struct Budget {
@@ -24,18 +25,45 @@ impl Budget {
         }
         fits
     }
+
+    /// As many of the rows of `revision` as are wanted and fit.
+    pub(super) fn page(&mut self, rows: impl Iterator<Item = Row>, revision: u64, limit: u64) -> Range {
+        let mut range = Range { revision, ..Range::default() };
+        for row in rows {
+            let full = limit > 0 && range.rows.len() as u64 >= limit;
+            if full || !self.take(row_bytes(&row)) {
+                range.more = true;
+                break;
+            }
+            range.rows.push(row);
+        }
+        range
+    }
 }
 
 impl Store {
     /// Answers a read from the current state. The caller must ensure that this is new enough for
     /// [`Read::linearizable`].
     pub fn read(&self, read: &Read) -> Answer {
-        let revision = if read.revision == 0 { self.revision } else { read.revision };
-        if let Err(refusal) = self.limits.check_keys(&read.keys).and_then(|()| self.readable(revision)) {
-            return Answer::Refused(refusal);
-        }
-        let mut budget = Budget::new(self.limits.answer_bytes);
-        Answer::Range(self.range(&read.keys, revision, read.limit, &mut budget))
+        self.read_as(read, |row| row)
+    }
+
+    /// Like [`Store::read`], with empty values.
+    pub(crate) fn read_keys(&self, read: &Read) -> Answer {
+        let empty = Blob::from(Vec::new());
+        self.read_as(read, |row| Row { value: empty.clone(), ..row })
+    }
+
+    /// The number of keys that a read without a limit would find. Takes time linear in that number.
+    pub(crate) fn count(&self, read: &Read) -> Result<u64, Refusal> {
+        Ok(self.table.count(&read.keys, self.readable(read)?))
+    }
+
+    fn read_as(&self, read: &Read, shown: impl Fn(Row) -> Row) -> Answer {
+        self.readable(read).map_or_else(Answer::Refused, |revision| {
+            let rows = self.table.rows(&read.keys, revision).map(shown);
+            Answer::Range(Budget::new(self.limits.answer_bytes).page(rows, revision, read.limit))
+        })
     }
 
     /// The changes that a watcher can be told now. If there are none, the request can wait. The answer says up to which
@@ -56,28 +84,15 @@ impl Store {
         Answer::Changes { from: watch.from, until: complete.max(watch.from.saturating_sub(1)), changes }
     }
 
-    fn readable(&self, revision: u64) -> Result<(), Refusal> {
-        if revision > self.revision {
-            Err(Refusal::Future)
-        } else if revision < self.compacted {
-            Err(Refusal::Compacted(self.compacted))
-        } else {
-            Ok(())
+    /// The revision to read.
+    fn readable(&self, read: &Read) -> Result<u64, Refusal> {
+        self.limits.check_keys(&read.keys)?;
+        match read.revision {
+            0 => Ok(self.revision),
+            revision if revision > self.revision => Err(Refusal::Future),
+            revision if revision < self.compacted => Err(Refusal::Compacted(self.compacted)),
+            revision => Ok(revision),
         }
-    }
-
-    /// As many of the keys as are wanted and fit, as of `revision`.
-    pub(super) fn range(&self, keys: &Keys, revision: u64, limit: u64, budget: &mut Budget) -> Range {
-        let mut range = Range { revision, ..Range::default() };
-        for row in self.table.rows(keys, revision) {
-            let full = limit > 0 && range.rows.len() as u64 >= limit;
-            if full || !budget.take(row_bytes(&row)) {
-                range.more = true;
-                break;
-            }
-            range.rows.push(row);
-        }
-        range
     }
 
     /// The first changes of a watch, in whole revisions and at least one, and the first revision that was left out.
@@ -102,6 +117,21 @@ impl Store {
             }
         }
         (changes, None)
+    }
+}
+
+impl Answer {
+    /// The size of its rows and changes, in bytes. The encoding is shorter.
+    pub(crate) fn bytes(&self) -> usize {
+        let of_range = |range: &Range| range.rows.iter().map(row_bytes).sum();
+        match self {
+            Answer::Range(range) => of_range(range),
+            Answer::Changes { changes, .. } => changes.iter().map(change_bytes).sum(),
+            Answer::Done { done: Done::Transacted { steps, .. }, .. } => {
+                steps.iter().map(|step| if let StepDone::Range(range) = step { of_range(range) } else { 0 }).sum()
+            }
+            _ => 0,
+        }
     }
 }
 

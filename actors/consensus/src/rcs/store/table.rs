@@ -29,6 +29,15 @@ pub struct State {
     pub lease: u64,
 }
 
+/// Names one version.
+#[derive(Clone, Debug)]
+pub struct Place {
+    /// Its key.
+    pub key: Blob,
+    /// Its revision.
+    pub modified: u64,
+}
+
 /// All keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
@@ -48,9 +57,16 @@ impl Table {
         self.keys.range(keys.span()).filter_map(move |(key, versions)| row(key, versions, revision))
     }
 
-    /// The revision that last wrote or deleted the key; 0 if none is known.
-    pub fn stamp(&self, key: &Blob) -> u64 {
-        self.keys.get(key).and_then(|versions| versions.last()).map_or(0, |version| version.modified)
+    /// The number of keys that existed at `revision`.
+    pub fn count(&self, keys: &Keys, revision: u64) -> u64 {
+        let existed = |versions: &[Version]| current(versions, revision).is_some_and(|version| version.state.is_some());
+        self.keys.range(keys.span()).filter(|(_, versions)| existed(versions)).count() as u64
+    }
+
+    /// The revision that last wrote or deleted the key; 0 if there is none, or it was deleted before `compacted`.
+    pub fn stamp(&self, key: &Blob, compacted: u64) -> u64 {
+        let last = self.keys.get(key).and_then(|versions| versions.last());
+        last.filter(|last| last.state.is_some() || last.modified >= compacted).map_or(0, |last| last.modified)
     }
 
     /// Writes a key and returns the lease that it had.
@@ -95,22 +111,27 @@ impl Table {
     ///
     /// Only keys that have changed since the previous compaction can have something to forget.
     pub fn compact(&mut self, revision: u64) {
-        let kept = self.changed.split_off(&(revision, Blob::from(Vec::new())));
-        let forgotten = std::mem::replace(&mut self.changed, kept);
-        let now = self.changed.range(..(revision.saturating_add(1), Blob::from(Vec::new())));
-        let touched: BTreeSet<Blob> = forgotten.iter().chain(now).map(|(_, key)| key.clone()).collect();
-        for key in touched {
-            let Some(versions) = self.keys.get_mut(&key) else { continue };
+        let Table { keys, changed } = self;
+        let mut trim = |key: &Blob| {
+            let Some(versions) = keys.get_mut(key) else { return };
             forget(versions, revision);
             if versions.is_empty() {
-                self.keys.remove(&key);
+                keys.remove(key);
             }
+        };
+        while changed.first().is_some_and(|(changed, _)| *changed < revision) {
+            changed.pop_first().iter().for_each(|(_, key)| trim(key));
         }
+        changed.iter().take_while(|(changed, _)| *changed == revision).for_each(|(_, key)| trim(key));
     }
 
-    /// Every version, ordered by key, then by revision.
-    pub fn versions(&self) -> impl Iterator<Item = (&Blob, &Version)> {
-        self.keys.iter().flat_map(|(key, versions)| versions.iter().map(move |version| (key, version)))
+    /// The versions after `last` that are not newer than `revision`, ordered by key, then by revision.
+    pub fn versions(&self, last: Place, revision: u64) -> impl Iterator<Item = (&Blob, &Version)> {
+        self.keys.range(last.key.clone()..).flat_map(move |(key, versions)| {
+            let up_to = |revision| versions.partition_point(|version| version.modified <= revision);
+            let first = if *key == last.key { up_to(last.modified) } else { 0 };
+            versions[first..up_to(revision)].iter().map(move |version| (key, version))
+        })
     }
 
     /// The existing keys that have a lease.
@@ -145,10 +166,14 @@ impl Table {
     }
 }
 
-/// The newest version at or before `revision`, if the key existed then.
+/// The newest version at or before `revision`.
+fn current(versions: &[Version], revision: u64) -> Option<&Version> {
+    versions.get(versions.partition_point(|version| version.modified <= revision).checked_sub(1)?)
+}
+
+/// The key as of `revision`, if it existed then.
 fn row(key: &Blob, versions: &[Version], revision: u64) -> Option<Row> {
-    let newer = versions.partition_point(|version| version.modified <= revision);
-    let Version { modified, state } = versions.get(newer.checked_sub(1)?)?;
+    let Version { modified, state } = current(versions, revision)?;
     let State { value, created, version, lease } = state.clone()?;
     Some(Row { key: key.clone(), value, created, modified: *modified, version, lease })
 }

@@ -95,3 +95,47 @@ proptest::proptest! {
         }
     }
 }
+
+fn transact(store: &mut Store, limits: Limits, step: Step) -> Applied {
+    let id = OperationId { session: 1, number: store.applied() + 1, traced: 0 };
+    let operation = Operation::Transact(Transaction { then: vec![step], ..Transaction::default() });
+    store.apply_within(limits, id.number, &Command::Client { id, operation })
+}
+
+#[test]
+fn a_value_that_exceeds_a_record_is_taken_only_by_a_wide_transaction_and_survives_a_snapshot() {
+    let (mut store, limits) = (store(&[]), Limits::default());
+    let put = || Step::Put { key: vec![1].into(), value: vec![7; 1_500_000].into(), lease: 0 };
+    assert!(matches!(transact(&mut store, limits, put()).answer, Some(Answer::Refused(Refusal::Invalid(_)))));
+    assert_eq!(transact(&mut store, limits.wide(), put()).changed.len(), 1);
+    let pages = store.pages(1 << 16);
+    assert!(Store::restore(Planted::default(), &pages[..pages.len() - 1]).is_err());
+    assert_eq!(Store::restore(Planted::default(), &pages), Ok(store));
+}
+
+proptest::proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
+
+    #[test]
+    fn writes_and_compactions_between_its_pages_change_neither_a_snapshot_nor_the_store(
+        writes in proptest::collection::vec((1..6_u8, proptest::bool::weighted(0.7)), 0..60),
+        start in 0..30_usize,
+    ) {
+        let (mut pinned, limits) = (store(&[]), Limits { history: 3, ..Limits::default() });
+        pinned.set_limits(limits);
+        let mut steps = writes.into_iter().map(|(key, puts)| match puts {
+            true => Step::Put { key: vec![key].into(), value: vec![key].into(), lease: 0 },
+            false => Step::Delete(Keys::One(vec![key].into())),
+        });
+        steps.by_ref().take(start).for_each(|step| _ = transact(&mut pinned, limits, step));
+        let (mut free, expected, mut encoder, mut pages) = (pinned.clone(), pinned.pages(16), pinned.pin(), Vec::new());
+        for step in steps {
+            assert_eq!(transact(&mut pinned, limits, step.clone()), transact(&mut free, limits, step));
+            assert!((1..6).all(|key| pinned.stamp(&vec![key].into()) == free.stamp(&vec![key].into())));
+            pages.extend(encoder.page(&pinned, 16));
+        }
+        pages.extend(encoder.rest(&pinned, 16));
+        pinned.unpin();
+        assert_eq!((pages, pinned), (expected, free));
+    }
+}

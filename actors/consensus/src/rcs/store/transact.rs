@@ -7,15 +7,16 @@ use crate::rcs::message::{Compare, Done, Keys, Refusal, Relation, Row, Step, Ste
 use contract::Blob;
 
 impl Store {
-    /// Executes a transaction whose form was checked. If it is refused, nothing is changed.
+    /// Executes a transaction whose form was checked, and which may change `most` bytes. If it is refused, nothing is changed.
     pub(super) fn transact(
         &mut self,
         transaction: &Transaction,
+        most: usize,
         changed: &mut Vec<(u64, Blob)>,
     ) -> Result<Done, Refusal> {
         let held = transaction.compare.iter().all(|compare| self.holds(compare));
         let branch = if held { &transaction.then } else { &transaction.otherwise };
-        self.check_branch(branch)?;
+        self.check_branch(branch, most)?;
         let revision = self.revision + 1;
         let before = changed.len();
         let mut budget = Budget::new(self.limits.answer_bytes);
@@ -54,7 +55,7 @@ impl Store {
 
     /// Checks that the named leases run, and that the changes fit into an answer to a watch, which never splits a
     /// revision.
-    fn check_branch(&self, branch: &[Step]) -> Result<(), Refusal> {
+    fn check_branch(&self, branch: &[Step], most: usize) -> Result<(), Refusal> {
         let mut bytes = 0;
         for step in branch {
             match step {
@@ -66,7 +67,7 @@ impl Store {
                     // Stops counting as soon as the limit is exceeded.
                     for row in self.table.rows(keys, self.revision) {
                         bytes += ITEM_BYTES + row.key.len();
-                        if bytes > self.limits.answer_bytes {
+                        if bytes > most {
                             break;
                         }
                     }
@@ -74,8 +75,7 @@ impl Store {
                 Step::Range { .. } => {}
             }
         }
-        if bytes > self.limits.answer_bytes {
-            let most = self.limits.answer_bytes;
+        if bytes > most {
             return Err(Refusal::Invalid(format!(
                 "it changes more than {most} bytes at once: change fewer keys at a time"
             )));
@@ -99,7 +99,7 @@ impl Store {
                 StepDone::Put
             }
             Step::Delete(keys) => StepDone::Deleted(self.delete(keys, revision, changed)),
-            Step::Range { keys, limit } => StepDone::Range(self.range(keys, shown, *limit, budget)),
+            Step::Range { keys, limit } => StepDone::Range(budget.page(self.table.rows(keys, shown), shown, *limit)),
         }
     }
 

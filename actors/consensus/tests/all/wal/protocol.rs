@@ -218,6 +218,41 @@ fn a_snapshot_waits_for_its_pages() {
     assert_eq!(saved(rig.ask(stage(0)).unwrap()), [2]);
 }
 
+/// Sends the pages of a snapshot that no write names yet.
+fn write_ahead(rig: &mut Rig, index: u64) {
+    for (page, data) in (0..).zip(pages(index)) {
+        assert_eq!(rig.ask(Ask::Stage { seq: (1 << 63) + index, page, data }).unwrap(), [(0, Answer::Staged)]);
+    }
+}
+
+#[test]
+fn pages_written_ahead_are_used_by_their_write_and_late_copies_change_nothing() {
+    let mut rig = Rig::new();
+    rig.write(1, append(1, 1..=6));
+    [4, 6, 6, 4].into_iter().for_each(|index| write_ahead(&mut rig, index));
+    assert_eq!(rig.write(2, append(1, 7..=9)), [2]);
+    let write = Write { hard: hard(1), snapshot: Some((meta(1, 6), 2)), keep_from: 7, ..Write::default() };
+    assert_eq!(rig.write(3, write), [3]);
+    write_ahead(&mut rig, 6);
+    assert_eq!(rig.world.disk.logs(), ["snapshot", "wal"]);
+    assert_eq!(rig.power_loss().snapshot, Some((meta(1, 6), 2)));
+    for (page, data) in (0..).zip(pages(6)) {
+        assert_eq!(rig.ask(Ask::Page { page }).unwrap(), [(0, Answer::Page(data))]);
+    }
+}
+
+#[test]
+fn pages_that_no_write_names_are_removed() {
+    for end in [Rig::open, Rig::restart, Rig::power_loss] {
+        let mut rig = Rig::new();
+        rig.write(1, append(1, 1..=6));
+        write_ahead(&mut rig, 6);
+        assert_eq!(rig.world.disk.logs(), ["snapshot", "wal"]);
+        assert_eq!((end(&mut rig).snapshot, rig.log()), (None, entries(1, 1..=6)));
+        assert_eq!(rig.world.disk.logs(), ["wal"]);
+    }
+}
+
 #[test]
 fn a_snapshot_with_too_many_pages_halts_and_names_the_setting() {
     let mut rig = Rig::with(Config { pages: 1, ..Config::default() });

@@ -1,0 +1,172 @@
+//! The member's side of [`crate::rcs::bulk`], and how an answer reaches a caller of either protocol.
+
+use super::serving::Serving;
+use super::{MemberV2, payload_max};
+use crate::rcs::bulk::{Part, Progress, Reply, Request, Step, TOO_LARGE};
+use crate::rcs::limits::WIDE_REQUEST_BYTES;
+use crate::rcs::members::HEADER_BYTES;
+use crate::rcs::message::{Answer, Ask, Done, Refusal, StepDone};
+use component::{Call, Ctx};
+use contract::{Blob, Duration, Halt, ProcessId, Time, codec, mark};
+use std::collections::BTreeMap;
+
+/// A transfer is forgotten after so long without a step.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Once the transfers of one direction have this size together, in bytes, new ones must wait.
+const BYTES_MAX: usize = 256 << 20;
+
+/// Who waits for an answer.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Caller {
+    Plain(Call<Ask>),
+    Bulk { call: Call<Step>, request: u64 },
+}
+
+impl Caller {
+    pub(super) fn from(self) -> ProcessId {
+        match self {
+            Caller::Plain(call) => call.from,
+            Caller::Bulk { call, .. } => call.from,
+        }
+    }
+
+    /// Whether both made the same call.
+    pub(super) fn repeats(self, other: Caller) -> bool {
+        let id = |caller| match caller {
+            Caller::Plain(call) => call.id,
+            Caller::Bulk { call, .. } => call.id,
+        };
+        self.from() == other.from() && id(self) == id(other)
+    }
+}
+
+/// Requests that are arriving or being served, and replies that are being fetched; each by its number.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Transfers {
+    requests: BTreeMap<u64, Kept<Vec<u8>>>,
+    replies: BTreeMap<u64, Kept<Blob>>,
+}
+
+#[derive(Clone, Debug)]
+struct Kept<T> {
+    bytes: T,
+    total: usize,
+    until: Time,
+}
+
+fn is_full<T>(transfers: &BTreeMap<u64, Kept<T>>) -> bool {
+    transfers.values().map(|kept| kept.total).sum::<usize>() >= BYTES_MAX
+}
+
+impl Transfers {
+    pub(super) fn forget_idle(&mut self, now: Time) {
+        self.requests.retain(|_, kept| now < kept.until);
+        self.replies.retain(|_, kept| now < kept.until);
+    }
+
+    pub(super) fn answer(&mut self, caller: Caller, answer: Answer, ctx: &mut Ctx<'_, MemberV2>) {
+        self.reply(caller, Reply::Plain(answer), ctx);
+    }
+
+    pub(super) fn reply(&mut self, caller: Caller, reply: Reply, ctx: &mut Ctx<'_, MemberV2>) {
+        match (caller, reply) {
+            (Caller::Plain(call), Reply::Plain(answer)) => call.answer(fitted(answer, ctx), ctx),
+            (Caller::Plain(_), _) => unreachable!("an ordinary request has an ordinary answer"),
+            (Caller::Bulk { call, .. }, Reply::Plain(Answer::Retry { leader })) => {
+                call.answer(Progress::Retry { leader }, ctx);
+            }
+            (Caller::Bulk { call, request }, reply) => {
+                self.requests.remove(&request);
+                call.answer(self.begin_reply(&reply, ctx), ctx);
+            }
+        }
+    }
+
+    fn begin_reply(&mut self, reply: &Reply, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+        let Ok(bytes) = codec::encode_large(reply) else { unreachable!("every reply can be encoded") };
+        let (reply, part) = (ctx.random(), Part::of(&bytes, 0, payload_max(ctx)));
+        if !part.is_last() {
+            if is_full(&self.replies) {
+                ctx.mark(mark!("member.transfers_full"));
+                return Progress::Retry { leader: None };
+            }
+            ctx.mark(mark!("member.reply_in_parts"));
+            self.replies.insert(reply, Kept { total: bytes.len(), bytes: bytes.into(), until: ctx.now() + PATIENCE });
+        }
+        Progress::Reply { reply, part }
+    }
+
+    fn fetch(&mut self, reply: u64, offset: u64, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+        let Some(kept) = self.replies.get_mut(&reply) else {
+            ctx.mark(mark!("member.reply_forgotten"));
+            return Progress::Received(0);
+        };
+        let part = Part::of(&kept.bytes, usize::try_from(offset).unwrap_or(usize::MAX), payload_max(ctx));
+        kept.until = ctx.now() + PATIENCE;
+        if part.is_last() {
+            self.replies.remove(&reply);
+        }
+        Progress::Reply { reply, part }
+    }
+
+    /// Returns the request once it is whole, and otherwise the answer to this part. A whole request is kept until it is
+    /// answered, so that a client whose write is slow repeats only the last part.
+    fn receive(&mut self, request: u64, part: &Part, ctx: &mut Ctx<'_, MemberV2>) -> Result<&[u8], Progress> {
+        if !self.requests.contains_key(&request) && is_full(&self.requests) {
+            ctx.mark(mark!("member.transfers_full"));
+            return Err(Progress::Retry { leader: None });
+        }
+        let (total, until) = (part.total as usize, ctx.now() + PATIENCE);
+        let kept = self.requests.entry(request).or_insert(Kept { bytes: Vec::new(), total, until });
+        kept.until = until;
+        part.add_to(&mut kept.bytes);
+        if kept.bytes.len() < total { Err(Progress::Received(kept.bytes.len() as u64)) } else { Ok(&kept.bytes) }
+    }
+}
+
+impl Serving {
+    pub(super) fn on_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        let (request, part) = match step {
+            Step::Send { request, part } => (request, part),
+            Step::Fetch { reply, offset } => {
+                call.answer(self.transfers.fetch(reply, offset, ctx), ctx);
+                return Ok(());
+            }
+        };
+        let whole = match part {
+            Part { total, .. } if total > 2 * WIDE_REQUEST_BYTES as u64 => Ok(&[][..]),
+            Part { offset: 0, .. } if part.is_last() => Ok(&*part.bytes),
+            _ if self.core.leads() => self.transfers.receive(request, &part, ctx),
+            _ => Err(Progress::Retry { leader: self.other_leader() }),
+        };
+        let caller = Caller::Bulk { call, request };
+        match whole.map(codec::decode_large::<Request>) {
+            Ok(Ok(request)) => return self.on_client(caller, request, ctx),
+            Ok(Err(_)) => {
+                let why = format!("a request of {} bytes is too large, or not of this version", part.total);
+                self.transfers.answer(caller, Answer::Refused(Refusal::Invalid(why)), ctx);
+            }
+            Err(progress) => call.answer(progress, ctx),
+        }
+        Ok(())
+    }
+}
+
+/// What is sent of an answer in one message. It can be too large for one only after a wide transaction.
+fn fitted(mut answer: Answer, ctx: &mut Ctx<'_, MemberV2>) -> Answer {
+    let fits = |bytes: Vec<u8>| bytes.len() + HEADER_BYTES <= ctx.message_bytes_max();
+    if answer.bytes() <= payload_max(ctx) || codec::encode(&answer).is_ok_and(fits) {
+        return answer;
+    }
+    ctx.mark(mark!("member.answer_too_large"));
+    let Answer::Done { done: Done::Transacted { steps, .. }, .. } = &mut answer else {
+        return Answer::Refused(Refusal::Invalid(TOO_LARGE.to_owned()));
+    };
+    // The transaction was done, so it cannot be refused. Its reads say that there are more rows.
+    for step in steps {
+        if let StepDone::Range(range) = step {
+            range.more |= !std::mem::take(&mut range.rows).is_empty();
+        }
+    }
+    answer
+}
