@@ -37,7 +37,7 @@ impl Engines for External {
             #[cfg(feature = "etcd")]
             rcs::ROLE => rcs::engine::reach(&rcs::engine::Servers::read(url)?),
             #[cfg(feature = "kafka")]
-            STREAM => territories::kafka::Servers::read(url)?.reach(),
+            STREAM => territories::kafka::Engine::read(url)?.reach(),
             #[cfg(feature = "objects")]
             snapshots::ROLE => bucket(url)?.check(),
             #[cfg(feature = "s2")]
@@ -59,7 +59,7 @@ impl Engines for External {
                 rcs::engine::blueprint(&rcs::engine::Servers::read(url)?, replaced.name, replaced.node, &door)?
             }
             #[cfg(feature = "kafka")]
-            STREAM => territories::kafka::blueprint(territories::kafka::Servers::read(url)?, &door),
+            STREAM => territories::kafka::Engine::read(url)?.blueprint(&door),
             #[cfg(feature = "objects")]
             snapshots::ROLE => snapshots::gateway::blueprint(bucket(url)?, &door),
             #[cfg(feature = "s2")]

@@ -44,9 +44,11 @@ impl Producers {
 
     /// Forgets the producers that have been silent for longest, down to `most`.
     pub fn forget(&mut self, most: usize) {
-        while self.0.len() > most {
-            let silent = self.0.iter().min_by_key(|(_, last)| last.lsn).map(|(&producer, _)| producer);
-            silent.and_then(|producer| self.0.remove(&producer));
+        let Some(surplus @ 1..) = self.0.len().checked_sub(most) else { return };
+        let mut by_silence: Vec<(u64, u64)> = self.0.iter().map(|(&producer, last)| (last.lsn, producer)).collect();
+        by_silence.select_nth_unstable(surplus - 1);
+        for (_, producer) in &by_silence[..surplus] {
+            self.0.remove(producer);
         }
     }
 }

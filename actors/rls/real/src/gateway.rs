@@ -1,21 +1,31 @@
 //! The process that replaces a log's own one in real runs: it passes requests on to [`Streams`]. If they fail, the request is
 //! not answered, and its sender repeats it.
 
-use crate::streams::Streams;
+use crate::streams::{FENCED, Streams};
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use host::Door;
-use host::gateway::Requests;
+use host::gateway::{Health, Requests};
 use rls::message::Request;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// Requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 256;
 /// Wait before S2 is dialled again.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// Time between two probes, and between two looks at the retention of the streams.
+const PROBE_EVERY: Duration = Duration::from_secs(2);
+const ADVISE_EVERY: Duration = Duration::from_secs(600);
+/// Requests count as working again after so long without a failure.
+const QUIET: Duration = Duration::from_secs(5);
+/// The checks in [`Health`].
+const CONNECTION: &str = "connection";
+const REQUESTS: &str = "requests";
 
 /// Its configuration.
 #[derive(Clone, Debug)]
@@ -30,6 +40,7 @@ pub struct Config {
 
 /// The blueprint of the process.
 pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
+    config.door.health().require(CONNECTION);
     cell::blueprint::<Gateway>(config)
 }
 
@@ -38,7 +49,7 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 pub enum Done {
     /// A request was served.
     Served(Addr<Answered<Request>>, Answered<Request>),
-    /// S2 could not be used, or is set to delete records.
+    /// S2 could not be used.
     Failed(String),
 }
 message!(Done = "rls.done/1");
@@ -67,21 +78,39 @@ async fn serve(Config { url, logs, door }: Config, mut waiting: Requests<Asked<R
     let streams = loop {
         match Streams::connect(&url, logs).await {
             Ok(streams) => break streams,
-            Err(error) => _ = door.put(Done::Failed(error)),
+            Err(error) => door.health().failed(CONNECTION, error),
         }
-        tokio::time::sleep(PAUSE).await;
+        sleep(PAUSE).await;
     };
-    for warning in streams.retention_warnings().await {
-        _ = door.put(Done::Failed(warning));
-    }
+    tokio::spawn(monitor(streams.clone(), door.health().clone()));
     while let Some(Asked { id, reply_to, question }) = waiting.recv().await {
-        let (streams, door) = (streams.clone(), door.clone());
+        let (streams, door, log) = (streams.clone(), door.clone(), question.log);
         tokio::spawn(async move {
             match streams.serve(id, question).await {
                 Ok(None) => {}
                 Ok(Some(answer)) => _ = door.put(Done::Served(reply_to, Answered { id, answer })),
-                Err(error) => _ = door.put(Done::Failed(error)),
+                Err(error) => {
+                    if error != FENCED {
+                        door.health().failed(REQUESTS, format!("log {log}: {error}"));
+                    }
+                    _ = door.put(Done::Failed(error));
+                }
             }
         });
+    }
+}
+
+/// Ends with the thread's runtime.
+async fn monitor(streams: Streams, health: Health) {
+    let mut advise_at = Instant::now();
+    loop {
+        let probed = streams.probe().await;
+        if probed.is_ok() && Instant::now() >= advise_at {
+            streams.retention_warnings().await.iter().for_each(|warning| health.advise(warning));
+            advise_at = Instant::now() + ADVISE_EVERY;
+        }
+        health.report(CONNECTION, &probed);
+        health.expire(REQUESTS, QUIET);
+        sleep(PROBE_EVERY).await;
     }
 }

@@ -25,7 +25,7 @@ struct State {
 enum Check {
     Pending,
     Passed,
-    Failed { why: String, logged: Instant },
+    Failed { why: String, at: Instant, logged: Instant },
 }
 
 /// The health of a service at one moment.
@@ -65,7 +65,15 @@ impl Health {
             }
         };
         state.failures += 1;
-        state.checks.insert(check, Check::Failed { why, logged });
+        state.checks.insert(check, Check::Failed { why, at: now, logged });
+    }
+
+    /// The check counts as passed unless it has failed within `quiet`. For requests, which their senders repeat while they fail.
+    pub fn expire(&self, check: &'static str, quiet: Duration) {
+        let is_old = matches!(self.lock().checks.get(check), Some(Check::Failed { at, .. }) if at.elapsed() >= quiet);
+        if is_old {
+            self.passed(check);
+        }
     }
 
     /// [`passed`](Health::passed) or [`failed`](Health::failed), as the result says.
@@ -116,7 +124,9 @@ mod tests {
         health.failed("writes", "the disk is full");
         health.passed("connection");
         assert_eq!(trouble().unwrap(), "the disk is full");
-        health.passed("writes");
+        health.expire("writes", Duration::MAX);
+        assert!(trouble().is_some());
+        health.expire("writes", Duration::ZERO);
         health.advise("upgrade");
         health.advise("upgrade");
         assert_eq!(health.condition(), Some(Condition { trouble: None, failures: 1, warnings: 1 }));

@@ -9,10 +9,12 @@
 
 mod server;
 
+use contract::codec;
 use logbook::streams::Streams;
 use rls::message::{Action, Batch, Claim, Reply, Request};
+use rls::producers::{Last, Producers};
 use serde_json::json;
-use server::Server;
+use server::{Server, Stream};
 
 const OWNER: u64 = 7;
 /// The sequence numbers of the records of [`filled`], by LSN from 1. The other items begin epochs.
@@ -53,12 +55,12 @@ async fn filled(server: &Server) -> Streams {
 async fn new_streams_keep_their_records_and_existing_ones_their_retention() {
     let server = Server::start().await;
     assert!(connect(&server).await.retention_warnings().await.is_empty());
-    assert_eq!(server.state().configs["streams"]["retention_policy"], json!({ "infinite": {} }));
+    assert_eq!(server.state().configs["log-0"]["retention_policy"], json!({ "infinite": {} }));
 
     let chosen = json!({ "retention_policy": { "age": 60 } });
     server.state().configs.values_mut().for_each(|config| config.clone_from(&chosen));
     let streams = connect(&server).await;
-    assert_eq!(Vec::from_iter(server.state().configs.values()), [&chosen, &chosen]);
+    assert_eq!(Vec::from_iter(server.state().configs.values()), [&chosen; 3]);
     assert!(streams.retention_warnings().await[0].contains("log-0 deletes records after 60 s"));
 }
 
@@ -67,7 +69,7 @@ async fn reads_of_expired_records_say_where_the_log_begins() {
     let server = Server::start().await;
     let streams = filled(&server).await;
     for kept in 0..=9 {
-        server.state().records.retain(|place, _| *place >= kept);
+        server.state().log.records.retain(|place, _| *place >= kept);
         let start = 1 + PLACES.iter().filter(|place| **place < kept).count() as u64;
         assert!(matches!(ask(&streams, Action::Status).await, Reply::Status(status) if status.start == start));
         for from in 1..=6 {
@@ -85,7 +87,7 @@ async fn reads_of_expired_records_say_where_the_log_begins() {
 async fn a_read_ends_at_a_gap() {
     let server = Server::start().await;
     let streams = filled(&server).await;
-    server.state().records.remove(&PLACES[4]);
+    server.state().log.records.remove(&PLACES[4]);
     assert!(
         matches!(ask(&streams, Action::Read { from: 4, limit: 10 }).await, Reply::Rows { records, .. } if records.len() == 1)
     );
@@ -96,7 +98,9 @@ async fn a_read_ends_at_a_gap() {
 async fn the_owner_outlasts_the_item_that_names_it() {
     let server = Server::start().await;
     filled(&server).await;
-    server.state().records.retain(|place, _| *place >= PLACES[4]);
+    server.state().log.records.retain(|place, _| *place >= PLACES[4]);
+    // As 0.1.0 left it.
+    server.state().epochs = Default::default();
     let streams = connect(&server).await;
     assert_eq!(reopen(&streams, OWNER + 1, 2).await, Ok(Some(Reply::Replaced { epoch: 3 })));
     assert_eq!(reopen(&streams, OWNER, 3).await, Ok(Some(Reply::Opened { epoch: 4, next: 7 })));
@@ -104,10 +108,50 @@ async fn the_owner_outlasts_the_item_that_names_it() {
 }
 
 #[tokio::test]
-async fn only_a_process_that_remembers_it_opens_a_log_without_items() {
+async fn only_a_process_that_remembers_it_opens_a_log_of_the_first_release_without_items() {
     let server = Server::start().await;
     let streams = filled(&server).await;
-    server.state().records.clear();
+    server.state().log.records.clear();
+    server.state().epochs = Default::default();
     assert!(reopen(&connect(&server).await, OWNER, 3).await.unwrap_err().contains("has expired"));
     assert_eq!(reopen(&streams, OWNER, 3).await, Ok(Some(Reply::Opened { epoch: 4, next: 7 })));
+}
+
+#[tokio::test]
+async fn a_log_without_items_keeps_its_owner_and_its_next_lsn() {
+    let server = Server::start().await;
+    filled(&server).await;
+    server.state().log.records.clear();
+    let streams = connect(&server).await;
+    assert_eq!(reopen(&streams, OWNER + 1, 3).await, Ok(Some(Reply::Replaced { epoch: 3 })));
+    assert_eq!(reopen(&streams, OWNER, 3).await, Ok(Some(Reply::Opened { epoch: 4, next: 7 })));
+    let batch =
+        |producer, first| Action::Append { epoch: 4, batch: Batch { producer, first, payloads: vec![vec![0].into()] } };
+    assert_eq!(ask(&streams, batch(OWNER, 7)).await, Reply::Trimmed { start: 7 }, "its numbers have expired");
+    assert_eq!(ask(&streams, batch(OWNER + 1, 1)).await, Reply::Appended { number: 1, lsn: 7 });
+}
+
+#[tokio::test]
+async fn a_table_of_producers_that_exceeds_a_page_is_read_and_cut_down() {
+    let (server, mut producers) = (Server::start().await, Producers::default());
+    (1..=60_000).for_each(|nth| producers.note_last(u64::MAX - nth, Last { number: 1, lsn: nth }));
+    // Epoch 1, begun at 0, `Opened` by its owner since epoch 1.
+    let item = codec::encode(&(1_u64, 0_u64, 0_u32, OWNER, 1_u64, producers)).unwrap();
+    assert!(item.len() > 512 << 10);
+    server.state().log = Stream { records: [(0, item)].into(), tail: 1 };
+    assert_eq!(reopen(&connect(&server).await, OWNER, 1).await, Ok(Some(Reply::Opened { epoch: 2, next: 1 })));
+    assert!(server.state().log.records[&1].len() < 32 << 10);
+}
+
+#[test]
+fn a_wrong_url_is_refused_with_its_remedy_and_without_its_secret() {
+    for (url, remedy) in [
+        ("s2://me:hunter2@host:1/some-basin", "write s2://HOST:PORT/BASIN"),
+        ("s2://host:1/some-basin?token=hunter2", "token=file:PATH"),
+        ("s2://s2.dev/some-basin", "needs TLS and a token"),
+        ("s2://host:1/some-basin?ca=/nowhere.pem", "/nowhere.pem"),
+    ] {
+        let why = logbook::streams::address(url).unwrap_err();
+        assert!(why.contains(remedy) && !why.contains("hunter2"), "{url}: {why}");
+    }
 }

@@ -1,4 +1,4 @@
-//! A stand-in for S2 on the loopback interface, with one basin and one stream. As in S2, a read silently skips expired
+//! A stand-in for S2 on the loopback interface, with one basin and the streams of one log. As in S2, a read silently skips expired
 //! records, and a `PUT` overwrites the configuration.
 
 use http_body_util::{BodyExt, Full};
@@ -15,10 +15,16 @@ use tokio::net::TcpListener;
 
 #[derive(Default)]
 pub struct State {
-    /// The configurations of what exists, under "basins" and "streams".
+    /// The configurations of what exists, by name.
     pub configs: BTreeMap<String, Value>,
+    pub log: Stream,
+    pub epochs: Stream,
+}
+
+#[derive(Default)]
+pub struct Stream {
     pub records: BTreeMap<u64, Vec<u8>>,
-    tail: u64,
+    pub tail: u64,
 }
 
 pub struct Server {
@@ -58,37 +64,41 @@ async fn serve(state: Arc<Mutex<State>>, request: Request<Incoming>) -> hyper::R
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
     let mut state = state.lock().unwrap();
+    let State { configs, log, epochs } = &mut *state;
     let path: Vec<&str> = head.uri.path().split('/').skip(2).collect();
+    let stream = if head.uri.path().contains("epochs") { epochs } else { log };
+    let sent: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let name = path.get(1).copied().or(sent["stream"].as_str()).or(sent["basin"].as_str()).unwrap();
     Ok(match (head.method.as_str(), &path[..]) {
-        ("POST", [kind]) if state.configs.contains_key(*kind) => {
+        ("POST", [_]) if configs.contains_key(name) => {
             reply(409, json!({ "code": "resource_already_exists", "message": "exists" }).to_string())
         }
-        ("POST", [kind]) | ("PUT", [kind, _]) => {
-            let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-            state.configs.insert((*kind).to_owned(), body["config"].clone());
-            reply(
-                201,
-                json!({ "name": "test-basin", "created_at": "2026-01-01T00:00:00Z", "deleted_at": null }).to_string(),
-            )
+        ("POST", [_]) | ("PUT", [_, _]) => {
+            configs.insert(name.to_owned(), sent["config"].clone());
+            reply(201, json!({ "name": name, "created_at": "2026-01-01T00:00:00Z", "deleted_at": null }).to_string())
         }
-        ("GET", [kind, _]) => reply(200, state.configs[*kind].to_string()),
-        ("GET", [.., "tail"]) => reply(200, json!({ "tail": { "seq_num": state.tail, "timestamp": 0 } }).to_string()),
-        ("GET", [.., "records"]) => state.read(head.uri.query().unwrap()),
-        ("POST", [.., "records"]) => state.append(Append::decode(body).unwrap()),
+        ("GET", [_, _]) => reply(200, configs[name].to_string()),
+        ("GET", [.., "tail"]) => reply(200, json!({ "tail": { "seq_num": stream.tail, "timestamp": 0 } }).to_string()),
+        ("GET", [.., "records"]) => stream.read(head.uri.query().unwrap()),
+        ("POST", [.., "records"]) => stream.append(Append::decode(body).unwrap()),
         other => panic!("unexpected request {other:?}"),
     })
 }
 
-impl State {
+impl Stream {
     fn read(&self, query: &str) -> Reply {
-        let number = |key| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<u64>().ok()).unwrap();
-        let found = self.records.range(number("seq_num=")..).take(number("count=") as usize);
-        let records = found.map(|(&seq_num, body)| Stored { seq_num, body: body.clone() }).collect();
+        let number = |key| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
+        let found = self.records.range(number("seq_num=").unwrap() as u64..).take(number("count=").unwrap());
+        let fitting = found.scan(number("bytes=").unwrap_or(1 << 20), |left, (&seq_num, body)| {
+            *left = left.checked_sub(body.len())?;
+            Some(Stored { seq_num, body: body.clone() })
+        });
+        let records = fitting.collect();
         reply(200, Rows { records }.encode_to_vec())
     }
 
     fn append(&mut self, append: Append) -> Reply {
-        if append.match_seq_num != self.tail {
+        if append.match_seq_num.is_some_and(|end| end != self.tail) {
             return reply(412, json!({ "seq_num_mismatch": self.tail }).to_string());
         }
         let start = Position { seq_num: self.tail };
@@ -105,8 +115,8 @@ impl State {
 struct Append {
     #[prost(message, repeated)]
     records: Vec<Submitted>,
-    #[prost(uint64)]
-    match_seq_num: u64,
+    #[prost(uint64, optional)]
+    match_seq_num: Option<u64>,
 }
 
 #[derive(Message)]
