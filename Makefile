@@ -11,6 +11,7 @@ MUTANTS := 30
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
+KEYS := 1024 100000
 IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
 RELEASE := a085d81
@@ -27,6 +28,9 @@ RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
 # Where the servers that Debian lacks are installed.
 SERVERS := $(TARGET)/servers
+# One selection for all that `make engines` builds, so that it builds each crate once.
+ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territories scenarios) \
+	--features stormproof-scenarios/engines,stormproof-scenarios/grpc,stormproof-logbook/s2-stand-in,stormproof-rcs/peers
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests hosted madsim peers
@@ -202,15 +206,11 @@ runbook: procedures ## Also follows "A secured cluster", and checks alerts and d
 
 ##@ Integration tests with other software
 
-engines: ## Runs scenarios on secured etcd, SeaweedFS and NATS servers that are killed and paused, and a log on S2; installs them.
-	tests/engines/install.sh $(SERVERS) etcd nats seaweedfs
-	cargo test --locked -p stormproof-host --features etcd --test etcd
-	cargo test --locked -p stormproof-rcs --features etcd --lib -- --nocapture
-	cargo test --locked -p stormproof-logbook --features s2-stand-in --test s2
-	cargo test --locked -p stormproof-snapshots --features objects --test conformance --no-run
-	cargo test --locked -p stormproof-scenarios --features engines --test engines -- --nocapture
-	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS)
-	tests/with-s2.sh $(TARGET)/debug/stormproof run scenarios/fast/rls_engines.toml --real --engine rls=s2://127.0.0.1:8080/scenarios
+engines: ## Runs scenarios on secured etcd, SeaweedFS, S2, Kafka and NATS servers that are killed and paused, and Kubernetes on ours; installs them.
+	tests/engines/install.sh $(SERVERS) etcd nats seaweedfs s2 tansu kubernetes
+	cargo test $(ENGINES) --lib --test etcd --test s2 --test engines
+	cargo test $(ENGINES) --test conformance --no-run
+	STORMPROOF_CRATES="$(ENGINES)" tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) $(TESTS)
 
 engines-installed: ## Installs Debian's etcd and protoc where they are missing.
 	tests/engines/install.sh $(SERVERS) etcd
@@ -242,13 +242,11 @@ objects: ## Compares our object store with a local folder and S3, and runs a sce
 	cargo build --locked --features objects
 	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
 
-territories-elsewhere: engines-installed ## Runs territories on etcd, S2 and S3 in place of our own services; needs SeaweedFS (`weed`).
-	cargo build --locked -p stormproof-scenarios --features etcd,objects,s2
-	tests/with-s2.sh tests/territories.sh
+territories-elsewhere: ## Like `engines`, only for territories on etcd, S2 and S3.
+	$(MAKE) engines TESTS=test_territories
 
-hubs-on-kafka: ## Reads supernodes through Kafka on real processes, and checks every reply; needs librdkafka-dev or STORMPROOF_KAFKA.
-	cargo build --release --locked -p stormproof-scenarios --features kafka
-	tests/with-kafka.sh sh -c '$(TARGET)/release/stormproof run scenarios/fast/territory_hubs.toml --real --seed 5 --engine stream=kafka://$$STORMPROOF_KAFKA/graph'
+hubs-on-kafka: ## Like `engines`, only for the territories' stream on Kafka.
+	$(MAKE) engines TESTS=test_kafka
 
 ##@ Measurements: finding, shrinking and explaining bugs
 
@@ -326,9 +324,10 @@ bench-children: ## Measures a message between parent and child beside plain acti
 
 ##@ Benchmarks: the shipped systems
 
-bench-rcs: engines-installed ## Compares the routing service with etcd: throughput, latency and failover time; about four minutes.
+bench-rcs: engines-installed ## Compares the routing service with etcd: throughput, latency and failover time, with 1,024 and 100,000 keys; about ten minutes.
 	cargo build --release --locked --features grpc
-	cargo run --quiet --release --locked -p stormproof-rcs --features peers --example beside-etcd -- $(TARGET)/release/stormproof
+	for keys in $(KEYS); do cargo run --quiet --release --locked -p stormproof-rcs --features peers --example beside-etcd -- \
+		$(TARGET)/release/stormproof 5 2 $$keys || exit 1; done
 
 bench-log: ## Measures appends to a replicated log, to three files through a bare tokio program, and to an S2, in one run.
 	cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append --no-run
