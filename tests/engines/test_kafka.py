@@ -1,4 +1,4 @@
-"""The territories' stream on tansu, a broker of Kafka's protocol, behind a front with mutual TLS, a login and faults."""
+"""The stream on tansu, a broker of Kafka's protocol, behind a front with mutual TLS, a login and faults."""
 
 import itertools
 import json

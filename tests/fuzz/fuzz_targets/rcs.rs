@@ -26,7 +26,10 @@ fuzz_target!(|bytes: &[u8]| {
             false => logged::encode(entry.limits, &entry.command).map(|one| vec![one]),
         };
         let again = again.expect("a decoded entry is not longer than its bytes").into_iter();
-        assert_eq!(again.fold(Ok(None), |_, part| reader.read(&Payload::Command(part))), Ok(Some(entry)));
+        assert_eq!(
+            again.map(|part| reader.read(&Payload::Command(part))).collect::<Vec<_>>().pop(),
+            Some(Ok(Some(entry)))
+        );
     }
     let _ = (decode_large::<Request>(bytes), decode_large::<Reply>(bytes));
     let _ = Store::from_pages(Limits::default(), Planted::default(), &[bytes.into()]);
