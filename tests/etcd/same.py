@@ -191,14 +191,18 @@ def many_keys(server):
     for options in (dict(limit=3), dict(count_only=True), dict(keys_only=True), dict(limit=3, min_mod_revision=server.revision)):
         server.call("Range", **keys, **options)
     server.note("LeaseTimeToLive", sorted(server.method("LeaseTimeToLive")(dict(ID=lease, keys=True)).keys))
-    whole, pieces = watch(server, **ALL, prev_kv=True)[1], watch(server, **keys, fragment=True)[1]
+    whole = watch(server, **ALL, prev_kv=True)[1]
+    # Only with the previous values is the revision large enough to be split.
+    in_pieces = [watch(server, **keys, fragment=True, prev_kv=prev_kv)[1] for prev_kv in (False, True)]
     server.call("DeleteRange", **keys, prev_kv=True)
     server.call("Put", key=b"end")
     events(server, whole)
-    fragments = [next(pieces)]
-    while fragments[-1].fragment:
-        fragments.append(next(pieces))
-    server.note("Watch", [len(fragments) > 1, sum(len(it.events) for it in fragments)])
+    for is_split, pieces in enumerate(in_pieces):
+        fragments = [next(pieces)]
+        while fragments[-1].fragment:
+            fragments.append(next(pieces))
+        assert (len(fragments) > 1) == is_split
+        server.note("Watch", sum(len(it.events) for it in fragments))
     server.call("LeaseRevoke", ID=lease)
 
 

@@ -19,9 +19,10 @@ use tonic::Streaming;
 
 /// Watches of one stream.
 const WATCHES_MAX: usize = 4_096;
-/// A response ends with the revision in which it exceeds this size, or at once if the watch takes fragments.
-/// Many clients take at most 4 MiB.
+/// A response ends with the revision in which it exceeds this size. Many clients take at most 4 MiB.
 const RESPONSE_BYTES: usize = 1 << 20;
+/// For a watch that takes fragments, it ends before the event that exceeds this size, as in etcd.
+const FRAGMENT_BYTES: usize = 2 << 20;
 /// Previous values that are read at once, for a revision that changes many keys.
 const PREVIOUS_MAX: u64 = 256;
 /// How often a watch with `progress_notify` is told the revision.
@@ -228,7 +229,7 @@ impl Watches {
                 let last = &together[together.len() - 1];
                 for change in together.iter().filter(|change| watch.keys.contains(change.key())) {
                     let Some(event) = self.gateway.event(watch, change, last, &mut before).await? else { continue };
-                    if watch.fragment && bytes > RESPONSE_BYTES {
+                    if watch.fragment && bytes > 0 && bytes + event.encoded_len() > FRAGMENT_BYTES {
                         let response = response(std::mem::take(&mut events), last.revision());
                         self.responses.send(WatchResponse { fragment: true, ..response }).await?;
                         bytes = 0;
