@@ -30,6 +30,11 @@ def request(subject: str, body: object = None) -> dict[str, Any]:
         return dict(json.loads(next(lines)))
 
 
+def create(stream: dict[str, Any]) -> None:
+    """A new cluster has a leader before that knows of enough members to place a stream."""
+    until("the stream is made", lambda: "error" not in request(f"$JS.API.STREAM.CREATE.{stream['name']}", stream))
+
+
 def wait_for(program: Running, text: str, times: int = 1) -> None:
     until(f"it prints {text}", lambda: program.output().count(text) >= times or program.process.poll() is not None)
     assert program.output().count(text) >= times, program.output()
@@ -165,7 +170,7 @@ class Sweeps(Queue):
         for name, subjects in {"work": ["work"], "results": ["result", "batch"]}.items():
             stream = {"name": f"stormproof-{name}", "subjects": [f"stormproof.{it}.>" for it in subjects]}
             settings = {"num_replicas": 3, "retention": "workqueue" if name == "work" else "limits"}
-            self.assertNotIn("error", request(f"$JS.API.STREAM.CREATE.stormproof-{name}", stream | settings))
+            create(stream | settings)
         worker = self.worker(f"nats://{HOST}")
         wait_for(worker, "waiting for ranges")
         named.kill()
