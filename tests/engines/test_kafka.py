@@ -121,6 +121,16 @@ class Graph(KafkaCase):
         self.nodes["stream-0"].wait_ready()
         self.publish()
 
+    def test_a_quota_that_empties_the_answers_shows(self) -> None:
+        until("the topic is made", lambda: CREATE_TOPICS in self.front.seen)
+        self.publish()
+        # A throttle time, no error, no session and no topics.
+        self.front.faults[FETCH] = lambda request, _: request.answer(struct.pack(">ihii", 50, 0, 0, 0))
+        self.nodes["stream-0"].wait_troubled("ThrottlingQuotaExceeded")
+        del self.front.faults[FETCH]
+        self.nodes["stream-0"].wait_ready()
+        self.publish()
+
     def test_a_batch_of_a_killed_gateway_that_arrives_late_is_not_stored_again(self) -> None:
         until("the topic is made", lambda: CREATE_TOPICS in self.front.seen)
         self.publish()
