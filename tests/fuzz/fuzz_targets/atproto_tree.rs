@@ -27,8 +27,7 @@ fn commit(blocks: &mut Blocks, root: Cid, changes: &BTreeMap<String, Option<Cid>
 
 /// Two bytes say which record to change, and how.
 fn changes(bytes: &[u8]) -> BTreeMap<String, Option<Cid>> {
-    let change =
-        |pair: &[u8]| (format!("a/{}", pair[0]), (!pair[1].is_multiple_of(4)).then(|| Cid::of_cbor(&pair[1..])));
+    let change = |pair: &[u8]| (format!("a/{}", pair[0]), (!pair[1].is_multiple_of(4)).then(|| Cid::of_cbor(&pair[1..])));
     bytes.chunks_exact(2).map(change).collect()
 }
 

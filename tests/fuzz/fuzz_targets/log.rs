@@ -2,8 +2,8 @@
 #![no_main]
 
 use contract::Disk;
-use journal::{Failure, Log};
 use kit::FakeDisk;
+use journal::{Failure, Log};
 use libfuzzer_sys::fuzz_target;
 
 type Entry = Vec<u8>;
