@@ -28,6 +28,12 @@ RELEASED := $(abspath $(TARGET))/released/target/debug/stormproof
 PROCEDURES := idle load
 # Where the servers that Debian lacks are installed.
 SERVERS := $(TARGET)/servers
+# Those that `make engines` needs.
+NEEDED := etcd nats seaweedfs s2 tansu kubernetes
+# WEED names a SeaweedFS program that is not on the PATH.
+ifdef WEED
+export PATH := $(dir $(abspath $(WEED))):$(PATH)
+endif
 # One selection for all that `make engines` builds, so that it builds each crate once.
 ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territories scenarios) \
 	--features stormproof-scenarios/engines,stormproof-scenarios/grpc,stormproof-logbook/s2-stand-in,stormproof-rcs/peers
@@ -207,7 +213,7 @@ runbook: procedures ## Also follows "A secured cluster", and checks alerts and d
 ##@ Integration tests with other software
 
 engines: ## Runs scenarios on secured etcd, SeaweedFS, S2, Kafka and NATS servers that are killed and paused, and Kubernetes on ours; installs them.
-	tests/engines/install.sh $(SERVERS) etcd nats seaweedfs s2 tansu kubernetes
+	tests/engines/install.sh $(SERVERS) $(NEEDED)
 	cargo test $(ENGINES) --lib --test etcd --test s2 --test engines
 	cargo test $(ENGINES) --test conformance --no-run
 	STORMPROOF_CRATES="$(ENGINES)" tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) $(TESTS)
@@ -243,10 +249,15 @@ objects: ## Compares our object store with a local folder and S3, and runs a sce
 	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
 
 territories-elsewhere: ## Like `engines`, only for territories on etcd, S2 and S3.
-	$(MAKE) engines TESTS=test_territories
+	$(MAKE) engines NEEDED="etcd seaweedfs s2" TESTS=test_territories
 
-hubs-on-kafka: ## Like `engines`, only for the territories' stream on Kafka.
-	$(MAKE) engines TESTS=test_kafka
+hubs-on-kafka: ## Like `engines`, only for the territories' stream on Kafka; with STORMPROOF_KAFKA=HOST:PORT, runs its scenario on that broker.
+ifdef STORMPROOF_KAFKA
+	cargo run --release --locked -p stormproof-scenarios --features kafka -- \
+		run scenarios/fast/territory_hubs.toml --real --seed 7 --engine stream=kafka://$(STORMPROOF_KAFKA)/graph
+else
+	$(MAKE) engines NEEDED="etcd seaweedfs tansu" TESTS=test_kafka
+endif
 
 ##@ Measurements: finding, shrinking and explaining bugs
 
