@@ -20,7 +20,7 @@ const DIAL: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     /// The URL without its options, for messages.
-    pub(super) name: String,
+    name: String,
     endpoints: S2Endpoints,
     /// Where its basins are created.
     origin: String,
@@ -50,7 +50,7 @@ impl Server {
     }
 
     /// Reads the token and the certificates as they are now. Connects only with the first request.
-    pub(super) fn client(&self) -> Result<S2, String> {
+    fn client(&self) -> Result<S2, String> {
         // s2-lite checks no token.
         let token = self.access.token.as_ref().map_or_else(|| Ok("unused".to_owned()), Secret::read)?;
         let config = S2Config::new(token).with_endpoints(self.endpoints.clone());
