@@ -1,6 +1,7 @@
 //! The roles that scenario files can name.
 
 use crate::controller::Controller;
+use crate::model::calm::Calm;
 use crate::model::client::Client;
 use crate::model::host::Host;
 use crate::model::log::Log;
@@ -21,6 +22,7 @@ component::roles! {
         "client" => Driver<Client>,
         "log" => Log,
         "migrant"[migrants = count(1, 0..=16, "migrating hosts")] => Migrant,
+        "calm"[calm = count(0, 0..=1, "1 tells the oracle `renewals` that no fault delays a reader")] => Calm,
     }
     client "snapshot_verify": "the command `snapshot verify`, repeated until it passes" only 1 node, {
         "verify" => Verify,

@@ -110,6 +110,8 @@ pub struct PurseV2 {
     /// The keys of the jobs, by their numbers.
     job_order: BTreeMap<u64, u64>,
     unwritten: Vec<Entry>,
+    /// Where the log must end once all changes so far are written.
+    due: u64,
     held: Vec<Held>,
 }
 
@@ -129,6 +131,7 @@ impl Service for PurseV2 {
         let (states, ended, forgotten, balances, jobs, job_order, unwritten, held) = Default::default();
         let mut purse = PurseV2 {
             config: Arc::clone(config),
+            due: log.next(),
             log,
             states,
             ended,
@@ -144,7 +147,7 @@ impl Service for PurseV2 {
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.unwritten.len().max(self.held.len()) >= BATCH {
+        if self.unwritten.len().max(self.held.len()) >= BATCH || ctx.choose("purse.small_batch") {
             self.wake((), ctx)?;
             // The disk refuses. The question will be repeated.
             if !self.held.is_empty() {
@@ -276,6 +279,7 @@ impl PurseV2 {
 
     fn change(&mut self, entry: Entry) {
         self.unwritten.push(entry.clone());
+        self.due += 1;
         self.apply(entry);
     }
 
@@ -319,6 +323,7 @@ impl PurseV2 {
             self.log.append_all(&self.unwritten, &mut ctx.disk())?;
             self.unwritten.clear();
         }
+        assert!(self.log.next() == self.due, "every change is durable before anybody is answered");
         for held in self.held.drain(..) {
             match held {
                 Held::Reserve(call, grant) => call.answer(grant, ctx),
@@ -348,6 +353,7 @@ impl PurseV2 {
             balances.chain(states).chain(jobs).chain(self.forgotten.values().copied().map(Entry::Forgotten)).collect();
         for entries in all.chunks(BATCH) {
             self.log.append_all(entries, &mut ctx.disk())?;
+            self.due += entries.len() as u64;
         }
         ctx.mark(mark!("purse.compacted", entries = all.len()));
         self.log.cut_before(start, &mut ctx.disk())

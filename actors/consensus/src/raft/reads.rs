@@ -52,6 +52,8 @@ impl Raft {
         // Everything that was committed in earlier terms is before this term's first entry.
         let read = PendingRead { context, asker, index: commit.max(leadership.start), round: None };
         if leased {
+            assert!(self.tuning.lease_reads, "lease reads rely on clocks, so they are opt-in");
+            assert!(!leadership.handed_over, "a successor does not wait for the lease to end");
             io.mark(mark!("raft.lease_read"));
             return self.answer_read(read, io);
         }

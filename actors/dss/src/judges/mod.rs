@@ -4,11 +4,12 @@ use component::judge;
 use component::oracle::OracleKind;
 
 mod records;
+pub(crate) mod renewals;
 pub mod snapshots;
 #[cfg(test)]
 mod tests;
 
 /// The judges that scenario files can name.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<snapshots::Snapshots>()]
+    vec![judge::<snapshots::Snapshots>(), judge::<renewals::Renewals>()]
 }

@@ -9,6 +9,7 @@
 //!
 //! The log's entries are a simple sequence that everybody can compute ([`territory`]), so every state can be checked.
 
+pub(crate) mod calm;
 pub mod client;
 pub mod host;
 pub mod log;

@@ -24,7 +24,13 @@ impl Seat {
                 self.change(lsn, subgraph, change, ctx);
             }
             Event::Passed(id) => {
-                self.barriers.remove(&id).into_iter().for_each(|call| call.answer(Some(lsn), ctx));
+                if let Some(ask) = self.barriers.remove(&id) {
+                    assert!(
+                        ask.question.territory == self.duty.territory,
+                        "the entry is in the log that was asked for"
+                    );
+                    ask.call.answer(Some(lsn), ctx);
+                }
                 self.state.apply(lsn, event, self.config.planted);
             }
             Event::Ruled(..) => {

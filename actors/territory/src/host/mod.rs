@@ -138,7 +138,7 @@ struct Seat {
     /// Who waits for a change, by its id.
     calls: BTreeMap<u64, Call<Request>>,
     /// Who waits for the end of the log, by the entry's id.
-    barriers: BTreeMap<u64, Call<Barrier>>,
+    barriers: BTreeMap<u64, Ask<Barrier>>,
     /// Requests for subgraphs that are about to join.
     queue: Vec<Ask<Request>>,
     /// Subgraphs as the last reader of each began to read them.
@@ -460,10 +460,11 @@ impl Seat {
         }
     }
 
-    fn on_barrier(&mut self, Ask { call, question: Barrier { territory } }: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
-        if territory != self.duty.territory {
+    fn on_barrier(&mut self, ask: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
+        let call = ask.call;
+        if ask.question.territory != self.duty.territory {
             call.answer(None, ctx);
-        } else if self.is_up && self.barriers.insert(call.id, call).is_none() {
+        } else if self.is_up && self.barriers.insert(call.id, ask).is_none() {
             self.append(&Event::Passed(call.id), ctx);
         }
     }

@@ -3,6 +3,7 @@
 use component::judge;
 use component::oracle::OracleKind;
 
+pub(crate) mod damage;
 pub mod files;
 pub mod ledger;
 pub mod locks;
@@ -11,5 +12,5 @@ mod tests;
 
 /// The oracles that scenario files can use.
 pub fn judges() -> Vec<OracleKind> {
-    vec![judge::<locks::Locks>(), judge::<files::Files>(), judge::<ledger::Ledger>()]
+    vec![judge::<locks::Locks>(), judge::<files::Files>(), judge::<ledger::Ledger>(), judge::<damage::Damage>()]
 }

@@ -54,7 +54,8 @@ impl Intake {
             return *number;
         }
         let number = self.sources.len() as u32;
-        self.names.insert(address.to_owned(), number);
+        let before = self.names.insert(address.to_owned(), number);
+        assert!(before.is_none(), "a server has one number, and so one set of limits");
         self.sources.push(Source { address: address.to_owned(), ..Source::default() });
         number
     }

@@ -1,3 +1,4 @@
 //! What the judge must reject and accept, and what it waits for.
 
+mod renewals;
 mod snapshots;

@@ -1,0 +1,60 @@
+//! Renewals (S5): a reader keeps its lease for as long as it reads or replays, however slow it is.
+//!
+//! A pause or a partition may cost a reader its lease. So this is checked only if the scenario promises that there is none.
+
+use component::Judge;
+use component::oracle::Violation;
+use contract::{Observed, ProcessId};
+use std::collections::BTreeMap;
+
+component::facts! {
+    /// Facts about the leases of readers.
+    pub enum Fact {
+        /// No fault of this run delays a reader or its renewals.
+        Calm {} = "dss.calm",
+        /// A reader begins to read under this lease.
+        Reading { lease: u64 } = "dss.reading",
+        /// It needs the lease no more.
+        Released { lease: u64 } = "dss.released",
+        /// The routing service has ended the lease.
+        Ended { lease: u64 } = "lease.ended",
+    }
+}
+
+/// Checks S5; see the module.
+#[derive(Clone, Debug, Default)]
+pub struct Renewals {
+    is_calm: bool,
+    /// By lease.
+    readers: BTreeMap<u64, ProcessId>,
+}
+
+impl Judge for Renewals {
+    type Fact = Fact;
+    const NAME: &'static str = "renewals";
+    const ABOUT: &'static str = "a slow reader of snapshots keeps its lease, unless a fault delays it (S5)";
+    const INVARIANTS: &'static [&'static str] = &["S5", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Calm {} => self.is_calm = true,
+            Fact::Reading { lease } => _ = self.readers.insert(lease, seen.process),
+            Fact::Released { lease } => _ = self.readers.remove(&lease),
+            Fact::Ended { lease } => {
+                if let Some(reader) = self.readers.remove(&lease).filter(|_| self.is_calm) {
+                    let facts = format!("lease {lease} ended while process {} still needed it", reader.0);
+                    return Err(Self::broken("S5", "a reader lost its lease", facts));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        self.is_calm && matches!(fact, Fact::Released { .. })
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        self.readers.retain(|_, reader| *reader != process);
+    }
+}

@@ -1,0 +1,26 @@
+//! Promises the oracle `renewals` that the scenario gives no reader a reason to lose its lease.
+
+use super::host::Take;
+use crate::judges::renewals::Fact;
+use component::{Answer, Ctx, Service};
+use contract::Halt;
+use std::sync::Arc;
+
+/// A process that states the promise, and does nothing else.
+#[derive(Clone, Debug)]
+pub(crate) struct Calm;
+
+impl Service for Calm {
+    type Config = ();
+    type Heard = Answer<Take>;
+    type Timer = ();
+
+    fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.state(Fact::Calm {});
+        Ok(Calm)
+    }
+
+    fn hear(&mut self, _: Answer<Take>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        unreachable!("it asks nothing")
+    }
+}

@@ -1,0 +1,42 @@
+//! Reports of damage (G4): a writer that refuses to append to a damaged ledger has said where the damage is.
+
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+
+/// How [`Error::LedgerDamaged`](crate::Error::LedgerDamaged) begins for a user.
+const CODE: &str = "LEDGER_DAMAGED";
+
+component::facts! {
+    /// Facts about damage.
+    pub enum Fact {
+        /// Durable bytes have changed or cannot be read.
+        Damaged {} = "ledger.damaged",
+        /// A program could not do what it was asked to.
+        Refused { why: String } = "program.refused",
+    }
+}
+
+/// Checks G4; see the module.
+#[derive(Clone, Debug, Default)]
+pub struct Damage {
+    is_reported: bool,
+}
+
+impl Judge for Damage {
+    type Fact = Fact;
+    const NAME: &'static str = "damage_reports";
+    const ABOUT: &'static str = "a writer that meets damage in a ledger reports it (G4)";
+    const INVARIANTS: &'static [&'static str] = &["G4", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Damaged {} => self.is_reported = true,
+            Fact::Refused { why } if why.starts_with(CODE) && !self.is_reported => {
+                return Err(Self::broken("G4", "damage goes unreported", why));
+            }
+            Fact::Refused { .. } => {}
+        }
+        Ok(())
+    }
+}
