@@ -21,6 +21,7 @@ pub mod model;
 pub mod nearest;
 pub mod page;
 pub mod perfetto;
+mod recent;
 pub mod record;
 pub mod recording;
 pub mod report;

@@ -10,7 +10,7 @@ use crate::source::Sources;
 use crate::twin::Twin;
 use contract::Duration;
 use std::collections::BTreeSet;
-use trail::{Line, Program};
+use trail::{Line, Program, Statement};
 
 /// The most passing runs of each kind, and the most failing ones.
 const RUNS_MAX: usize = 16;
@@ -29,6 +29,15 @@ pub struct Telltale {
     /// Where else it runs.
     pub spectrum: Spectrum,
     at: u64,
+}
+
+impl Telltale {
+    /// A line of the failing run, before other runs are looked at.
+    pub(crate) fn new(line: Line, statement: &Statement) -> Telltale {
+        let (event, spectrum) =
+            (statement.after.parse().unwrap_or_default(), Spectrum { failing: (1, 1), passing: (0, 0) });
+        Telltale { line, event, spectrum, at: statement.at }
+    }
 }
 
 /// In how many runs a line ran, and how many runs there were.
@@ -58,16 +67,8 @@ pub(crate) fn telltale(
 ) -> Result<Telltale, String> {
     let mut all = Vec::new();
     for statement in twin.statements(program).map_err(|why| format!("The lines could not be traced: {why}."))? {
-        let event = statement.after.parse().unwrap_or_default();
-        let Some(line) = statement.lines.into_iter().find(|line| sources.is_own(line)) else { continue };
-        if !run.is_in_client(event) {
-            all.push(Telltale {
-                line,
-                event,
-                spectrum: Spectrum { failing: (1, 1), passing: (0, 0) },
-                at: statement.at,
-            });
-        }
+        let line = statement.lines.iter().find(|line| sources.is_own(line));
+        all.extend(line.map(|line| Telltale::new(line.clone(), &statement)).filter(|it| !run.is_in_client(it.event)));
     }
     let lines = all.iter().map(|it| &it.line).collect::<BTreeSet<_>>().len();
     let failing = (1 + cohort.near.failing.len() + cohort.origin.failing.len()) as u64;
@@ -77,6 +78,18 @@ pub(crate) fn telltale(
             "There are too few similar runs to compare their lines: {failing} failing, {passing} passing."
         ));
     }
+    measure(&mut all, twin, program, cohort, |Spectrum { passing: (hits, runs), .. }| hits <= 1 + runs / RARE);
+    best(all, lines, sources)
+}
+
+/// Counts the runs of the cohort that reach each line, and drops a line as soon as it is not worth keeping.
+pub(crate) fn measure(
+    all: &mut Vec<Telltale>,
+    twin: &Twin,
+    program: &Program,
+    cohort: &Cohort,
+    is_kept: fn(Spectrum) -> bool,
+) {
     let mut lab = twin.lab(program);
     // The passing runs first: they rule out most lines, and each line that is left costs a breakpoint in every run.
     for fails in [false, true] {
@@ -84,18 +97,17 @@ pub(crate) fn telltale(
         let mut spent = Duration::ZERO;
         for (variant, plain) in (0..RUNS_MAX).flat_map(|nth| kinds.map(|runs| runs.get(nth))).flatten() {
             let Some(reached) = lab.reached(*variant, &all.iter().map(|it| it.at).collect()) else { continue };
-            for Telltale { spectrum, at, .. } in &mut all {
+            for Telltale { spectrum, at, .. } in all.iter_mut() {
                 let (ran, runs) = if fails { &mut spectrum.failing } else { &mut spectrum.passing };
                 (*ran, *runs) = (*ran + u64::from(reached.contains(at)), *runs + 1);
             }
-            all.retain(|it| it.spectrum.passing.0 <= 1 + it.spectrum.passing.1 / RARE);
+            all.retain(|it| is_kept(it.spectrum));
             spent += plain.took;
             if all.is_empty() || spent > TIME_MAX {
                 break;
             }
         }
     }
-    best(all, lines, sources)
 }
 
 /// Within one place the earliest line is chosen: the others may only run because of it.

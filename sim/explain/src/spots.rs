@@ -1,17 +1,18 @@
 //! Finds the places in the code that evidence sets apart, by repeating the failure and tracing it line by line.
 //!
-//! There are two experiments, and each names at most one place. The [suspects](crate::suspects) are conditions that remove
-//! the failure when they are forced. The [spectrum](crate::spectrum) finds a line that only failing runs reach. Neither knows
-//! what is correct.
+//! There are two experiments, and each names at most one place. The [suspects](crate::suspects) are conditions and constants
+//! that remove the failure when they are changed. The [spectrum](crate::spectrum) finds a line that only failing runs reach.
+//! Neither knows what is correct. If the twin knows recent changes, those are examined first.
 
 pub use crate::source::NEAR;
 
 use crate::causes::Slice;
 use crate::cohort::Cohort;
 use crate::model::Run;
+use crate::recent;
 use crate::source::Sources;
-use crate::spectrum::{Spectrum, telltale};
-use crate::suspects::{Similar, suspect};
+use crate::spectrum::{Spectrum, Telltale, telltale};
+use crate::suspects::{Case, Edits, Similar, Suspect, suspect};
 use crate::twin::Twin;
 use scenario::places::{Place, named, shown};
 use std::collections::BTreeSet;
@@ -35,7 +36,7 @@ pub struct Spot {
 /// Why to look at a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The run passes when this condition is forced the other way.
+    /// The run passes when this condition is forced the other way, or a comparison or constant here is changed.
     Decides(Similar),
     /// It runs in the similar runs that fail, and hardly in those that pass.
     Tells(Spectrum),
@@ -51,7 +52,7 @@ impl Spot {
             Reason::Decides(similar) => similar.words(),
             Reason::Tells(Spectrum { failing: (failing, all_failing), passing: (passing, all_passing) }) => format!(
                 "This line runs in {failing} of {all_failing} similar runs that fail, and in {passing} of {all_passing} that pass. \
-                 No line elsewhere separates them as well. It may be a cause of the failure, or a consequence."
+                 No other suspect separates them better. It may be a cause of the failure, or a consequence."
             ),
             Reason::Precedes(effect) => {
                 let then = event.effects.get(effect).map_or("it broke off".to_owned(), |effect| effect.words(run));
@@ -91,15 +92,14 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
         let why = "The failure did not recur in a second process, which allows at least a minute to converge.";
         return Ok(Search::Nothing(why.to_owned()));
     };
-    let mut sources = Sources::default();
-    let forced = suspect(run, twin, &program, &cohort, &mut sources);
-    let typical = telltale(run, twin, &program, &cohort, &mut sources);
-    if let (Err(forced), Err(typical)) = (&forced, &typical) {
-        return sources.check().map(|()| Search::Nothing(format!("{forced} {typical}")));
+    let (case, mut sources) = (Case { run, twin, program: &program, cohort: &cohort }, Sources::default());
+    let mut leads = among_changes(&case, &mut sources);
+    if leads.is_empty() {
+        leads = match anywhere(&case, &mut sources) {
+            Ok(leads) => leads,
+            Err(why) => return sources.check().map(|()| Search::Nothing(why)),
+        };
     }
-    let forced = forced.map(|it| Lead { line: it.line, event: it.event, reason: Reason::Decides(it.similar) });
-    let typical = typical.map(|it| Lead { line: it.line, event: it.event, reason: Reason::Tells(it.spectrum) });
-    let mut leads: Vec<Lead> = forced.into_iter().chain(typical).collect();
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
     let trails = twin.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
     let spot = |Lead { line, event, reason }| {
@@ -110,4 +110,45 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
         Spot { place, ran, event: run.index(event).unwrap_or(0), reason }
     };
     Ok(Search::Found(leads.into_iter().map(spot).collect()))
+}
+
+/// The recent change that an edit repairs, or else those that go best with the failure.
+fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
+    let changes = &case.twin.changes;
+    let mut typical =
+        if changes.is_empty() { Vec::new() } else { recent::suspects(case.twin, case.program, case.cohort, sources) };
+    if typical.len() > 1
+        && let Ok(repaired) = edited(case, &|line, sources| recent::is_near(changes, line, sources), sources)
+    {
+        return vec![repaired.into(), typical.swap_remove(0).into()];
+    }
+    typical.into_iter().take(2).map(Lead::from).collect()
+}
+
+fn anywhere(case: &Case<'_>, sources: &mut Sources) -> Result<Vec<Lead>, String> {
+    match (edited(case, &|_, _| true, sources), telltale(case.run, case.twin, case.program, case.cohort, sources)) {
+        (Err(forced), Err(typical)) => Err(format!("{forced} {typical}")),
+        (edited, typical) => Ok(edited.map(Lead::from).into_iter().chain(typical.map(Lead::from)).collect()),
+    }
+}
+
+fn edited(
+    case: &Case<'_>,
+    wanted: &dyn Fn(&Line, &mut Sources) -> bool,
+    sources: &mut Sources,
+) -> Result<Suspect, String> {
+    suspect(case, Edits::Forcing, wanted, sources)
+        .or_else(|why| suspect(case, Edits::Repairs, wanted, sources).or(Err(why)))
+}
+
+impl From<Suspect> for Lead {
+    fn from(it: Suspect) -> Lead {
+        Lead { line: it.line, event: it.event, reason: Reason::Decides(it.similar) }
+    }
+}
+
+impl From<Telltale> for Lead {
+    fn from(it: Telltale) -> Lead {
+        Lead { line: it.line, event: it.event, reason: Reason::Tells(it.spectrum) }
+    }
 }

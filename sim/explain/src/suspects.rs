@@ -4,6 +4,8 @@
 //! changes let that one run pass: they move its timing, or switch off something that the failure needs. So they compete on
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
 //! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
+//!
+//! If none is named, the same is tried with the [repairs](Edits::Repairs) of common slips.
 
 use crate::cohort::{Cohort, Runs};
 use crate::model::Run;
@@ -16,7 +18,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use trail::{Condition, Line, Program};
+use trail::{Condition, Edit, Line, Program};
 
 /// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);
@@ -35,6 +37,36 @@ const ROUNDS: (usize, usize) = (8, 4);
 /// The most trials in one twin. A forced condition may leave its memory damaged.
 const BATCH: usize = 64;
 
+/// Which edits to try.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Edits {
+    /// Each condition always holds, or never.
+    Forcing,
+    /// Each condition is negated, and each boundary and small constant moves by one.
+    Repairs,
+}
+
+impl Edits {
+    /// The edits of each instruction, in the order in which they are tried.
+    fn of(self, condition: &Condition) -> Vec<Edit> {
+        match self {
+            // To force a condition as it first went changes nothing, unless it goes both ways.
+            Edits::Forcing => vec![Edit::Holds(!condition.held), Edit::Holds(condition.held)],
+            Edits::Repairs => REPAIRS.to_vec(),
+        }
+    }
+}
+
+const REPAIRS: [Edit; 4] = [Edit::Boundary, Edit::Negated, Edit::Decreased, Edit::Increased];
+
+/// The failure that is examined.
+pub(crate) struct Case<'a> {
+    pub run: &'a Run,
+    pub twin: &'a Twin,
+    pub program: &'a Program,
+    pub cohort: &'a Cohort,
+}
+
 /// A condition that lets the run pass if it is forced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Suspect {
@@ -51,7 +83,7 @@ pub struct Suspect {
     /// What it changed in each run that passed with it, including the handicap.
     costs: BTreeMap<Variant, u64>,
     condition: Condition,
-    holds: bool,
+    edit: Edit,
 }
 
 /// Counts of similar runs.
@@ -64,6 +96,8 @@ pub struct Similar {
     /// Those among them that fail without it.
     pub failed_before: u64,
     coverage: Coverage,
+    /// What was changed, unless a condition was forced.
+    repair: Option<Edit>,
     /// How much it changes the marks of all of them and of the run itself: see [`change`].
     change: u64,
 }
@@ -94,14 +128,14 @@ struct Round {
     slice_max: Duration,
 }
 
-/// The suspect that stands out, or a sentence on why none does.
+/// The suspect that stands out among the lines that are `wanted`, or a sentence on why none does.
 pub(crate) fn suspect(
-    run: &Run,
-    twin: &Twin,
-    program: &Program,
-    cohort: &Cohort,
+    case: &Case<'_>,
+    edits: Edits,
+    wanted: &dyn Fn(&Line, &mut Sources) -> bool,
     sources: &mut Sources,
 ) -> Result<Suspect, String> {
+    let &Case { run, twin, program, cohort } = case;
     let failing = cohort.near.failing.len() + cohort.origin.failing.len();
     if (failing as u64) < CURES_MIN {
         return Err(format!(
@@ -113,34 +147,15 @@ pub(crate) fn suspect(
     let events_max =
         near.iter().map(|round| round.events_max).fold(allowance(run.verdict.events - run.tail()), u64::max);
     let own = Round { variant: Variant::Own, events_max, slice_max: timeout(plain.took), plain };
-    let mut all = Vec::new();
-    let conditions = twin.conditions(program).map_err(|why| format!("The conditions could not be traced: {why}."))?;
-    // The latest first: if the budget ends, what remains is what every run does.
-    for (nth, condition) in conditions.into_iter().enumerate().rev() {
-        let innermost = condition.lines.first().zip(program.column(&condition));
-        if innermost.is_some_and(|(line, column)| sources.is_generated(line, column)) {
-            continue;
-        }
-        let Some(line) = condition.lines.iter().find(|line| sources.is_own(line)).cloned() else { continue };
-        let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
-        let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));
-        all.push(Suspect {
-            line,
-            event,
-            similar,
-            is_outside,
-            nth,
-            costs: BTreeMap::new(),
-            holds: !condition.held,
-            condition,
-        });
-    }
-    // To force a condition as it first went changes nothing, unless it goes both ways. So these come last.
-    all.extend(all.clone().into_iter().map(|it| Suspect { holds: !it.holds, ..it }));
+    let mut all = candidates(case, edits, sources)?;
+    all.retain(|it| wanted(&it.line, sources));
     own.play(twin, program, all.iter_mut().collect(), &mut Duration::default());
     let coverage = Coverage { tried: all.iter().filter(|it| it.similar.tried == 1).count(), all: all.len() };
     all.retain(|it| it.similar.tried == 1 && it.similar.failed == 0);
-    all.iter_mut().for_each(|it| it.similar = Similar { change: it.similar.change, coverage, ..Similar::default() });
+    for it in &mut all {
+        let repair = Some(it.edit).filter(|_| edits == Edits::Repairs);
+        it.similar = Similar { change: it.similar.change, coverage, repair, ..Similar::default() };
+    }
     // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system,
     // and show what a change switches off, so the best suspects get as many of them as possible.
     let (first, last) = near.split_at(near.len().min(4));
@@ -158,6 +173,34 @@ pub(crate) fn suspect(
     play(&mut first.iter().map(|round| (round, usize::MAX)));
     play(&mut origin.iter().chain(last).zip(fields));
     standing_out(all, sources).map_err(|why| why + &coverage.caveat())
+}
+
+/// All edits of the code that ran, in the order in which to try them.
+fn candidates(
+    &Case { run, twin, program, .. }: &Case<'_>,
+    edits: Edits,
+    sources: &mut Sources,
+) -> Result<Vec<Suspect>, String> {
+    let conditions = if edits == Edits::Forcing { twin.conditions(program) } else { twin.editable(program, &REPAIRS) };
+    let conditions = conditions.map_err(|why| format!("The conditions could not be traced: {why}."))?;
+    let mut all = Vec::new();
+    // The latest first: if the budget ends, what remains is what every run does.
+    for (nth, condition) in conditions.into_iter().enumerate().rev() {
+        let innermost = condition.lines.first().zip(program.column(&condition));
+        if innermost.is_some_and(|(line, column)| sources.is_generated(line, column)) {
+            continue;
+        }
+        let Some(line) = condition.lines.iter().find(|line| sources.is_own(line)) else { continue };
+        let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
+        let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));
+        let allowed = edits.of(&condition).into_iter().filter(|edit| program.allows(condition.at, *edit));
+        for (turn, edit) in allowed.enumerate() {
+            let (line, condition, costs) = (line.clone(), condition.clone(), BTreeMap::new());
+            all.push((turn, Suspect { line, event, similar, is_outside, nth, costs, condition, edit }));
+        }
+    }
+    all.sort_by_key(|(turn, _)| *turn);
+    Ok(all.into_iter().map(|(_, suspect)| suspect).collect())
 }
 
 /// The best suspect, if it acts like a repair and none in another place comes close.
@@ -181,10 +224,16 @@ fn standing_out(mut all: Vec<Suspect>, sources: &mut Sources) -> Result<Suspect,
 impl Similar {
     /// The evidence for a suspect that stands out.
     pub(crate) fn words(self) -> String {
-        let Similar { tried, failed, failed_before, coverage, .. } = self;
+        let Similar { tried, failed, failed_before, coverage, repair, .. } = self;
+        let (edit, thing) = match repair {
+            None => ("this condition forced", "condition"),
+            Some(Edit::Negated) => ("a comparison here reversed", "change"),
+            Some(Edit::Boundary) => ("a comparison here deciding the other way for equal values", "change"),
+            Some(_) => ("a constant here changed by one", "change"),
+        };
         format!(
-            "With this condition forced, the run passes, and so do {} of {tried} similar runs, of which {failed_before} fail \
-             otherwise. No condition tried elsewhere does that with so few side effects.{} It may be wrong itself, or only \
+            "With {edit}, the run passes, and so do {} of {tried} similar runs, of which {failed_before} fail \
+             otherwise. No {thing} tried elsewhere does that with so few side effects.{} It may be wrong itself, or only \
              lead to the wrong code.",
             tried.saturating_sub(failed),
             coverage.caveat()
@@ -258,7 +307,7 @@ impl Round {
     /// `None` if the twin crashes or loops.
     fn trial(&self, lab: &mut Lab<'_>, suspect: &Suspect) -> Option<Trial> {
         let mut trial =
-            || lab.forced((&suspect.condition, suspect.holds), self.variant, self.events_max, self.slice_max);
+            || lab.edited((&suspect.condition, suspect.edit), self.variant, self.events_max, self.slice_max);
         // A condition that has once mended a run gets a new twin: an earlier trial may have damaged this one.
         trial().or_else(|| (self.variant != Variant::Own).then(trial)?)
     }
@@ -319,7 +368,7 @@ mod tests {
             nth: 0,
             costs: (0..runs).map(|nth| (Variant::Near(nth), cost)).collect(),
             condition: Condition { at: 0, lines: Vec::new(), after: String::new(), held: false },
-            holds: true,
+            edit: Edit::Holds(true),
         }
     }
 

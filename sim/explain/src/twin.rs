@@ -3,6 +3,7 @@
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
 use crate::course::Course;
+use crate::recent::Changes;
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::Span;
@@ -15,7 +16,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use trail::{Condition, Line, Program, Statement, Traced};
+use trail::{Condition, Edit, Line, Program, Statement, Traced};
 
 /// The moment after which the oracles run.
 const ORACLES: &str = "oracles";
@@ -27,6 +28,8 @@ pub struct Twin {
     program: PathBuf,
     arguments: Vec<String>,
     environment: Option<(&'static str, String)>,
+    /// The lines to suspect first.
+    pub(crate) changes: Changes,
 }
 
 /// What a twin is told to do.
@@ -71,13 +74,30 @@ impl Twin {
     /// A twin of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Twin> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
-        program::FILE.get().map(|program| Twin { program: program.clone(), arguments, environment: None })
+        program::FILE.get().map(|program| Twin {
+            program: program.clone(),
+            arguments,
+            environment: None,
+            changes: Changes::new(),
+        })
     }
 
     /// A twin of a run that a test makes: the test program with this test alone, and with a variable that names the run.
     pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Twin> {
         let arguments = [name, "--exact", "--nocapture", "--include-ignored"].map(str::to_owned).to_vec();
-        std::env::current_exe().ok().map(|program| Twin { program, arguments, environment: Some(subject) })
+        std::env::current_exe().ok().map(|program| Twin {
+            program,
+            arguments,
+            environment: Some(subject),
+            changes: Changes::new(),
+        })
+    }
+
+    /// The same twin, with the lines that have changed since the run passed. They are suspected first. Paths are absolute,
+    /// and an empty range is where lines were removed.
+    #[must_use]
+    pub fn with_changes(self, changes: BTreeMap<PathBuf, Vec<std::ops::Range<u32>>>) -> Twin {
+        Twin { changes, ..self }
     }
 
     fn command(&self) -> Command {
@@ -111,7 +131,12 @@ impl Twin {
 
     /// The conditions that handlers evaluate. [`Condition::after`] is the number of the event in which one first does.
     pub fn conditions(&self, program: &Program) -> io::Result<Vec<Condition>> {
-        let all = program.start(&mut self.command())?.conditions(&Order::Steps { effects: false }.line())?;
+        self.editable(program, &[Edit::Holds(true)])
+    }
+
+    /// The same for the instructions that one of these edits applies to.
+    pub(crate) fn editable(&self, program: &Program, edits: &[Edit]) -> io::Result<Vec<Condition>> {
+        let all = program.start(&mut self.command())?.editable(&Order::Steps { effects: false }.line(), edits)?;
         // An oracle may share its file with the actors, and any run passes if the oracle is changed.
         Ok(all.into_iter().filter(|condition| condition.after != ORACLES).collect())
     }
@@ -156,7 +181,18 @@ impl Lab<'_> {
         events_max: u64,
         slice_max: Duration,
     ) -> Option<Trial> {
-        self.ask(&Order::Try { variant, events_max, slice_max }, Some(forced))
+        self.edited((forced.0, Edit::Holds(forced.1)), variant, events_max, slice_max)
+    }
+
+    /// The same with any edit.
+    pub(crate) fn edited(
+        &mut self,
+        edited: (&Condition, Edit),
+        variant: Variant,
+        events_max: u64,
+        slice_max: Duration,
+    ) -> Option<Trial> {
+        self.ask(&Order::Try { variant, events_max, slice_max }, Some(edited))
     }
 
     /// Runs a variant as the program is, and says which of these statements ran.
@@ -165,8 +201,8 @@ impl Lab<'_> {
         self.with_child(|child| child.reached(&order.line(), among).ok())
     }
 
-    fn ask(&mut self, order: &Order, forced: Option<(&Condition, bool)>) -> Option<Trial> {
-        self.with_child(|child| serde_json::from_str(&child.ask(&order.line(), forced).ok()?).ok())?
+    fn ask(&mut self, order: &Order, edited: Option<(&Condition, Edit)>) -> Option<Trial> {
+        self.with_child(|child| serde_json::from_str(&child.ask_edited(&order.line(), edited).ok()?).ok())?
     }
 
     /// A twin that gives no result is not used again.

@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 /// A clone of the repository around the current folder.
@@ -43,6 +43,44 @@ pub fn git(arguments: &[&str]) -> Result<Vec<String>, String> {
 pub fn commit(name: &str) -> Result<String, String> {
     let found = git(&["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{commit}}")]);
     found.map(|lines| lines.concat()).map_err(|why| format!("`{name}` is no commit here; {why}"))
+}
+
+/// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
+pub type Changes = BTreeMap<PathBuf, Vec<Range<u32>>>;
+
+/// What differs between a commit and the working tree, including Rust files that git does not know yet.
+pub fn changes(since: &str) -> Result<Changes, String> {
+    let (commit, top) = (commit(since)?, git(&["rev-parse", "--show-toplevel"])?.concat());
+    let root = PathBuf::from(&top).canonicalize().map_err(|error| format!("{top}: {error}"))?;
+    let plain =
+        ["--no-color", "--no-ext-diff", "--no-textconv", "--dst-prefix=b/", "--inter-hunk-context=0", "--unified=0"];
+    let mut changes = hunks(&git(&[&["-C", &top, "diff"], &plain[..], &[&commit, "--", "*.rs"]].concat())?, &root);
+    for file in git(&["-C", &top, "ls-files", "--others", "--exclude-standard", "--", "*.rs"])? {
+        changes.entry(root.join(file)).or_default().push(1..u32::MAX);
+    }
+    Ok(changes)
+}
+
+fn hunks(diff: &[String], root: &Path) -> Changes {
+    let (mut changes, mut file, mut is_header) = (Changes::new(), None, false);
+    for line in diff {
+        if line.starts_with("diff ") {
+            (file, is_header) = (None, true);
+        } else if let Some(path) = line.strip_prefix("+++ b/").filter(|_| is_header) {
+            // Git ends a name that has a space with a tab.
+            file = Some(root.join(path.trim_end_matches('\t')));
+        } else if let Some((file, new)) = file.clone().zip(line.strip_prefix("@@ ").and_then(|it| it.split(' ').nth(1)))
+        {
+            is_header = false;
+            let (first, count) = new.split_once(',').unwrap_or((new, "1"));
+            if let (Ok(first), Ok(count)) = (first.parse::<u32>(), count.parse::<u32>()) {
+                // A removal names the line before it.
+                let first = first + u32::from(count == 0);
+                changes.entry(file).or_default().push(first..first + count);
+            }
+        }
+    }
+    changes
 }
 
 /// Our folder below Cargo's target folder.
@@ -160,5 +198,16 @@ impl Inputs {
             // Cargo does not list manifests, or what build scripts read.
             _ => true,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_diff_gives_the_new_lines_and_where_lines_were_removed() {
+        let diff = "diff --git a b\n+++ b/a b.rs\t\n@@ -1 +1 @@\n+++ b/text\n@@ -7,2 +6,0 @@ fn a\n@@ -9,0 +8,3 @@\n\
+                    diff --git c c\n+++ /dev/null\n@@ -1,5 +0,0 @@";
+        let lines: Vec<String> = diff.lines().map(str::to_owned).collect();
+        assert_eq!(super::hunks(&lines, "/p".as_ref()), [("/p/a b.rs".into(), vec![1..2, 7..7, 8..11])].into());
     }
 }

@@ -1,6 +1,6 @@
 //! Stubs for platforms on which child processes cannot be traced.
 
-use crate::{Condition, Line, Statement};
+use crate::{Condition, Edit, Line, Statement};
 use std::collections::BTreeSet;
 use std::io;
 use std::process::Command;
@@ -43,6 +43,11 @@ impl Program {
     }
 
     /// Never called.
+    pub fn allows(&self, _at: u64, _edit: Edit) -> bool {
+        match *self {}
+    }
+
+    /// Never called.
     pub fn column(&self, _condition: &Condition) -> Option<u32> {
         match *self {}
     }
@@ -56,6 +61,16 @@ impl Traced<'_> {
 
     /// Never called.
     pub fn conditions(self, _order: &str) -> io::Result<Vec<Condition>> {
+        match *self.0 {}
+    }
+
+    /// Never called.
+    pub fn editable(self, _order: &str, _edits: &[Edit]) -> io::Result<Vec<Condition>> {
+        match *self.0 {}
+    }
+
+    /// Never called.
+    pub fn ask_edited(&mut self, _order: &str, _edited: Option<(&Condition, Edit)>) -> io::Result<String> {
         match *self.0 {}
     }
 

@@ -49,3 +49,19 @@ pub struct Condition {
     /// Whether it held then.
     pub held: bool,
 }
+
+/// A change of one instruction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Edit {
+    /// A condition always or never holds.
+    Holds(bool),
+    /// A condition is negated. That also turns `min` into `max`.
+    Negated,
+    /// A comparison treats equal values the other way: `<` becomes `<=`.
+    Boundary,
+    /// A small constant is larger by one.
+    Increased,
+    /// A small constant is smaller by one.
+    Decreased,
+}

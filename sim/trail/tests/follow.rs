@@ -118,6 +118,8 @@ mod parent {
         let mut ask = |forced| child.ask("decide", forced).expect("an answer");
         let answers = [Some((decides, decides.held)), Some((decides, !decides.held)), None].map(&mut ask);
         assert_eq!(answers, ["1", "0", "1"]);
+        let mut edited = |edit| child.ask_edited("decide", Some((decides, edit))).expect("an answer");
+        assert_eq!([trail::Edit::Negated, trail::Edit::Boundary].map(&mut edited), ["0", "1"]);
     }
 
     pub fn only_the_statements_that_run_are_reached() {

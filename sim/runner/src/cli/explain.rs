@@ -9,6 +9,7 @@ use clap::Args;
 use explain::{Report, Twin, page, perfetto, story, summary, twin};
 use scenario::run::Keep;
 use scenario::{Exit, draw};
+use search::checkout;
 use std::path::{Path, PathBuf};
 
 /// The page's default file.
@@ -24,6 +25,9 @@ pub struct ExplainArgs {
     /// Writes a trace for ui.perfetto.dev or chrome://tracing to this file.
     #[arg(long, value_name = "FILE")]
     perfetto: Option<PathBuf>,
+    /// Suspects first the lines that have changed since this commit, at which the run passed.
+    #[arg(long, value_name = "COMMIT")]
+    since: Option<String>,
     /// Prints the chains of causes as text, oldest first.
     #[arg(long)]
     text: bool,
@@ -48,6 +52,8 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         let twin = twin::be(&scenario, session.registry, &drawn);
         return twin.map_err(|error| session.broken(format!("cannot be followed: {error}")));
     }
+    let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(|why| session.refused(why))?;
+    let twin = args.as_twin().map(|twin| twin.with_changes(changes.unwrap_or_default()));
     let report = {
         let console = &mut *session.console;
         let mut tick = |nth: u64| {
@@ -57,7 +63,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         };
         Report::new(&scenario, session.registry, &drawn, &mut tick)
             .with_curve(&scenario, session.registry, &drawn)
-            .with_spots(args.as_twin().as_ref())
+            .with_spots(twin.as_ref())
     };
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {

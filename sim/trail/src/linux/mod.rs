@@ -1,10 +1,11 @@
 //! The parent's view of a program: its lines, and the conditions in them.
 
 mod child;
+mod edit;
 
 pub use child::{copied, limit, moment, processor_time, serve};
 
-use crate::{Condition, Line, Statement};
+use crate::{Condition, Edit, Line, Statement};
 use addr2line::Loader;
 use child::{Followed, Stop};
 use iced_x86::{ConditionCode, Decoder, DecoderOptions, Instruction};
@@ -17,8 +18,6 @@ use std::sync::Mutex;
 
 /// The instruction `int3`.
 const BREAKPOINT: u8 = 0xCC;
-/// The instruction `nop`.
-const NOTHING: u8 = 0x90;
 /// Files of the standard library whose conditions count for their caller, as in `filter`, `then_some` and `max`.
 const GLUE: [&str; 4] = ["/core/src/option.rs", "/core/src/result.rs", "/core/src/bool.rs", "/core/src/cmp.rs"];
 
@@ -125,11 +124,20 @@ impl Program {
         &self.code[self.place(instruction.ip())..self.place(instruction.next_ip())]
     }
 
-    /// The address of each conditional instruction.
-    fn conditionals(&self) -> Vec<u64> {
+    /// Whether an edit applies to the instruction at an address.
+    pub fn allows(&self, at: u64, edit: Edit) -> bool {
+        self.instructions(at).next().is_some_and(|it| edit::apply(self.bytes(&it), edit).is_some())
+    }
+
+    /// The address of each instruction that one of these edits applies to.
+    fn editable(&self, edits: &[Edit]) -> Vec<u64> {
         let all =
             self.ranges.iter().flat_map(|range| self.instructions(range.start).take_while(|it| it.ip() < range.end));
-        all.filter(|it| it.condition_code() != ConditionCode::None).map(|it| it.ip()).collect()
+        let is_editable = |it: &Instruction| match edits {
+            [Edit::Holds(_)] => it.condition_code() != ConditionCode::None,
+            _ => !it.is_invalid() && edits.iter().any(|edit| edit::apply(self.bytes(it), *edit).is_some()),
+        };
+        all.filter(is_editable).map(|it| it.ip()).collect()
     }
 }
 
@@ -141,22 +149,6 @@ fn holds(instruction: &Instruction, flags: u64) -> bool {
     // In the processor's order, in which each condition is followed by its negation.
     let code = (instruction.condition_code() as usize).saturating_sub(1);
     [overflow, carry, zero, carry || zero, sign, parity, less, zero || less][code / 2] != (code % 2 == 1)
-}
-
-/// An instruction of the same length that acts as if the condition of this one always or never held.
-fn force(instruction: &[u8], holds: bool) -> Option<Vec<u8>> {
-    let (prefixes, rest) =
-        instruction.split_at(instruction.iter().position(|byte| matches!(byte, 0x0F | 0x70..=0x7F))?);
-    Some(match (rest, holds) {
-        // `setcc` becomes a move of 0 or 1.
-        ([0x0F, 0x90..=0x9F, operand @ ..], _) => [prefixes, &[0xC6], operand, &[holds.into()]].concat(),
-        (_, false) => vec![NOTHING; instruction.len()],
-        // Short and near jumps, and `cmovcc`, become the plain ones.
-        ([0x70..=0x7F, distance], _) => [prefixes, &[0xEB, *distance]].concat(),
-        ([0x0F, 0x80..=0x8F, distance @ ..], _) => [&[NOTHING], prefixes, &[0xE9], distance].concat(),
-        ([0x0F, 0x40..=0x4F, operands @ ..], _) => [&[NOTHING], prefixes, &[0x8B], operands].concat(),
-        _ => return None,
-    })
 }
 
 impl Traced<'_> {
@@ -188,12 +180,17 @@ impl Traced<'_> {
 
     /// Gives an order, and returns the conditions that run after its first moment, in the order in which they first do.
     pub fn conditions(self, order: &str) -> io::Result<Vec<Condition>> {
+        self.editable(order, &[Edit::Holds(true)])
+    }
+
+    /// The same for the instructions that one of these edits applies to. [`Condition::held`] means nothing for a constant.
+    pub fn editable(self, order: &str, edits: &[Edit]) -> io::Result<Vec<Condition>> {
         let program = self.program;
         let condition = |(Statement { at, lines, after }, flags)| {
             let held = program.instructions(at).next().is_some_and(|it| holds(&it, flags));
             Condition { at, lines, after, held }
         };
-        Ok(self.first_runs(order, &program.armed(program.conditionals().iter()))?.into_iter().map(condition).collect())
+        Ok(self.first_runs(order, &program.armed(program.editable(edits).iter()))?.into_iter().map(condition).collect())
     }
 
     /// The same for statements.
@@ -251,10 +248,18 @@ impl Traced<'_> {
     /// # Errors
     /// If the child crashes or exceeds its [`limit`], as many do with a forced condition. Start another one then.
     pub fn ask(&mut self, order: &str, forced: Option<(&Condition, bool)>) -> io::Result<String> {
+        self.ask_edited(order, forced.map(|(condition, holds)| (condition, Edit::Holds(holds))))
+    }
+
+    /// The same with any edit.
+    ///
+    /// # Errors
+    /// Those of [`Traced::ask`].
+    pub fn ask_edited(&mut self, order: &str, edited: Option<(&Condition, Edit)>) -> io::Result<String> {
         let program = self.program;
-        let original = forced.and_then(|(condition, _)| program.instructions(condition.at).next());
-        if let Some((original, (_, holds))) = original.zip(forced) {
-            let patch = force(program.bytes(&original), holds).ok_or_else(|| broken("a strange condition"))?;
+        let original = edited.and_then(|(condition, _)| program.instructions(condition.at).next());
+        if let Some((original, (_, edit))) = original.zip(edited) {
+            let patch = edit::apply(program.bytes(&original), edit).ok_or_else(|| broken("a strange instruction"))?;
             self.child.write(original.ip(), &patch)?;
         }
         self.child.order(order)?;
@@ -274,33 +279,5 @@ impl Traced<'_> {
         self.child.write(at, &[self.program.byte(at)?])?;
         self.child.step_back()?;
         Ok(at)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use iced_x86::Mnemonic::{Jmp, Mov, Nop};
-
-    #[test]
-    fn a_forced_instruction_keeps_its_length_and_its_operands() {
-        let last = |bytes: &[u8]| Decoder::new(64, bytes, DecoderOptions::NONE).into_iter().last().unwrap();
-        let cases: [(&[u8], _); 5] = [
-            (&[0x74, 0x0F], [Nop, Jmp]),
-            (&[0x0F, 0x85, 0x74, 1, 0, 0], [Nop, Jmp]),
-            (&[0x41, 0x0F, 0x94, 0xC7], [Mov, Mov]),
-            (&[0x0F, 0x92, 0x44, 0x24, 0x0F], [Mov, Mov]),
-            (&[0x4C, 0x0F, 0x45, 0xF0], [Nop, Mov]),
-        ];
-        for (bytes, expected) in cases {
-            let (before, [never, always]) =
-                (last(bytes), [false, true].map(|holds| last(&force(bytes, holds).unwrap())));
-            assert_eq!(
-                [never, always].map(|it| (it.mnemonic(), it.next_ip())),
-                expected.map(|it| (it, before.next_ip()))
-            );
-            let operands = |it: Instruction| (it.near_branch_target(), it.op0_register(), it.memory_displacement64());
-            assert_eq!(operands(always), operands(before));
-        }
     }
 }

@@ -1,0 +1,78 @@
+//! Finds the recent change that goes best with a failure.
+//!
+//! Unlike an edit of the running code, this also finds a call that was removed. A change is cleared if a run fails in the same way
+//! without reaching it. Of the others, the fewer passing runs reach one, the more suspect it is.
+
+use crate::cohort::Cohort;
+use crate::source::{NEAR, Sources};
+use crate::spectrum::{self, Spectrum, Telltale};
+use crate::twin::Twin;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use trail::{Line, Program};
+
+/// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
+pub(crate) type Changes = BTreeMap<PathBuf, Vec<Range<u32>>>;
+
+/// One range of changed lines.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Hunk {
+    file: String,
+    first: u32,
+}
+
+/// The change nearest to a line, and how many lines lie between them. The compiler attributes no code to a removed line, and
+/// often none to a changed one, so its neighbours in the function stand in.
+fn nearest(changes: &Changes, line: &Line, sources: &mut Sources) -> Option<(Hunk, u32)> {
+    let hunks = changes.get(&Path::new(&line.file).canonicalize().ok()?)?;
+    let function = sources.function(&line.file, line.line)?;
+    let near = hunks.iter().filter(|it| it.start < function.end && it.end > function.start);
+    let (distance, first) = near.map(|it| (distance(it, line.line), it.start.max(function.start))).min()?;
+    (distance <= NEAR).then(|| (Hunk { file: line.file.clone(), first }, distance))
+}
+
+fn distance(lines: &Range<u32>, line: u32) -> u32 {
+    if line < lines.start { lines.start - line } else { (line + 1).saturating_sub(lines.end) }
+}
+
+/// Whether a line is in a change or next to one.
+pub(crate) fn is_near(changes: &Changes, line: &Line, sources: &mut Sources) -> bool {
+    nearest(changes, line, sources).is_some()
+}
+
+/// The changes that every failing run reaches, the most suspect first.
+pub(crate) fn suspects(twin: &Twin, program: &Program, cohort: &Cohort, sources: &mut Sources) -> Vec<Telltale> {
+    let mut ran: BTreeMap<Hunk, Vec<(u32, Telltale)>> = BTreeMap::new();
+    for statement in twin.statements(program).unwrap_or_default() {
+        let mut lines = statement.lines.iter();
+        if let Some((line, (hunk, distance))) = lines.find_map(|it| Some((it, nearest(&twin.changes, it, sources)?))) {
+            let line = Line { line: if distance == 0 { line.line } else { hunk.first }, ..line.clone() };
+            ran.entry(hunk).or_default().push((distance, Telltale::new(line, &statement)));
+        }
+    }
+    let nearest_only = |lines: Vec<(u32, Telltale)>| {
+        let least = lines.iter().map(|(distance, _)| *distance).min();
+        lines.into_iter().filter(move |(distance, _)| Some(*distance) == least).map(|(_, it)| it)
+    };
+    let mut all: Vec<Telltale> = ran.into_values().flat_map(nearest_only).collect();
+    spectrum::measure(&mut all, twin, program, cohort, |Spectrum { failing: (hits, runs), .. }| hits == runs);
+    // Among equals, the one that first ran last: the run had been sound for longer.
+    all.sort_by_key(|it| (it.spectrum.passing.0, std::cmp::Reverse(it.event)));
+    let mut best: Vec<Telltale> = Vec::new();
+    for telltale in all {
+        if !best.iter().any(|other| sources.is_one_place(&other.line, &telltale.line)) {
+            best.push(telltale);
+        }
+    }
+    best
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn both_neighbours_of_a_removal_are_one_line_away() {
+        assert_eq!([3, 4, 5, 6].map(|line| super::distance(&(5..5), line)), [2, 1, 1, 2]);
+        assert_eq!([4, 5, 6, 7].map(|line| super::distance(&(5..7), line)), [1, 0, 0, 1]);
+    }
+}
