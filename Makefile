@@ -8,6 +8,11 @@ HOSTED_SEEDS := 0..1000
 NIGHT := 0..1000000
 COMMITS := 10
 MUTANTS := 30
+SAMPLE := 0
+COVER_SEEDS := 0..32
+# The program without real networking, which builds sooner.
+SIMULATED := -p stormproof-scenarios --no-default-features --features planted
+SIMULATOR := cargo run --quiet --locked $(SIMULATED) --
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
@@ -274,11 +279,15 @@ explore-table: ## Measures how soon each exploration strategy finds each planted
 duel: peers ## Measures how soon this simulator and three others find twelve defects in one quorum log; about four minutes.
 	target/peers/release/duel
 
-mutants: ## Disables MUTANTS (30) code paths, one at a time, and reports which a one-minute sweep detects; resumable, needs Python 3.
-	python3 -B tests/mutants.py $(TARGET)/mutants --count $(MUTANTS)
+cover: ## Shows what COVER_SEEDS (0..32) of the fast scenarios never reach in the shipped systems; writes a page to target/cover.
+	$(SIMULATOR) cover scenarios/fast --seeds $(COVER_SEEDS) --only actors --out $(TARGET)/cover -- $(SIMULATED)
 
-scores: ## Like `mutants`, for EACH (10) paths per component, marked or not, with ten-second sweeps.
-	python3 -B tests/mutants.py $(TARGET)/mutants --any --each --count $(or $(EACH),10) --seconds 10
+mutants: ## Makes MUTANTS (30) random mistakes drawn with SAMPLE (0), and measures how many sweeps find and explain; resumable.
+	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --only actors --out $(TARGET)/mutants -- $(SIMULATED)
+
+scores: ## Like `mutants`, for EACH (10) mistakes per component, with ten-second sweeps and no explanations.
+	for component in $(wildcard actors/*/src); do $(SIMULATOR) mutants scenarios/fast --count $(or $(EACH),10) --seed $(SAMPLE) \
+		--time 10s --shrink-time 0 --only $$component --out $(TARGET)/scores -- $(SIMULATED) || exit 1; done
 
 false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must pass.
 	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms

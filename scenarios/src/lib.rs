@@ -12,6 +12,7 @@ mod frontends;
 mod planted;
 #[cfg(feature = "real")]
 mod removal;
+mod spool;
 
 use runner::{RealWorld, Registry};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 /// Everything that this build can run, in the order of `stormproof list`.
 pub fn registry() -> Registry {
     Registry {
-        roles: roles(),
+        roles: [roles(), spool::roles()].concat(),
         // If several oracles object to the same mark, the first in this list is reported. General ones come last.
         oracles: [
             edge::judges(),
@@ -169,7 +170,7 @@ pub fn services() -> service::Catalog {
     }
 }
 
-/// Every role of this build.
+/// The roles of the shipped systems.
 fn roles() -> Vec<contract::plan::Role> {
     [
         edge::roles(),

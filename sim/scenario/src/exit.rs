@@ -44,6 +44,13 @@ impl Exit {
         self as u8
     }
 
+    /// The exit with this code.
+    #[doc(hidden)]
+    pub fn from_code(code: i32) -> Option<Exit> {
+        let (word, _) = EXITS.get(usize::try_from(code).ok()?)?;
+        serde_json::from_value((*word).into()).ok()
+    }
+
     /// The name in reports and in JSON.
     pub const fn word(self) -> &'static str {
         EXITS[self as usize].0

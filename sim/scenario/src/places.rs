@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 /// Folders of the framework's sources, in this repository and in a copy downloaded by cargo.
-const FRAMEWORK: [&str; 13] = [
+const FRAMEWORK: [&str; 14] = [
     "/sim/component/src/",
     "/sim/contract/src/",
     "/sim/explain/src/",
@@ -18,6 +18,7 @@ const FRAMEWORK: [&str; 13] = [
     KERNEL,
     "/sim/log/src/",
     "/sim/oracles/src/",
+    "/sim/probe/src/",
     "/sim/runner/src/",
     "/sim/scenario/src/",
     "/sim/search/src/",

@@ -26,12 +26,14 @@ const EVERYONE: &[&str] = &[
     "component",
     "conformance",
     "contract",
+    "cover",
     "guest",
     "input",
     "journal",
     "kernel",
     "oracles",
     "output",
+    "probe",
     "scenario",
     "explain",
     "search",
@@ -79,7 +81,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 30] = [
+const LAYERS: [Layer; 32] = [
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -117,15 +119,24 @@ const LAYERS: [Layer; 30] = [
         tests_may_know: &[],
         real: false,
     },
+    Layer { folder: "sim/probe", may_know: &[], tests_may_know: &[], real: false },
+    Layer {
+        folder: "sim/cover",
+        may_know: &["input", "output", "probe", "scenario", "search"],
+        tests_may_know: &[],
+        real: true,
+    },
     Layer {
         folder: "sim/runner",
-        may_know: &["contract", "explain", "input", "kernel", "oracles", "output", "scenario", "search", "sources"],
+        may_know: &[
+            "contract", "cover", "explain", "input", "kernel", "oracles", "output", "scenario", "search", "sources",
+        ],
         tests_may_know: &["triage"],
         real: false,
     },
     Layer {
         folder: "sim/hosted",
-        may_know: &["component", "contract", "kernel", "oracles", "runner", "scenario"],
+        may_know: &["component", "contract", "kernel", "oracles", "probe", "runner", "scenario"],
         tests_may_know: &[],
         real: true,
     },

@@ -16,6 +16,8 @@ pub struct Launch {
     pub heap: Range<usize>,
     /// An array of functions in the copy.
     pub constructors: Range<usize>,
+    /// The host's coverage counters, which an instrumented process does write to.
+    pub probes: probe::Link,
 }
 
 type Constructor = unsafe extern "C" fn(i32, *const *const c_char, *const *mut c_char);
@@ -26,6 +28,7 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
     unsafe {
         heap::begin(&launch.heap);
         threads::begin();
+        launch.probes.adopt();
         let mut name = [0; 256];
         let given = launch.setup.name.as_bytes();
         name.iter_mut().zip(given).take(255).for_each(|(to, byte)| *to = *byte as c_char);

@@ -37,6 +37,7 @@ impl Process {
             main: in_copy(slot.base, setup.main as usize),
             heap: slot.heap(),
             constructors: slot.base + constructors.start..slot.base + constructors.end,
+            probes: probe::Link::to_this_thread(),
         }));
         os.refused = &slot.program.refused;
         let entry = in_copy(slot.base, start::main as *const () as usize);

@@ -14,6 +14,8 @@ mod exhaust;
 mod explain;
 mod explore;
 mod history;
+#[cfg(feature = "cover")]
+mod instrumented;
 mod new;
 mod overview;
 mod progress;
@@ -99,6 +101,9 @@ Faults that real processes cannot be given are left out of all runs. The exit co
 A positive scenario passes when no seed fails and every fault kind it asks for fired in some run.
 A negative scenario (with `defect`) passes when its first failing seed is caught by `caught_by`.")]
     Sweep(Box<sweep::SweepArgs>),
+    #[cfg(feature = "cover")]
+    #[command(flatten)]
+    Instrumented(instrumented::Command),
     /// Runs the seeds that `sweep --queue` posts, until Ctrl-C.
     #[command(after_help = "Any number of machines can share a queue.
 
@@ -126,6 +131,7 @@ Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
   stormproof explain SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --text
+  stormproof explain lost_ack.toml --since origin/main
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --perfetto trace.json
 The page needs nothing but a browser: mail it, attach it, print it. The exit code is that of the run.")]
     Explain(explain::ExplainArgs),
@@ -335,6 +341,8 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::Run(args) => run::run(session, args),
         Command::Compare(args) => compare::compare(session, args),
         Command::Sweep(args) => sweep::sweep(session, &args),
+        #[cfg(feature = "cover")]
+        Command::Instrumented(command) => command.run(session),
         Command::Worker(args) => worker::worker(session, &args),
         Command::Replay(args) => replay::replay(session, &args),
         Command::Explain(args) => explain::explain(session, &args),

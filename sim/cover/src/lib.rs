@@ -1,0 +1,20 @@
+//! Shows what sweeps do not reach or notice, by instrumenting a copy of a project.
+//!
+//! [`project`] copies and builds it. [`probes`] inserts a counter at each branch, which gives the [`coverage`] of a sweep and
+//! steers the [`guided`] search. [`mutants`] inserts mistakes instead. Both only insert text and never a line break, so the
+//! copy has the project's line numbers.
+//!
+//! This crate serves the crate `runner`, and may change in any release.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "it copies files, runs cargo and measures time"
+)]
+
+pub mod coverage;
+pub mod guided;
+pub mod mutants;
+pub mod probes;
+pub mod project;
+mod source;

@@ -1,0 +1,172 @@
+//! Treats one mutant as a user would treat a change: sweeps for its file, shrinks the first failure, and explains it.
+
+use super::child::{self, End, Ended};
+use super::{Kind, Mutant};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+/// A place is right if it is at most so many lines from the mutant.
+pub const NEAR: u32 = 5;
+/// A run that takes longer is a failure.
+const RUN_LIMIT: Duration = Duration::from_secs(10);
+/// The most processor time for one `shrink`, `explain` or `replay`.
+const STEP_MAX: Duration = Duration::from_secs(60);
+
+/// What all trials share.
+pub struct Trials<'a> {
+    /// The program with the mutants.
+    pub program: &'a Path,
+    /// The workspace's folder.
+    pub root: &'a Path,
+    /// Scenario files or folders.
+    pub paths: &'a [String],
+    /// Whether sweeps can concentrate on a changed file.
+    pub knows_reach: bool,
+    /// The processor time of a sweep.
+    pub time: Duration,
+    /// How long to shrink; `None` to neither shrink nor explain.
+    pub shrink_time: Option<Duration>,
+    /// Where to keep the shrunk scenarios.
+    pub folder: &'a Path,
+    /// Set to stop early.
+    pub interrupted: &'a AtomicBool,
+}
+
+/// What became of a mutant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// See [`Mutant::id`].
+    pub id: String,
+    /// Its kind.
+    pub kind: Kind,
+    /// Its file.
+    pub file: String,
+    /// Its first line.
+    pub line: u32,
+    /// The mistake in words.
+    pub change: String,
+    /// Whether any run executed it.
+    pub reached: bool,
+    /// The signature of the first failure; `None` if it survived.
+    pub found: Option<String>,
+    /// The scenario of that failure.
+    pub scenario: Option<String>,
+    /// The processor time of the sweep.
+    pub seconds: f64,
+    /// The places that `explain` showed.
+    pub places: Vec<Shown>,
+}
+
+/// A place that `explain` showed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shown {
+    /// Its file.
+    pub file: String,
+    /// Its line.
+    pub line: u32,
+    /// Whether it is near the mutant.
+    pub right: bool,
+}
+
+impl Trials<'_> {
+    /// Tries a mutant. The outcome means nothing if the trials were interrupted.
+    ///
+    /// # Errors
+    /// If the program cannot run, or also fails without the mutant.
+    pub fn run(&self, mutant: &Mutant) -> Result<Outcome, String> {
+        let Ended { end, took, notes } = self.sweep(mutant)?;
+        let (mut scenario, mut places) = (None, Vec::new());
+        let found = match end {
+            End::Printed(failure) if failure["signature"].is_string() => {
+                // A path may have spaces and quotes, which the command has escaped.
+                let replay = failure["replay"].as_str().unwrap_or_default();
+                let token =
+                    replay.find("SP1:").map_or("", |at| replay[at..].trim_end_matches('\'')).replace(r"'\''", "'");
+                self.check_control(&token)?;
+                places = self.places(mutant, token)?;
+                scenario = failure["scenario"].as_str().map(str::to_owned);
+                failure["signature"].as_str().map(str::to_owned)
+            }
+            End::Printed(_) | End::Stopped => None,
+            End::Hung => Some("a handler does not return".to_owned()),
+            End::Swollen => Some("the memory fills up".to_owned()),
+            End::Exited(None | Some(101)) => Some("the program crashes".to_owned()),
+            // The mutant makes the roles reject a scenario.
+            End::Exited(_) if notes.iter().any(|it| it == probe::REACHED) => Some("a scenario is refused".to_owned()),
+            End::Exited(_) => return Err(format!("the sweep did not start:\n{}", notes.join("\n"))),
+        };
+        let Mutant { id, kind, file, lines, change, .. } = mutant.clone();
+        let reached = found.is_some() || notes.iter().any(|it| it == probe::REACHED);
+        Ok(Outcome {
+            id,
+            kind,
+            file,
+            line: *lines.start(),
+            change,
+            reached,
+            found,
+            scenario,
+            seconds: took.as_secs_f64(),
+            places,
+        })
+    }
+
+    fn sweep(&self, mutant: &Mutant) -> Result<Ended, String> {
+        let mut sweep = self.command(Some(mutant), "sweep");
+        // The time limit is ours, because the sweep's own also counts the time in which it waits for a processor.
+        sweep.args(self.paths).args(["--json", "--jobs=1", "--time=1000h"]);
+        sweep.arg(format!("--run-limit={}s", RUN_LIMIT.as_secs()));
+        if self.knows_reach {
+            sweep.arg("--changed").arg(self.root.join(&mutant.file));
+        }
+        self.finish(&mut sweep, self.time)
+    }
+
+    /// A failure that the mutant did not cause must not count for it.
+    fn check_control(&self, token: &str) -> Result<(), String> {
+        match self.finish(self.command(None, "replay").args([token, "--json"]), STEP_MAX)?.end {
+            End::Printed(run) if run["signature"].is_string() => {
+                Err(format!("{token} also fails without a mutant: fix that first, or leave its scenario out"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn places(&self, mutant: &Mutant, token: String) -> Result<Vec<Shown>, String> {
+        let Some(time) = self.shrink_time else { return Ok(Vec::new()) };
+        let file = self.folder.join(format!("{}.toml", mutant.id));
+        let mut shrink = self.command(Some(mutant), "shrink");
+        shrink.args([&token, "--json", "--jobs=1", &format!("--time={}ms", time.as_millis()), "--out"]).arg(&file);
+        let subject = match self.finish(&mut shrink, time + STEP_MAX)?.end {
+            End::Printed(_) => file.into_os_string(),
+            _ => token.into(),
+        };
+        let End::Printed(report) =
+            self.finish(self.command(Some(mutant), "explain").arg(subject).arg("--json"), STEP_MAX)?.end
+        else {
+            return Ok(Vec::new());
+        };
+        let shown = |place: &serde_json::Value| {
+            let (file, line) = (place["file"].as_str()?, place["line"].as_u64()? as u32);
+            let file = file.rsplit_once("instrumented/source/").map_or(file, |(_, inside)| inside);
+            let near = mutant.lines.start().saturating_sub(NEAR)..=mutant.lines.start() + NEAR;
+            Some(Shown { file: file.to_owned(), line, right: file == mutant.file && near.contains(&line) })
+        };
+        Ok(report["places"].as_array().into_iter().flatten().filter_map(shown).collect())
+    }
+
+    fn command(&self, mutant: Option<&Mutant>, name: &str) -> Command {
+        let mut command = Command::new(self.program);
+        command.arg(name).env_remove("STORMPROOF_SEED").env_remove(probe::MUTANT);
+        command.envs(mutant.map(|it| (probe::MUTANT, it.number.to_string())));
+        command
+    }
+
+    fn finish(&self, command: &mut Command, time: Duration) -> Result<Ended, String> {
+        let ended = child::run(command, time, 2 * RUN_LIMIT, self.interrupted);
+        ended.map_err(|why| format!("cannot run {}: {why}", self.program.display()))
+    }
+}

@@ -1,0 +1,113 @@
+//! Runs `cargo build` on the copy, and reads its messages.
+
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// The instrumented program. Valid until the next build.
+pub struct Built {
+    /// Its file.
+    pub program: PathBuf,
+    /// The files that it was built from.
+    inputs: BTreeSet<PathBuf>,
+    copy: PathBuf,
+}
+
+impl Built {
+    /// Whether a source file of the project is part of the program.
+    pub fn has(&self, file: &str) -> bool {
+        self.copy.join(file).canonicalize().is_ok_and(|file| self.inputs.contains(&file))
+    }
+}
+
+/// Why there is no program.
+#[derive(Debug)]
+pub enum Failure {
+    /// The compiler rejects the code.
+    Compiler(Vec<CompileError>),
+    /// Anything else, in words.
+    Other(String),
+}
+
+/// An error of the compiler.
+#[derive(Debug)]
+pub struct CompileError {
+    /// The files and lines that it points to.
+    pub places: Vec<(PathBuf, u32)>,
+    /// What the compiler printed.
+    pub text: String,
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> String {
+        match failure {
+            Failure::Other(why) => why,
+            Failure::Compiler(errors) => format!(
+                "the instrumented copy does not compile. If the project itself does, leave this file out with --skip:\n{}",
+                errors.first().map_or("", |error| error.text.trim_end())
+            ),
+        }
+    }
+}
+
+pub fn run(
+    manifest: &Path,
+    copy: &Path,
+    target: &Path,
+    arguments: &[String],
+    note: &mut dyn FnMut(&str),
+) -> Result<Built, Failure> {
+    let broken = |why| Failure::Other(format!("cannot run cargo: {why}"));
+    let (messages, writer) = std::io::pipe().map_err(broken)?;
+    // It runs in the current folder, so that the project's toolchain and configuration apply.
+    let mut cargo = Command::new("cargo")
+        .args(["build", "--keep-going", "--color=never", "--message-format=json", "--manifest-path"])
+        .args([manifest, Path::new("--target-dir"), target])
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stdout(writer.try_clone().map_err(broken)?)
+        .stderr(writer)
+        .spawn()
+        .map_err(broken)?;
+    let (mut programs, mut errors, mut complaints) = (Vec::new(), Vec::new(), Vec::new());
+    for line in BufReader::new(messages).lines().map_while(Result::ok) {
+        match serde_json::from_str::<Value>(&line) {
+            Ok(it) if it["message"]["level"] == "error" => errors.push(compile_error(&it["message"])),
+            Ok(it) => programs.extend(it["executable"].as_str().map(PathBuf::from)),
+            Err(_) if line.trim_start().starts_with("Compiling") => {
+                note(line.split(" (").next().unwrap_or_default().trim())
+            }
+            Err(_) => complaints.push(line),
+        }
+    }
+    if !cargo.wait().map_err(broken)?.success() {
+        let why = format!("cargo cannot build the instrumented copy:\n{}", complaints.join("\n"));
+        return Err(if errors.is_empty() { Failure::Other(why) } else { Failure::Compiler(errors) });
+    }
+    let own = std::env::current_exe().unwrap_or_default();
+    let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
+    let unclear = || Failure::Other("it is not clear which program to run: add `-- --bin NAME`".to_owned());
+    let program = program.ok_or_else(unclear)?.clone();
+    Ok(Built { inputs: inputs(&program, copy)?, program, copy: copy.to_owned() })
+}
+
+/// Reads the rule for `make` that Cargo writes beside a program.
+fn inputs(program: &Path, copy: &Path) -> Result<BTreeSet<PathBuf>, Failure> {
+    let file = program.with_extension("d");
+    let rule = std::fs::read_to_string(&file).map_err(|why| Failure::Other(format!("{}: {why}", file.display())))?;
+    let rule = rule.replace("\\ ", "\0");
+    Ok(rule.split_whitespace().filter_map(|path| copy.join(path.replace('\0', " ")).canonicalize().ok()).collect())
+}
+
+fn compile_error(message: &Value) -> CompileError {
+    let mut places = Vec::new();
+    for span in message["spans"].as_array().into_iter().flatten() {
+        let calls =
+            std::iter::successors(Some(span), |span| Some(&span["expansion"]["span"]).filter(|it| !it.is_null()));
+        places
+            .extend(calls.filter_map(|it| Some((it["file_name"].as_str()?.into(), it["line_start"].as_u64()? as u32))));
+    }
+    CompileError { places, text: message["rendered"].as_str().unwrap_or_default().to_owned() }
+}

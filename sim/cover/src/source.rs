@@ -1,0 +1,130 @@
+//! Parses a Rust file, says which of its code is the system's, and inserts text into it.
+
+use std::ops::Range;
+use syn::spanned::Spanned;
+use syn::{Attribute, Expr, ImplItem, Item, Stmt, TraitItem};
+
+/// A parsed file.
+pub struct Source<'t> {
+    text: &'t str,
+    /// The bytes before what was parsed: a byte order mark, or a line that begins with `#!`.
+    skipped: usize,
+    pub syntax: syn::File,
+}
+
+impl<'t> Source<'t> {
+    /// An error begins with its line.
+    pub fn parse(text: &'t str) -> Result<Source<'t>, String> {
+        let syntax = syn::parse_file(text).map_err(|error| format!("{}: {error}", error.span().start().line))?;
+        let mark = text.len() - text.strip_prefix('\u{feff}').unwrap_or(text).len();
+        Ok(Source { text, skipped: mark + syntax.shebang.as_ref().map_or(0, String::len), syntax })
+    }
+
+    pub fn bytes(&self, node: &impl Spanned) -> Range<usize> {
+        let Range { start, end } = node.span().byte_range();
+        start + self.skipped..end + self.skipped
+    }
+
+    pub fn text(&self, node: &impl Spanned) -> &'t str {
+        self.slice(self.bytes(node))
+    }
+
+    pub fn slice(&self, bytes: Range<usize>) -> &'t str {
+        &self.text[bytes]
+    }
+
+    /// Whether a condition asks for a planted defect, which sound scenarios never switch on.
+    pub fn is_planted(&self, condition: &Expr) -> bool {
+        let text = self.text(condition);
+        text.contains("Defect::") && !text.contains("||") && !text.starts_with('!')
+    }
+}
+
+pub fn line(node: &impl Spanned) -> u32 {
+    node.span().start().line as u32
+}
+
+pub fn last_line(node: &impl Spanned) -> u32 {
+    node.span().end().line as u32
+}
+
+/// Code on one line, for a report.
+pub fn excerpt(code: &str) -> String {
+    const CHARACTERS_MAX: usize = 100;
+    let mut text = code.split_whitespace().collect::<Vec<_>>().join(" ");
+    if let Some((cut, _)) = text.char_indices().nth(CHARACTERS_MAX) {
+        text.replace_range(cut.., "...");
+    }
+    text
+}
+
+/// Whether code with these attributes is a test, or may be missing from a build.
+pub fn is_conditional(attributes: &[Attribute]) -> bool {
+    let name = |attribute: &Attribute| attribute.path().segments.last().map(|it| it.ident.to_string());
+    attributes.iter().filter_map(name).any(|name| name == "cfg" || name == "test")
+}
+
+/// Whether an item may hold code of the system that runs: it is no test, oracle or constant.
+pub fn is_system(item: &Item) -> bool {
+    match item {
+        Item::Fn(it) => !is_conditional(&it.attrs) && it.sig.constness.is_none(),
+        Item::Mod(it) => !is_conditional(&it.attrs),
+        Item::Trait(it) => !is_conditional(&it.attrs),
+        Item::Impl(it) => {
+            let implemented = it.trait_.as_ref().and_then(|(_, path, _)| path.segments.last());
+            !is_conditional(&it.attrs) && !implemented.is_some_and(|it| it.ident == "Judge" || it.ident == "Oracle")
+        }
+        _ => false,
+    }
+}
+
+pub fn is_system_method(item: &ImplItem) -> bool {
+    matches!(item, ImplItem::Fn(it) if !is_conditional(&it.attrs) && it.sig.constness.is_none())
+}
+
+pub fn is_system_default(item: &TraitItem) -> bool {
+    matches!(item, TraitItem::Fn(it) if !is_conditional(&it.attrs))
+}
+
+/// Whether code does nothing but panic. No run should reach it.
+pub fn only_panics(code: &Expr) -> bool {
+    match code {
+        Expr::Macro(it) => is_panic(&it.mac),
+        Expr::Block(it) => block_only_panics(&it.block),
+        _ => false,
+    }
+}
+
+pub fn block_only_panics(block: &syn::Block) -> bool {
+    match &block.stmts[..] {
+        [Stmt::Macro(it)] => is_panic(&it.mac),
+        [Stmt::Expr(it, _)] => only_panics(it),
+        _ => false,
+    }
+}
+
+fn is_panic(call: &syn::Macro) -> bool {
+    ["panic", "unreachable"].iter().any(|name| call.path.is_ident(name))
+}
+
+/// Texts to insert into a file. Those at the same place keep the order in which they were added.
+#[derive(Default)]
+pub struct Insertions(Vec<(usize, String)>);
+
+impl Insertions {
+    pub fn add(&mut self, at: usize, text: impl Into<String>) {
+        self.0.push((at, text.into()));
+    }
+
+    pub fn apply(mut self, text: &str) -> String {
+        self.0.sort_by_key(|(at, _)| *at);
+        let (mut changed, mut copied) = (String::new(), 0);
+        for (at, inserted) in self.0 {
+            assert!(!inserted.contains('\n'), "the copy keeps the line numbers");
+            changed += &text[copied..at];
+            changed += &inserted;
+            copied = at;
+        }
+        changed + &text[copied..]
+    }
+}

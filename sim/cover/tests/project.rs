@@ -1,0 +1,125 @@
+//! Instruments and builds a small project. Its program stands in for the command line, so that no simulator is compiled.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::unwrap_used,
+    reason = "it writes and runs a project"
+)]
+
+use cover::mutants::trial::{Outcome, Trials};
+use cover::mutants::{self, Journal, Score};
+use cover::probes::Kind;
+use cover::project::{Project, Scope};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+const LIBRARY: &str = r#"const ITEMS_MAX: usize = 100;
+
+pub fn total(items: &[&str]) -> Result<u32, std::num::ParseIntError> {
+    let (mut sum, unit);
+    sum = outside::ZERO;
+    unit = 1;
+    if items.len() > ITEMS_MAX {
+        return Ok(sum);
+    }
+    for item in items {
+        sum += item.parse::<u32>()? * unit;
+    }
+    Ok(sum)
+}
+
+pub fn unused(flag: &mut bool) {
+    *flag = true;
+}
+"#;
+
+const PROGRAM: &str = r##"fn main() {
+    probe::start(100);
+    let is_right = shop::total(&["3", "4"]) == Ok(7);
+    match std::env::args().nth(1).as_deref() {
+        None => probe::totals().iter().for_each(|count| print!("{count} ")),
+        Some("explain") => println!(r#"{{"places": [{{"file": "src/lib.rs", "line": 2}}]}}"#),
+        Some(_) if is_right => println!("{{}}"),
+        Some(_) => println!(r#"{{"signature": "wrong sum", "replay": "shop replay SP1:a"}}"#),
+    }
+}
+"##;
+
+/// One test, because the project is found from the current folder.
+#[test]
+fn a_project_gets_probes_and_mutants_and_stays_as_it_is() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cover a project");
+    let _ = fs::remove_dir_all(&folder);
+    let probe = Path::new(env!("CARGO_MANIFEST_DIR")).join("../probe");
+    let package = |name: &str, rest: &str| format!("[package]\nname = '{name}'\nedition = '2024'\n{rest}");
+    let tool = format!(
+        "[dependencies]\nshop.path = '..'\nprobe = {{ package = 'stormproof-probe', path = '{}' }}",
+        probe.display()
+    );
+    for (file, text) in [
+        ("outside/Cargo.toml", package("outside", "[workspace]")),
+        ("outside/src/lib.rs", "pub const ZERO: u32 = 0;".to_owned()),
+        (
+            "shop/Cargo.toml",
+            package("shop", "[workspace]\nmembers = ['tool']\n[dependencies]\noutside.path = '../outside'"),
+        ),
+        ("shop/src/lib.rs", LIBRARY.to_owned()),
+        ("shop/src/orphan.rs", "fn never_compiled() { a(); }".to_owned()),
+        ("shop/tool/Cargo.toml", package("tool", &tool)),
+        ("shop/tool/src/main.rs", PROGRAM.to_owned()),
+    ] {
+        output::replace(&folder.join(file), text.as_bytes()).unwrap();
+    }
+    std::env::set_current_dir(folder.join("shop/tool")).unwrap();
+    let (project, scope) = (Project::open(&[]).unwrap(), Scope { only: Vec::new(), skip: vec!["src".into()] });
+    assert!(Project::open(&[]).is_err_and(|why| why.contains("wait for it")));
+    check_coverage(&project, &scope);
+    check_mutants(&project, &scope, &folder);
+    assert_eq!(fs::read_to_string("../src/lib.rs").unwrap(), LIBRARY);
+}
+
+fn check_coverage(project: &Project, scope: &Scope) {
+    let (program, mut coverage) = cover::coverage::build(project, scope, &mut |_| {}).unwrap();
+    let printed = String::from_utf8(Command::new(program).output().unwrap().stdout).unwrap();
+    coverage.add_counts(&printed.split_whitespace().map(|count| count.parse().unwrap()).collect::<Vec<u64>>(), 1);
+    let gaps: Vec<_> = coverage.gaps().iter().map(|gap| (gap.kind, gap.file, gap.line)).collect();
+    assert_eq!(
+        gaps,
+        [(Kind::Limit, "src/lib.rs", 7), (Kind::Exit, "src/lib.rs", 11), (Kind::Function, "src/lib.rs", 16)]
+    );
+}
+
+fn check_mutants(project: &Project, scope: &Scope, folder: &Path) {
+    let sample = mutants::build(project, scope, 0, 100, &mut |_| {}).unwrap();
+    let trials = Trials {
+        program: &sample.program,
+        root: project.root(),
+        paths: &[],
+        knows_reach: false,
+        time: Duration::from_secs(60),
+        shrink_time: Some(Duration::from_secs(1)),
+        folder,
+        interrupted: &AtomicBool::new(false),
+    };
+    let mut outcomes: Vec<Outcome> = sample.mutants.iter().map(|mutant| trials.run(mutant).unwrap()).collect();
+    outcomes.sort_by(|a, b| (a.line, &a.change).cmp(&(b.line, &b.change)));
+    let found: Vec<_> = outcomes.iter().map(|it| (it.line, it.reached, it.found.is_some())).collect();
+    // Without the first assignments, the code does not compile.
+    let survivors = [(7, true, false), (7, true, false)];
+    assert_eq!(
+        found[found.len() - 5..],
+        [&survivors[..], &[(11, true, true), (17, false, false), (17, false, false)]].concat()
+    );
+    assert!(outcomes.iter().all(|it| !it.change.starts_with("no `sum =") && !it.change.starts_with("no `unit")));
+    let on_line_11 = outcomes.iter().filter(|it| it.line >= 11);
+    assert_eq!(Score::of(on_line_11), Score { mutants: 3, reached: 1, found: 1, named: 0, places: 1, wrong_places: 1 });
+
+    let journal = |basis: &str| Journal { file: folder.join("mutants.jsonl"), basis: basis.to_owned() };
+    fs::write(journal("").file, "{\"basis\": \"cut sh").unwrap();
+    outcomes.iter().for_each(|outcome| journal("a").add(outcome).unwrap());
+    assert_eq!(["a", "b"].map(|basis| journal(basis).read().unwrap().len()), [outcomes.len(), 0]);
+}

@@ -1,0 +1,118 @@
+//! Counts how often each probe runs. Each thread has its own counters, so a run's coverage is known even beside other runs.
+
+use crate::HOST;
+use std::cell::Cell;
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU32, AtomicUsize};
+use std::sync::{Mutex, PoisonError};
+use std::task::Poll;
+
+static PROBES: AtomicUsize = AtomicUsize::new(0);
+/// The counters of all threads, also of those that have ended.
+static ALL: Mutex<Vec<&'static [AtomicU32]>> = Mutex::new(Vec::new());
+
+thread_local! {
+    static OWN: Cell<&'static [AtomicU32]> = const { Cell::new(&[]) };
+}
+
+/// Begins to count, in a program with this many probes.
+pub fn start(probes: usize) {
+    PROBES.store(probes, Relaxed);
+}
+
+/// Counts a probe.
+// Inlining it at tens of thousands of places would slow the build down more than it speeds the runs up.
+#[inline(never)]
+pub fn hit(probe: usize) {
+    if let Some(counter) = OWN.get().get(probe).or_else(|| of_this_thread().get(probe)) {
+        counter.store(counter.load(Relaxed).saturating_add(1), Relaxed);
+    }
+}
+
+/// Counts a probe if `?` will return early for this value.
+#[inline]
+pub fn tried<T: Tried>(value: T, probe: usize) -> T {
+    if value.exits() {
+        hit(probe);
+    }
+    value
+}
+
+/// A type that `?` applies to.
+pub trait Tried {
+    /// Whether `?` returns early.
+    fn exits(&self) -> bool;
+}
+
+impl<T, E> Tried for Result<T, E> {
+    fn exits(&self) -> bool {
+        self.is_err()
+    }
+}
+
+impl<T> Tried for Option<T> {
+    fn exits(&self) -> bool {
+        self.is_none()
+    }
+}
+
+impl<B, C> Tried for ControlFlow<B, C> {
+    fn exits(&self) -> bool {
+        self.is_break()
+    }
+}
+
+impl<T, E> Tried for Poll<Result<T, E>> {
+    fn exits(&self) -> bool {
+        matches!(self, Poll::Ready(Err(_)))
+    }
+}
+
+impl<T, E> Tried for Poll<Option<Result<T, E>>> {
+    fn exits(&self) -> bool {
+        matches!(self, Poll::Ready(Some(Err(_))))
+    }
+}
+
+/// Returns this thread's counts, and resets them.
+pub fn take() -> Vec<u32> {
+    let counters = of_this_thread();
+    let counts = counters.iter().map(|counter| counter.load(Relaxed)).collect();
+    counters.iter().for_each(|counter| counter.store(0, Relaxed));
+    counts
+}
+
+/// The counts of all threads together.
+pub fn totals() -> Vec<u64> {
+    let all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
+    let total = |probe: usize| all.iter().filter_map(|it| it.get(probe)).map(|it| u64::from(it.load(Relaxed))).sum();
+    (0..PROBES.load(Relaxed)).map(total).collect()
+}
+
+#[cold]
+pub(crate) fn of_this_thread() -> &'static [AtomicU32] {
+    let probes = PROBES.load(Relaxed);
+    if let Some(host) = HOST.get() {
+        OWN.set(host.counters);
+    } else if OWN.get().len() < probes {
+        OWN.set((0..probes).map(|_| AtomicU32::new(0)).collect::<Vec<_>>().leak());
+        ALL.lock().unwrap_or_else(PoisonError::into_inner).push(OWN.get());
+    }
+    OWN.get()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_thread_counts_for_itself_and_totals_outlast_it() {
+        hit(0);
+        start(3);
+        std::thread::scope(|scope| _ = scope.spawn(|| [1, 1, 2, 99].map(hit)));
+        assert_eq!((tried(Some(7), 0), tried(None::<u8>, 2)), (Some(7), None));
+        assert_eq!(totals(), [0, 2, 2]);
+        assert_eq!((take(), take()), (vec![0, 0, 1], vec![0, 0, 0]));
+    }
+}
