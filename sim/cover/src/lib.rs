@@ -1,8 +1,7 @@
 //! Shows what sweeps do not reach or notice, by instrumenting a copy of a project.
 //!
-//! [`project`] copies and builds it. [`probes`] inserts a counter at each branch, which gives the [`coverage`] of a sweep and
-//! steers the [`guided`] search. [`mutants`] inserts mistakes instead. Both only insert text and never a line break, so the
-//! copy has the project's line numbers.
+//! [`project`] copies and builds it. [`probes`] inserts a counter at each branch, which gives the [`coverage`] of a sweep.
+//! [`mutants`] inserts mistakes instead. Both only insert text and never a line break, so the copy has the project's line numbers.
 //!
 //! This crate serves the crate `runner`, and may change in any release.
 
@@ -13,7 +12,6 @@
 )]
 
 pub mod coverage;
-pub mod guided;
 pub mod mutants;
 pub mod probes;
 pub mod project;

@@ -1,4 +1,4 @@
-//! Counts how often each probe runs. Each thread has its own counters, so a run's coverage is known even beside other runs.
+//! Counts how often each probe runs. Each thread has its own counters, so that threads do not compete for cache lines.
 
 use crate::HOST;
 use std::cell::Cell;
@@ -75,14 +75,6 @@ impl<T, E> Tried for Poll<Option<Result<T, E>>> {
     }
 }
 
-/// Returns this thread's counts, and resets them.
-pub fn take() -> Vec<u32> {
-    let counters = of_this_thread();
-    let counts = counters.iter().map(|counter| counter.load(Relaxed)).collect();
-    counters.iter().for_each(|counter| counter.store(0, Relaxed));
-    counts
-}
-
 /// The counts of all threads together.
 pub fn totals() -> Vec<u64> {
     let all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
@@ -107,12 +99,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_thread_counts_for_itself_and_totals_outlast_it() {
+    fn the_totals_include_threads_that_have_ended() {
         hit(0);
         start(3);
         std::thread::scope(|scope| _ = scope.spawn(|| [1, 1, 2, 99].map(hit)));
         assert_eq!((tried(Some(7), 0), tried(None::<u8>, 2)), (Some(7), None));
         assert_eq!(totals(), [0, 2, 2]);
-        assert_eq!((take(), take()), (vec![0, 0, 1], vec![0, 0, 0]));
     }
 }

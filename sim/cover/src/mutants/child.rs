@@ -110,7 +110,7 @@ mod tests {
 
     fn end(script: &str) -> End {
         let time = Duration::from_millis(100);
-        run(Command::new("sh").args(["-c", script]), time, time, &AtomicBool::new(false)).unwrap().end
+        run(Command::new("sh").args(["-c", script]), time, time, &AtomicBool::new(false)).expect("a shell").end
     }
 
     #[test]

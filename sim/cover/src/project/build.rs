@@ -77,7 +77,7 @@ pub fn run(
             Ok(it) if it["message"]["level"] == "error" => errors.push(compile_error(&it["message"])),
             Ok(it) => programs.extend(it["executable"].as_str().map(PathBuf::from)),
             Err(_) if line.trim_start().starts_with("Compiling") => {
-                note(line.split(" (").next().unwrap_or_default().trim())
+                note(line.split(" (").next().unwrap_or_default().trim());
             }
             Err(_) => complaints.push(line),
         }

@@ -51,7 +51,7 @@ impl Project {
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
         let lock = File::create(folder.join("lock")).map_err(broken)?;
-        let busy = |_| format!("another `cover`, `fuzz` or `mutants` uses {}; wait for it", folder.display());
+        let busy = |_| format!("another `cover` or `mutants` uses {}; wait for it", folder.display());
         lock.try_lock().map_err(busy)?;
         // The copy has one more dependency, so its lock file must change.
         let cargo = cargo.iter().filter(|it| !["--locked", "--frozen"].contains(&it.as_str())).cloned().collect();

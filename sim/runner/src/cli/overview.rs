@@ -5,7 +5,7 @@ use clap::Command;
 /// The groups in their order, each with the names of its commands. All other commands go into [`OTHERS`].
 const GROUPS: [Group; 5] = [
     Group { heading: "Get started", names: &["examples", "new", "check", "list", "schema", "completions", "help"] },
-    Group { heading: "Find bugs", names: &["run", "sweep", "fuzz", "worker", "crash-points", "exhaust", "compare"] },
+    Group { heading: "Find bugs", names: &["run", "sweep", "worker", "crash-points", "exhaust", "compare"] },
     Group { heading: "See what sweeps miss", names: &["cover", "mutants", "defects"] },
     Group {
         heading: "Understand a failure",

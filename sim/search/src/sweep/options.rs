@@ -12,6 +12,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+/// The seeds of a turn in a sweep for a change. With more, its time would be over before most scenarios had one.
+const SHORT_TURN: u64 = 2;
+
 /// Which runs a sweep does, and how.
 #[derive(Args, Clone)]
 pub struct Options {
@@ -97,7 +100,11 @@ impl Options {
 
     /// Seeds that a worker takes at once.
     pub(super) fn chunk(&self) -> u64 {
-        if self.queue.is_some() { self.range } else { CHUNK }
+        match (&self.queue, &self.changed) {
+            (Some(_), _) => self.range,
+            (None, Some(_)) => SHORT_TURN,
+            (None, None) => CHUNK,
+        }
     }
 }
 

@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn comparisons_and_small_constants_change_by_one_step() {
-        let cases: [(&[u8], Edit, Option<&[u8]>); 11] = [
+        let cases: [(&[u8], _, Option<&[u8]>); 11] = [
             (&[0x72, 0x0F], Edit::Boundary, Some(&[0x76, 0x0F])),
             (&[0x0F, 0x8F, 1, 0, 0, 0], Edit::Boundary, Some(&[0x0F, 0x8D, 1, 0, 0, 0])),
             (&[0x74, 0x0F], Edit::Boundary, None),

@@ -1,7 +1,6 @@
-//! The commands that build an instrumented copy of the project: `cover`, `fuzz` and `mutants`.
+//! The commands that build an instrumented copy of the project: `cover` and `mutants`.
 
 mod coverage;
-mod fuzz;
 mod mutants;
 
 use super::{Outcome, Pace, Session};
@@ -27,13 +26,6 @@ Examples:
   stormproof cover --merge shard-* --out coverage
 The exit code is that of a failing run, or 6 if --diff has code that no run reached.")]
     Cover(coverage::CoverArgs),
-    /// Searches on from the runs that reached rare code.
-    #[command(after_help = "It builds a copy of the project with counters. Failures replay in any build.
-
-Examples:
-  stormproof fuzz scenarios/fast --time 1h --corpus corpus
-  stormproof fuzz scenarios/fast/edge_custody.toml --time 1m --corpus corpus -- --release")]
-    Fuzz(fuzz::FuzzArgs),
     /// Measures how many random mistakes sweeps find and explain.
     #[command(after_help = "It builds a copy of the project with all mutants. Run it again to resume.
 
@@ -63,7 +55,6 @@ impl Command {
     pub(super) fn run(self, session: &mut Session<'_, '_>) -> Outcome {
         match self {
             Command::Cover(args) => coverage::cover(session, &args),
-            Command::Fuzz(args) => fuzz::fuzz(session, &args),
             Command::Mutants(args) => mutants::mutants(session, &args),
         }
     }
