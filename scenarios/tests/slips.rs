@@ -57,7 +57,7 @@ impl Dispenser for Miscounts {
 impl Miscounts {
     #[inline(never)]
     fn advance(&mut self) -> u64 {
-        self.last = black_box(self.last).wrapping_add(2); // wrong
+        self.last = black_box(self.last) + 2; // wrong
         self.last
     }
 }
@@ -65,6 +65,7 @@ impl Miscounts {
 #[derive(Clone, Debug, Default)]
 struct Forgets {
     last: u64,
+    repetitions: u64,
     served: BTreeSet<u64>,
 }
 
@@ -79,9 +80,9 @@ impl Forgets {
     /// Must take the number back, but only a repeated request shows that it does not.
     #[inline(never)]
     fn repeated(&mut self) -> Option<u64> {
-        black_box(&mut self.last);
+        self.repetitions += 1;
         // removed
-        black_box(None)
+        None
     }
 }
 

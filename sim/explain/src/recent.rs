@@ -6,14 +6,11 @@
 use crate::cohort::Cohort;
 use crate::source::{NEAR, Sources};
 use crate::spectrum::{self, Spectrum, Telltale};
-use crate::twin::Twin;
+use crate::twin::{Changes, Twin};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use trail::{Line, Program};
-
-/// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
-pub(crate) type Changes = BTreeMap<PathBuf, Vec<Range<u32>>>;
 
 /// One range of changed lines.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

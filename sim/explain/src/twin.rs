@@ -3,7 +3,6 @@
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
 use crate::course::Course;
-use crate::recent::Changes;
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::Span;
@@ -22,6 +21,9 @@ use trail::{Condition, Edit, Line, Program, Statement, Traced};
 const ORACLES: &str = "oracles";
 /// The least time that a trial gets to converge. A file may allow too little for a repaired run.
 const LIVENESS_MIN: Duration = Duration::from_secs(60);
+
+/// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
+pub type Changes = BTreeMap<PathBuf, Vec<std::ops::Range<u32>>>;
 
 /// How to start the process.
 pub struct Twin {
@@ -93,10 +95,9 @@ impl Twin {
         })
     }
 
-    /// The same twin, with the lines that have changed since the run passed. They are suspected first. Paths are absolute,
-    /// and an empty range is where lines were removed.
+    /// The same twin, with the lines that have changed since the run passed. They are suspected first.
     #[must_use]
-    pub fn with_changes(self, changes: BTreeMap<PathBuf, Vec<std::ops::Range<u32>>>) -> Twin {
+    pub fn with_changes(self, changes: Changes) -> Twin {
         Twin { changes, ..self }
     }
 

@@ -35,6 +35,8 @@ const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of comma
 const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
 const EDGE_LIST: (&str, &str) = ("actors/territory/real/src/edge_list/", "orders names by their first appearance");
 const SOURCES: (&str, &str) = ("sim/sources/", "reads the sources of a build");
+const COVER: (&str, &str) = ("sim/cover/", "copies and builds a project, and times its program");
+const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumented builds only");
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
@@ -53,14 +55,15 @@ const BANS: [Ban; 7] = [
         instead: "Context::now, Context::wall and a timer",
         allowed: &[
             CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED,
-            TRIAGE,
+            TRIAGE, COVER,
         ],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
         allowed: &[
-            MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS, HOSTED,
+            MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS,
+            HOSTED, COVER, PROBE,
         ],
     },
     Ban {
@@ -88,6 +91,8 @@ const BANS: [Ban; 7] = [
             TESTS,
             DETECTION,
             SOURCES,
+            COVER,
+            PROBE,
             HOSTED,
         ],
     },
@@ -117,6 +122,7 @@ const BANS: [Ban; 7] = [
             HOSTED,
             PRODUCTION_TEST,
             TESTS,
+            PROBE,
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
             ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),

@@ -39,8 +39,8 @@ impl Metadata {
         let mut data = cargo(&["metadata", "--format-version=1", "--no-deps"])?;
         if !list(&data["packages"]).any(|it| it["name"] == PROBE) {
             let features = build.iter().any(|it| it.starts_with("-F") || it.contains("-features"));
-            let all = ["metadata", "--format-version=1", "--all-features"];
-            data = cargo(&all[..2 + usize::from(features)])?;
+            let all = ["metadata", "--format-version=1", "--filter-platform=host-tuple", "--all-features"];
+            data = cargo(if features { &all } else { &all[..3] })?;
         }
         let root = whole(&data["workspace_root"]);
         let packages: Vec<&Value> = list(&data["packages"]).collect();

@@ -250,3 +250,15 @@ fn a_program_runs_beside_ordinary_actors() {
     let sim = alone(program).nodes(1, roles()[0]).with("limits = { liveness = \"300s\" }");
     assert_eq!(said(&sim, 0), ["Hello", "Err(TimedOut)"]);
 }
+
+#[test]
+fn an_instrumented_process_counts_in_its_host() {
+    probe::start(1);
+    let program = || {
+        probe::hit(0);
+        std::thread::spawn(|| probe::hit(0)).join().unwrap();
+    };
+    ended(&alone(program), 0);
+    // Liveness checks repeat the program.
+    assert!(matches!(probe::totals()[..], [count] if count >= 2 && count % 2 == 0));
+}
