@@ -108,15 +108,10 @@ fn check_mutants(project: &Project, scope: &Scope, folder: &Path) {
     let mut outcomes: Vec<Outcome> = sample.mutants.iter().map(|mutant| trials.run(mutant).unwrap()).collect();
     outcomes.sort_by(|a, b| (a.line, &a.change).cmp(&(b.line, &b.change)));
     let found: Vec<_> = outcomes.iter().map(|it| (it.line, it.reached, it.found.is_some())).collect();
-    // Without the first assignments, the code does not compile.
-    let survivors = [(7, true, false), (7, true, false)];
-    assert_eq!(
-        found[found.len() - 5..],
-        [&survivors[..], &[(11, true, true), (17, false, false), (17, false, false)]].concat()
-    );
-    assert!(outcomes.iter().all(|it| !it.change.starts_with("no `sum =") && !it.change.starts_with("no `unit")));
-    let on_line_11 = outcomes.iter().filter(|it| it.line >= 11);
-    assert_eq!(Score::of(on_line_11), Score { mutants: 3, reached: 1, found: 1, named: 0, places: 1, wrong_places: 1 });
+    // Without the assignments in lines 5 and 6, the code does not compile.
+    let unused = (17, false, false);
+    assert_eq!(found, [(6, true, true), (7, true, false), (7, true, false), (11, true, true), unused, unused]);
+    assert_eq!(Score::of(&outcomes), Score { mutants: 6, reached: 4, found: 2, named: 1, places: 2, wrong_places: 1 });
 
     let journal = |basis: &str| Journal { file: folder.join("mutants.jsonl"), basis: basis.to_owned() };
     fs::write(journal("").file, "{\"basis\": \"cut sh").unwrap();

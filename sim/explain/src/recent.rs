@@ -33,9 +33,8 @@ fn distance(lines: &Range<u32>, line: u32) -> u32 {
     if line < lines.start { lines.start - line } else { (line + 1).saturating_sub(lines.end) }
 }
 
-/// Whether a line is in a change or next to one.
-pub(crate) fn is_near(changes: &Changes, line: &Line, sources: &mut Sources) -> bool {
-    nearest(changes, line, sources).is_some()
+pub(crate) fn is_changed(changes: &Changes, line: &Line, sources: &mut Sources) -> bool {
+    matches!(nearest(changes, line, sources), Some((_, 0)))
 }
 
 /// The changes that every failing run reaches, the most suspect first.

@@ -118,7 +118,7 @@ fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
     let mut typical =
         if changes.is_empty() { Vec::new() } else { recent::suspects(case.twin, case.program, case.cohort, sources) };
     if typical.len() > 1
-        && let Ok(repaired) = edited(case, &|line, sources| recent::is_near(changes, line, sources), sources)
+        && let Ok(repaired) = edited(case, &|line, sources| recent::is_changed(changes, line, sources), sources)
     {
         return vec![repaired.into(), typical.swap_remove(0).into()];
     }

@@ -7,6 +7,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(20);
+/// How long to wait for the streams to close. A process that the child has started may keep them open.
+const DRAIN: Duration = Duration::from_secs(2);
 /// A sweep on one thread needs a few hundred megabytes.
 const MEMORY_KIB_MAX: u64 = 4 << 20;
 /// Linux reports processor time in these ticks on every common architecture.
@@ -74,6 +76,12 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
     // It may have ended by itself.
     let _ = child.kill();
     child.wait()?;
+    // The two streams are read apart, so a note may arrive after the result that followed it.
+    while let Ok(line) = lines.recv_timeout(DRAIN) {
+        if let Line::Err(note) = line {
+            notes.push(note);
+        }
+    }
     Ok(Ended { end, took, notes })
 }
 

@@ -14,6 +14,7 @@ pub use score::{Journal, Score};
 use crate::project::{CompileError, Failure, Project, Scope, Texts};
 use crate::source::Insertions;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -109,15 +110,17 @@ fn switched(sources: &Texts, mutants: &[&Mutant]) -> Texts {
     sources.iter().filter_map(of_file).collect()
 }
 
-/// The mutants on the lines of an error, or else those in its functions.
+/// The mutants on the lines of an error's causes; or else those on its own lines, or in its functions.
 fn blamed(error: &CompileError, mutants: &[&Mutant]) -> Vec<u32> {
-    let within = |lines: fn(&Mutant) -> &std::ops::RangeInclusive<u32>| -> Vec<u32> {
-        let is_hit = |it: &&&Mutant| {
-            error.places.iter().any(|(file, line)| file.ends_with(&it.file) && lines(it).contains(line))
-        };
-        mutants.iter().filter(is_hit).map(|it| it.number).collect()
+    let within = |places: &[(PathBuf, u32)], lines: fn(&Mutant) -> &RangeInclusive<u32>| {
+        let is_hit =
+            |it: &&&Mutant| places.iter().any(|(file, line)| file.ends_with(&it.file) && lines(it).contains(line));
+        Some(mutants.iter().filter(is_hit).map(|it| it.number).collect::<Vec<u32>>()).filter(|it| !it.is_empty())
     };
-    Some(within(|it| &it.lines)).filter(|it| !it.is_empty()).unwrap_or_else(|| within(|it| &it.function_lines))
+    within(&error.causes, |it| &it.lines)
+        .or_else(|| within(&error.places, |it| &it.lines))
+        .or_else(|| within(&[&error.causes[..], &error.places].concat(), |it| &it.function_lines))
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

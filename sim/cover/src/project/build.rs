@@ -34,8 +34,10 @@ pub enum Failure {
 /// An error of the compiler.
 #[derive(Debug)]
 pub struct CompileError {
-    /// The files and lines that it points to.
+    /// The files and lines at which it is reported, with the calls of macros that lead there.
     pub places: Vec<(PathBuf, u32)>,
+    /// The same for the further code that it points to, such as an assignment that may not happen.
+    pub causes: Vec<(PathBuf, u32)>,
     /// What the compiler printed.
     pub text: String,
 }
@@ -102,12 +104,14 @@ fn inputs(program: &Path, copy: &Path) -> Result<BTreeSet<PathBuf>, Failure> {
 }
 
 fn compile_error(message: &Value) -> CompileError {
-    let mut places = Vec::new();
-    for span in message["spans"].as_array().into_iter().flatten() {
-        let calls =
-            std::iter::successors(Some(span), |span| Some(&span["expansion"]["span"]).filter(|it| !it.is_null()));
-        places
-            .extend(calls.filter_map(|it| Some((it["file_name"].as_str()?.into(), it["line_start"].as_u64()? as u32))));
+    let places = |is_primary: bool| {
+        let spans = message["spans"].as_array().into_iter().flatten().filter(|span| span["is_primary"] == is_primary);
+        let calls = spans.flat_map(|span| std::iter::successors(Some(span), |span| span.get("expansion")?.get("span")));
+        calls.filter_map(|it| Some((it["file_name"].as_str()?.into(), it["line_start"].as_u64()? as u32))).collect()
+    };
+    CompileError {
+        places: places(true),
+        causes: places(false),
+        text: message["rendered"].as_str().unwrap_or_default().to_owned(),
     }
-    CompileError { places, text: message["rendered"].as_str().unwrap_or_default().to_owned() }
 }
