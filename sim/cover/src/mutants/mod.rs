@@ -67,7 +67,7 @@ pub fn build(
                 taken = taken.saturating_mul(2);
             }
             Err(Failure::Compiler(errors)) => {
-                let blamed: Vec<u32> = errors.iter().flat_map(|error| blamed(error, &candidates)).collect();
+                let blamed: Vec<u32> = errors.iter().filter_map(|error| blamed(error, &candidates)).collect();
                 if blamed.is_empty() {
                     return Err(Failure::Compiler(errors).into());
                 }
@@ -110,17 +110,17 @@ fn switched(sources: &Texts, mutants: &[&Mutant]) -> Texts {
     sources.iter().filter_map(of_file).collect()
 }
 
-/// The mutants on the lines of an error's causes; or else those on its own lines, or in its functions.
-fn blamed(error: &CompileError, mutants: &[&Mutant]) -> Vec<u32> {
+/// The first mutant on the lines of an error's causes; or else on its own lines, or in its functions. Only one, because the
+/// others may be sound: the next build shows whether the error remains.
+fn blamed(error: &CompileError, mutants: &[&Mutant]) -> Option<u32> {
     let within = |places: &[(PathBuf, u32)], lines: fn(&Mutant) -> &RangeInclusive<u32>| {
         let is_hit =
             |it: &&&Mutant| places.iter().any(|(file, line)| file.ends_with(&it.file) && lines(it).contains(line));
-        Some(mutants.iter().filter(is_hit).map(|it| it.number).collect::<Vec<u32>>()).filter(|it| !it.is_empty())
+        mutants.iter().filter(is_hit).min_by_key(|it| it.bytes.start).map(|it| it.number)
     };
     within(&error.causes, |it| &it.lines)
         .or_else(|| within(&error.places, |it| &it.lines))
         .or_else(|| within(&[&error.causes[..], &error.places].concat(), |it| &it.function_lines))
-        .unwrap_or_default()
 }
 
 #[cfg(test)]
