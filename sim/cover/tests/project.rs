@@ -38,7 +38,6 @@ pub fn unused(flag: &mut bool) {
 "#;
 
 const PROGRAM: &str = r##"fn main() {
-    probe::start(100);
     let is_right = shop::total(&["3", "4"]) == Ok(7);
     match std::env::args().nth(1).as_deref() {
         None => probe::totals().iter().for_each(|count| print!("{count} ")),
@@ -84,7 +83,9 @@ fn a_project_gets_probes_and_mutants_and_stays_as_it_is() {
 
 fn check_coverage(project: &Project, scope: &Scope) {
     let (program, mut coverage) = cover::coverage::build(project, scope, &mut |_| {}).unwrap();
-    let printed = String::from_utf8(Command::new(program).output().unwrap().stdout).unwrap();
+    let mut command = Command::new(program);
+    coverage.arm(&mut command);
+    let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
     coverage.add_counts(&printed.split_whitespace().map(|count| count.parse().unwrap()).collect::<Vec<u64>>(), 1);
     let gaps: Vec<_> = coverage.gaps().iter().map(|gap| (gap.kind, gap.file, gap.line)).collect();
     assert_eq!(

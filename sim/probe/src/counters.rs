@@ -5,10 +5,14 @@ use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU32, AtomicUsize};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::task::Poll;
 
-static PROBES: AtomicUsize = AtomicUsize::new(0);
+/// The environment variable with the number of probes. A program that has it counts from its first line on.
+pub const COUNT: &str = "STORMPROOF_PROBE_COUNT";
+
+static PROBES: LazyLock<AtomicUsize> =
+    LazyLock::new(|| AtomicUsize::new(std::env::var_os(COUNT).and_then(|it| it.to_str()?.parse().ok()).unwrap_or(0)));
 /// The counters of all threads, also of those that have ended.
 static ALL: Mutex<Vec<&'static [AtomicU32]>> = Mutex::new(Vec::new());
 
@@ -16,7 +20,7 @@ thread_local! {
     static OWN: Cell<&'static [AtomicU32]> = const { Cell::new(&[]) };
 }
 
-/// Begins to count, in a program with this many probes.
+/// Begins to count this many probes, without [`COUNT`].
 pub fn start(probes: usize) {
     PROBES.store(probes, Relaxed);
 }
@@ -84,10 +88,12 @@ pub fn totals() -> Vec<u64> {
 
 #[cold]
 pub(crate) fn of_this_thread() -> &'static [AtomicU32] {
-    let probes = PROBES.load(Relaxed);
     if let Some(host) = HOST.get() {
         OWN.set(host.counters);
-    } else if OWN.get().len() < probes {
+        return host.counters;
+    }
+    let probes = PROBES.load(Relaxed);
+    if OWN.get().len() < probes {
         OWN.set((0..probes).map(|_| AtomicU32::new(0)).collect::<Vec<_>>().leak());
         ALL.lock().unwrap_or_else(PoisonError::into_inner).push(OWN.get());
     }

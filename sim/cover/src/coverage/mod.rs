@@ -139,9 +139,9 @@ impl Coverage {
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// Makes this program, which must be the instrumented one, count from now on.
-    pub fn start(&self) {
-        probe::start(self.probes);
+    /// Makes a command that starts the instrumented program count.
+    pub fn arm(&self, command: &mut std::process::Command) {
+        command.env(probe::COUNT, self.probes.to_string());
     }
 
     /// Takes over what this program has counted in so many runs.

@@ -83,7 +83,6 @@ impl BuildArgs {
     ) -> Outcome {
         if let Some(file) = std::env::var_os(PROBES) {
             let coverage = Coverage::load(Path::new(&file)).map_err(|why| session.broken(why))?;
-            coverage.start();
             return work(session, coverage);
         }
         let (project, (program, coverage)) = self.build(session, cover::coverage::build)?;
@@ -93,6 +92,7 @@ impl BuildArgs {
         let _interrupt = session.interrupt()?;
         let mut child = std::process::Command::new(&program);
         child.args(&session.arguments).env(PROBES, file).stderr(Stdio::inherit());
+        coverage.arm(&mut child);
         // Replay commands should name the user's own build.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::arg0(&mut child, program::command("").trim_end());
