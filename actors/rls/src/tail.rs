@@ -32,11 +32,18 @@ pub struct Tail {
 impl Tail {
     /// Returns the records of a log from LSN `from` on.
     pub fn follow<S: Owner>(config: &Arc<Config>, log: u32, from: u64, ctx: &mut Ctx<'_, S>) -> Self {
+        Tail::follow_at(0, config, log, from, ctx)
+    }
+
+    /// Like [`Tail::follow`], but asks this node first. A node that is gone costs two timeouts, so pass the [`Tail::node`] of
+    /// an earlier tail.
+    pub fn follow_at<S: Owner>(node: usize, config: &Arc<Config>, log: u32, from: u64, ctx: &mut Ctx<'_, S>) -> Self {
         assert!(from > 0, "LSNs begin with 1");
+        assert!(node < config.nodes.len(), "it asks one of the nodes");
         let mut tail = Tail {
             config: Arc::clone(config),
             log,
-            node: 0,
+            node,
             refusals: 0,
             question: 0,
             overdue: None,
@@ -45,6 +52,11 @@ impl Tail {
         };
         tail.read(ctx);
         tail
+    }
+
+    /// The index of the node that it asks.
+    pub fn node(&self) -> usize {
+        self.node
     }
 
     /// Whether the question with this id is this one's.

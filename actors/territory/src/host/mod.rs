@@ -139,6 +139,8 @@ struct Seat {
     calls: BTreeMap<u64, Call<Request>>,
     /// Who waits for the end of the log, by the entry's id.
     barriers: BTreeMap<u64, Ask<Barrier>>,
+    /// The node of the logs that the last migration read from.
+    tail_node: usize,
     /// Requests for subgraphs that are about to join.
     queue: Vec<Ask<Request>>,
     /// Subgraphs as the last reader of each began to read them.
@@ -375,6 +377,7 @@ impl Seat {
             began: (0, 0),
             calls: BTreeMap::new(),
             barriers: BTreeMap::new(),
+            tail_node: 0,
             queue: Vec::new(),
             reads: BTreeMap::new(),
             ruled: 0,
