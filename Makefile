@@ -9,7 +9,7 @@ NIGHT := 0..1000000
 COMMITS := 10
 MUTANTS := 30
 SAMPLE := 0
-COVER_SEEDS := 0..32
+COVER_SEEDS := 0..16
 # The program without real networking, which builds sooner.
 SIMULATED := -p stormproof-scenarios --no-default-features --features planted
 # The shipped systems, without the equipment of their tests that file names do not give away.
@@ -283,11 +283,11 @@ explore-table: ## Measures how soon each exploration strategy finds each planted
 duel: peers ## Measures how soon this simulator and three others find twelve defects in one quorum log; about four minutes.
 	target/peers/release/duel
 
-cover: ## Shows what COVER_SEEDS (0..32) of the fast scenarios never reach in the shipped systems; writes a page to target/cover.
+cover: ## Shows what COVER_SEEDS (0..16) of the fast scenarios never reach in the shipped systems; writes a page to target/cover.
 	$(SIMULATOR) cover scenarios/fast --seeds $(COVER_SEEDS) --only actors $(SYSTEMS) --out $(TARGET)/cover -- $(SIMULATED)
 
 mutants: ## Makes MUTANTS (30) random mistakes drawn with SAMPLE (0), and measures how many sweeps find and explain; resumable.
-	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --only actors $(SYSTEMS) --out $(TARGET)/mutants -- $(SIMULATED)
+	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --shrink-time 3s --only actors $(SYSTEMS) --out $(TARGET)/mutants -- $(SIMULATED)
 
 scores: ## Like `mutants`, for EACH (10) mistakes per component, with ten-second sweeps and no explanations.
 	for component in $(wildcard actors/*/src); do $(SIMULATOR) mutants scenarios/fast --count $(or $(EACH),10) --seed $(SAMPLE) \
