@@ -5,7 +5,7 @@
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
 //! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
 //!
-//! If none is named, the same is tried with the [repairs](Edits::Repairs) of common slips.
+//! If none is named, the same is tried with the repairs of common slips: a reversed comparison, a boundary, a small constant.
 
 use crate::cohort::{Cohort, Runs};
 use crate::model::Run;

@@ -1,6 +1,6 @@
 //! Measures how many random mistakes sweeps find, and how often `explain` names their line.
 //!
-//! A sample is drawn from all [`places`] of the sources, whether or not any run reaches them. One build holds all its
+//! A sample is drawn from all places of the sources, whether or not any run reaches them. One build holds all its
 //! mutants, each behind a switch, and each gets a [`trial`].
 
 mod child;
