@@ -245,6 +245,6 @@ fn the_help_groups_only_the_commands_that_a_program_has() {
     assert_eq!(headings(&registry), ["Get started", "Find bugs", "See what sweeps miss", "Understand a failure"]);
     let extra = |name| runner::Extra { name, about: "Takes {options}.", main: |_| Exit::Passed.into() };
     registry.extras = vec![extra("mine"), extra("node")];
-    assert_eq!(headings(&registry)[3..], ["Operate a cluster", "Shipped with this program"]);
+    assert_eq!(headings(&registry)[4..], ["Operate a cluster", "Shipped with this program"]);
     assert!(command(&registry, &["--help"]).out.contains("program:\n  mine          Takes {options}\n\nOptions:"));
 }
