@@ -107,6 +107,18 @@ fn is_panic(call: &syn::Macro) -> bool {
     ["panic", "unreachable"].iter().any(|name| call.path.is_ident(name))
 }
 
+/// The methods of a visitor for syntax whose expressions are all constant, and so cannot call a probe.
+macro_rules! skip_constant_syntax {
+    () => {
+        fn visit_attribute(&mut self, _: &syn::Attribute) {}
+        fn visit_generic_argument(&mut self, _: &syn::GenericArgument) {}
+        fn visit_generics(&mut self, _: &syn::Generics) {}
+        fn visit_pat(&mut self, _: &syn::Pat) {}
+        fn visit_type(&mut self, _: &syn::Type) {}
+    };
+}
+pub(crate) use skip_constant_syntax;
+
 /// Texts to insert into a file. Those at the same place keep the order in which they were added.
 #[derive(Default)]
 pub struct Insertions(Vec<(usize, String)>);

@@ -258,11 +258,7 @@ impl Visit<'_> for Walk<'_> {
         visit::visit_expr(self, code);
     }
 
-    fn visit_attribute(&mut self, _: &syn::Attribute) {}
-    fn visit_generic_argument(&mut self, _: &syn::GenericArgument) {}
-    fn visit_generics(&mut self, _: &syn::Generics) {}
-    fn visit_pat(&mut self, _: &syn::Pat) {}
-    fn visit_type(&mut self, _: &syn::Type) {}
+    source::skip_constant_syntax!();
 }
 
 #[cfg(test)]
