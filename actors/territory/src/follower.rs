@@ -36,6 +36,8 @@ pub struct Follower {
     territory: u32,
     access: Access,
     phase: Phase,
+    /// The log node that the last tail asked. The next one starts there, since the first node may be gone.
+    log_node: usize,
     /// The fold of the entries so far. Whoever has this follower applies the next ones.
     pub state: State,
 }
@@ -54,7 +56,14 @@ impl Follower {
     /// Reads nothing until [`Follower::start`].
     pub fn new<S: Follows>(config: &Arc<Config>, territory: u32, ctx: &mut Ctx<'_, S>) -> Self {
         let access = Access::new(&config.access, ctx);
-        Follower { config: Arc::clone(config), territory, access, phase: Phase::Idle, state: State::default() }
+        Follower {
+            config: Arc::clone(config),
+            territory,
+            access,
+            phase: Phase::Idle,
+            log_node: 0,
+            state: State::default(),
+        }
     }
 
     /// Reads the newest snapshot, and then the log.
@@ -93,7 +102,8 @@ impl Follower {
             Some(Loaded::Until(lsn)) => {
                 // If the log after it is trimmed meanwhile, there is a newer snapshot.
                 loading.release(&mut self.access, ctx);
-                self.phase = Phase::Following(Tail::follow(&self.config.log, self.territory, lsn + 1, ctx));
+                let tail = Tail::follow_at(self.log_node, &self.config.log, self.territory, lsn + 1, ctx);
+                self.phase = Phase::Following(tail);
             }
         }
         Ok(loaded)
@@ -112,7 +122,9 @@ impl Follower {
         if !tail.asked(answer.id) {
             return Ok(Vec::new());
         }
-        let Ok(records) = tail.hear(answer, ctx) else {
+        let heard = tail.hear(answer, ctx);
+        self.log_node = tail.node();
+        let Ok(records) = heard else {
             self.start(ctx);
             return Ok(Vec::new());
         };
@@ -135,7 +147,7 @@ impl Follower {
                 if let (Phase::Following(tail), false) = (&mut self.phase, events.is_empty()) {
                     // The caller must apply the earlier events first, so this one is read again.
                     tail.close(ctx);
-                    *tail = Tail::follow(&self.config.log, self.territory, lsn, ctx);
+                    *tail = Tail::follow_at(self.log_node, &self.config.log, self.territory, lsn, ctx);
                     break;
                 }
                 apply_early(&mut self.state, lsn, &entry);
