@@ -283,7 +283,7 @@ macro_rules! hears {
             fn decode(
                 protocol: $crate::contract::Protocol,
                 bytes: &[u8],
-            ) -> Result<Box<dyn $crate::contract::Payload>, $crate::contract::message::Refused> {
+            ) -> ::core::result::Result<Box<dyn $crate::contract::Payload>, $crate::contract::message::Refused> {
                 $(if protocol == <<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
                     return match $crate::contract::codec::decode::<<$type as $crate::ask::Hear>::Wire>(bytes) {
                         Ok(wire) => Ok(Box::new(wire)),

@@ -355,7 +355,7 @@ macro_rules! config {
             }
             fn read(
                 place: &$crate::config::Place<'_>,
-            ) -> Result<Self, $crate::contract::plan::PlanError> {
+            ) -> ::core::result::Result<Self, $crate::contract::plan::PlanError> {
                 Ok($name {
                     $($field: $crate::config::Given::given(
                         $crate::config!(@name $prefix $field),

@@ -62,7 +62,7 @@ macro_rules! defects {
             /// If one is wanted and this build has none: a run that silently lacked its defect would prove nothing.
             pub fn among(
                 wanted: &std::collections::BTreeSet<String>,
-            ) -> Result<Self, $crate::contract::plan::PlanError> {
+            ) -> ::core::result::Result<Self, $crate::contract::plan::PlanError> {
                 $crate::defects::bits(Defect::ALL, wanted, cfg!(feature = "planted")).map(Planted)
             }
 
@@ -82,7 +82,7 @@ macro_rules! defects {
                 _: &'static str,
                 _: $crate::config::Source,
                 place: &$crate::config::Place<'_>,
-            ) -> Result<Self, $crate::contract::plan::PlanError> {
+            ) -> ::core::result::Result<Self, $crate::contract::plan::PlanError> {
                 Planted::among(place.site.defects)
             }
         }

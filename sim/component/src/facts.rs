@@ -146,7 +146,7 @@ macro_rules! facts {
                 }
             }
 
-            fn read(mark: &$crate::contract::Mark) -> Option<Result<Self, $crate::Unreadable>> {
+            fn read(mark: &$crate::contract::Mark) -> Option<::core::result::Result<Self, $crate::Unreadable>> {
                 match &*mark.kind {
                     $($kind => {
                         let fields = || Ok($name::$variant {

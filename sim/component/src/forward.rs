@@ -17,16 +17,16 @@ macro_rules! forward {
             type Heard = $heard;
             type Timer = <$new as $crate::Service>::Timer;
 
-            fn boot(config: &std::sync::Arc<Config>, ctx: &mut $crate::Ctx<'_, Self>) -> Result<Self, $crate::contract::Halt> {
+            fn boot(config: &std::sync::Arc<Config>, ctx: &mut $crate::Ctx<'_, Self>) -> ::core::result::Result<Self, $crate::contract::Halt> {
                 $new::boot(config, &mut ctx.lend()).map($old)
             }
 
-            fn hear(&mut self, heard: $heard, ctx: &mut $crate::Ctx<'_, Self>) -> Result<(), $crate::contract::Halt> {
+            fn hear(&mut self, heard: $heard, ctx: &mut $crate::Ctx<'_, Self>) -> ::core::result::Result<(), $crate::contract::Halt> {
                 let convert: fn($heard) -> _ = $convert;
                 self.0.hear(convert(heard), &mut ctx.lend())
             }
 
-            fn wake(&mut self, timer: Self::Timer, ctx: &mut $crate::Ctx<'_, Self>) -> Result<(), $crate::contract::Halt> {
+            fn wake(&mut self, timer: Self::Timer, ctx: &mut $crate::Ctx<'_, Self>) -> ::core::result::Result<(), $crate::contract::Halt> {
                 self.0.wake(timer, &mut ctx.lend())
             }
         }

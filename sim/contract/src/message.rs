@@ -191,7 +191,7 @@ macro_rules! inbox {
         };
 
         impl $crate::Inbox for $name {
-            fn from_payload(payload: Box<dyn $crate::Payload>) -> Result<Self, $crate::message::Refused> {
+            fn from_payload(payload: Box<dyn $crate::Payload>) -> ::core::result::Result<Self, $crate::message::Refused> {
                 let protocol = payload.protocol();
                 $(if protocol == <$type as $crate::Message>::PROTOCOL {
                     return match payload.into_any().downcast::<$type>() {
@@ -201,7 +201,7 @@ macro_rules! inbox {
                 })+
                 Err($crate::message::Refused::UnknownProtocol(protocol))
             }
-            fn from_bytes(protocol: $crate::Protocol, bytes: &[u8]) -> Result<Self, $crate::message::Refused> {
+            fn from_bytes(protocol: $crate::Protocol, bytes: &[u8]) -> ::core::result::Result<Self, $crate::message::Refused> {
                 $(if protocol == <$type as $crate::Message>::PROTOCOL {
                     return $crate::codec::decode::<$type>(bytes)
                         .map($name::$variant)

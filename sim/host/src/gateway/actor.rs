@@ -53,7 +53,7 @@ macro_rules! gateway {
             type Inbox = Inbox;
             type Timer = ();
 
-            fn boot(config: &Config, ctx: &mut ::contract::Context<'_, Self>) -> Result<Self, ::contract::Halt> {
+            fn boot(config: &Config, ctx: &mut ::contract::Context<'_, Self>) -> ::core::result::Result<Self, ::contract::Halt> {
                 let bytes_max = ctx.message_bytes_max();
                 $(let $thread =
                     $crate::gateway::Worker::start(stringify!($thread), $room, bytes_max, config.clone(), $serve)?;)+
@@ -66,7 +66,7 @@ macro_rules! gateway {
                 from: ::contract::ProcessId,
                 message: Inbox,
                 ctx: &mut ::contract::Context<'_, Self>,
-            ) -> Result<(), ::contract::Halt> {
+            ) -> ::core::result::Result<(), ::contract::Halt> {
                 match message {
                     $($(Inbox::$request(asked) => self.$thread.offer($($into_work)?(asked)),)+)+
                     // Any process could send a report.
@@ -76,7 +76,7 @@ macro_rules! gateway {
                 Ok(())
             }
 
-            fn on_timer(&mut self, (): (), _: &mut ::contract::Context<'_, Self>) -> Result<(), ::contract::Halt> {
+            fn on_timer(&mut self, (): (), _: &mut ::contract::Context<'_, Self>) -> ::core::result::Result<(), ::contract::Halt> {
                 unreachable!("a gateway sets no timer")
             }
         }
