@@ -97,6 +97,11 @@ pub trait Storage {
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError>;
     /// `ftruncate(2)`.
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError>;
+    /// Whether the file grows by holes, which take no space until they are written. Switching that off reserves the space
+    /// of its holes. A host whose file system decides this by itself ignores the call.
+    fn set_sparse(&mut self, _file: File, _is_sparse: bool) -> Result<(), DiskError> {
+        Ok(())
+    }
     /// Length in bytes.
     fn len(&mut self, file: File) -> Result<u64, DiskError>;
     /// `fsync(2)` on a file.

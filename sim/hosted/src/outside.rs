@@ -243,6 +243,9 @@ impl Storage for Outside {
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
         self.done((file, len), |disk| disk.truncate(file, len))
     }
+    fn set_sparse(&mut self, file: File, is_sparse: bool) -> Result<(), DiskError> {
+        self.done((file, is_sparse), |disk| disk.set_sparse(file, is_sparse))
+    }
     fn len(&mut self, file: File) -> Result<u64, DiskError> {
         self.number(file, |host| host.storage().len(file))
     }

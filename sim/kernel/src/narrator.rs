@@ -145,6 +145,9 @@ impl Storage for Narrator<'_, '_> {
         let path = self.path(file);
         self.told("truncate", &path, format!("to {len} bytes"), |scope| scope.truncate(file, len))
     }
+    fn set_sparse(&mut self, file: File, is_sparse: bool) -> Result<(), DiskError> {
+        self.scope.set_sparse(file, is_sparse)
+    }
     fn len(&mut self, file: File) -> Result<u64, DiskError> {
         // Takes no time and tells the process nothing new, so it gets no note.
         self.scope.len(file)

@@ -8,7 +8,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
@@ -149,6 +149,25 @@ fn a_disk_fills_up_and_gets_back_the_space_of_files_without_a_name() {
         }
     };
     assert_eq!(said(&alone(program).with("[disk]\ncapacity = \"8KiB\""), 0), [libc::ENOSPC.to_string()]);
+}
+
+#[test]
+fn a_hole_takes_no_space_until_it_is_written_or_reserved() {
+    let program = || {
+        let reserve = |file: &File, len| rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, len);
+        let (sparse, reserved) = (File::create("sparse").unwrap(), File::create("reserved").unwrap());
+        reserved.set_len(8_192).unwrap();
+        reserve(&reserved, 8_192).unwrap();
+        sparse.set_len(64 << 20).unwrap();
+        say([0, 1 << 20, 2 << 20, 100].map(|offset| number(sparse.write_all_at(b"data", offset))));
+        say(number(reserve(&sparse, 64 << 20).map_err(io::Error::from)));
+        say(number(reserved.write_all_at(&[1; 8_192], 0)));
+        sparse.set_len(0).unwrap();
+        say(number(File::create("gap").unwrap().write_all_at(b"data", 1 << 20)));
+    };
+    let full = libc::ENOSPC;
+    let expected = [format!("[0, 0, {full}, 0]"), full.to_string(), "0".to_owned(), "0".to_owned()];
+    assert_eq!(said(&alone(program).with("[disk]\ncapacity = \"16KiB\""), 0), expected);
 }
 
 #[test]

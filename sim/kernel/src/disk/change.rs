@@ -54,7 +54,7 @@ pub enum Change {
         len: usize,
         /// The length before.
         old_len: usize,
-        /// The bytes cut off.
+        /// The bytes cut off, without a hole at their end.
         tail: Box<[u8]>,
     },
     /// Directory entries, changed atomically: name, inode before, inode now.

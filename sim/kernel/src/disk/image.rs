@@ -1,5 +1,6 @@
 //! A file's contents, in pages that clones of the world share until one of them writes.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Size of a page of the page cache, in bytes.
@@ -9,7 +10,11 @@ pub(super) const PAGE: usize = 4096;
 #[derive(Clone, Debug, Default)]
 pub struct Image {
     len: usize,
-    pages: Vec<Arc<[u8; PAGE]>>,
+    /// `None` is a hole.
+    pages: Vec<Option<Arc<[u8; PAGE]>>>,
+    holes: usize,
+    /// Whether it grows by holes. Otherwise it has none.
+    is_sparse: bool,
 }
 
 impl Image {
@@ -23,6 +28,41 @@ impl Image {
         self.len == 0
     }
 
+    /// The bytes that it takes on the disk: its length without the holes.
+    pub(super) fn space(&self) -> usize {
+        if self.is_sparse { (self.pages.len() - self.holes) * PAGE } else { self.len }
+    }
+
+    /// How much [`Image::space`] grows if these bytes are written.
+    #[inline]
+    pub(super) fn growth(&self, bytes: Range<usize>) -> usize {
+        if !self.is_sparse {
+            return bytes.end.saturating_sub(self.len);
+        }
+        let is_new = |page: &usize| self.pages.get(*page).is_none_or(Option::is_none);
+        PAGE * (bytes.start / PAGE..bytes.end.div_ceil(PAGE)).filter(is_new).count()
+    }
+
+    pub(super) fn is_sparse(&self) -> bool {
+        self.is_sparse
+    }
+
+    /// Switching it off fills the holes with zeros.
+    pub(super) fn set_sparse(&mut self, is_sparse: bool) {
+        self.is_sparse = is_sparse;
+        if !is_sparse && self.holes > 0 {
+            let zeros = zeros();
+            self.pages.iter_mut().filter(|page| page.is_none()).for_each(|hole| *hole = Some(Arc::clone(&zeros)));
+            self.holes = 0;
+        }
+    }
+
+    /// The bytes from `offset` on, without a hole at the end.
+    pub(super) fn tail(&self, offset: usize) -> Vec<u8> {
+        let end = self.pages.iter().rposition(Option::is_some).map_or(0, |last| (last + 1) * PAGE);
+        self.slice(offset, end.saturating_sub(offset))
+    }
+
     /// Copies up to `into.len()` bytes from `offset`; returns how many it copied.
     pub fn read(&self, offset: usize, into: &mut [u8]) -> usize {
         let count = into.len().min(self.len.saturating_sub(offset));
@@ -30,7 +70,10 @@ impl Image {
         while done < count {
             let (page, at) = ((offset + done) / PAGE, (offset + done) % PAGE);
             let step = (PAGE - at).min(count - done);
-            into[done..done + step].copy_from_slice(&self.pages[page][at..at + step]);
+            match &self.pages[page] {
+                Some(page) => into[done..done + step].copy_from_slice(&page[at..at + step]),
+                None => into[done..done + step].fill(0),
+            }
             done += step;
         }
         count
@@ -53,7 +96,11 @@ impl Image {
         while done < bytes.len() {
             let (page, at) = ((offset + done) / PAGE, (offset + done) % PAGE);
             let step = (PAGE - at).min(bytes.len() - done);
-            Arc::make_mut(&mut self.pages[page])[at..at + step].copy_from_slice(&bytes[done..done + step]);
+            let page = self.pages[page].get_or_insert_with(|| {
+                self.holes -= 1;
+                zeros()
+            });
+            Arc::make_mut(page)[at..at + step].copy_from_slice(&bytes[done..done + step]);
             done += step;
         }
     }
@@ -62,17 +109,23 @@ impl Image {
     pub fn resize(&mut self, len: usize) {
         let pages = len.div_ceil(PAGE);
         if len < self.len {
-            self.pages.truncate(pages);
-            let at = len % PAGE;
-            if at != 0 {
+            self.holes -= self.pages.drain(pages..).filter(Option::is_none).count();
+            if let (at @ 1.., Some(Some(last))) = (len % PAGE, self.pages.last_mut()) {
                 // The bytes after the end must read as zeros if the file grows again.
-                Arc::make_mut(&mut self.pages[pages - 1])[at..].fill(0);
+                Arc::make_mut(last)[at..].fill(0);
             }
-        } else {
-            self.pages.resize_with(pages, || Arc::new([0; PAGE]));
+        } else if self.is_sparse {
+            self.holes += pages - self.pages.len();
+            self.pages.resize(pages, None);
+        } else if pages > self.pages.len() {
+            self.pages.resize(pages, Some(zeros()));
         }
         self.len = len;
     }
+}
+
+fn zeros() -> Arc<[u8; PAGE]> {
+    Arc::new([0; PAGE])
 }
 
 #[cfg(test)]
@@ -82,21 +135,28 @@ mod tests {
 
     proptest! {
         #[test]
-        fn behaves_like_a_vector(steps in prop::collection::vec((0usize..3, 0usize..20_000, 1usize..9_000, 1u8..255), 1..40)) {
+        fn behaves_like_a_vector(steps in prop::collection::vec((0usize..4, 0usize..20_000, 1usize..9_000, 1u8..255), 1..40)) {
             let (mut image, mut model) = (Image::default(), Vec::<u8>::new());
             for (kind, offset, len, byte) in steps {
                 if kind == 0 {
                     image.resize(offset);
                     model.resize(offset, 0);
+                } else if kind == 1 {
+                    image.set_sparse(byte % 4 != 0);
                 } else {
+                    let space = image.space() + image.growth(offset..offset + len);
                     let copy = image.clone();
                     let before = copy.slice(0, copy.len());
                     image.write(offset, &vec![byte; len]);
+                    prop_assert_eq!(image.space(), space);
                     model.resize(model.len().max(offset + len), 0);
                     model[offset..offset + len].fill(byte);
                     prop_assert_eq!(copy.slice(0, copy.len()), before, "a copy does not change");
                 }
                 prop_assert_eq!(image.slice(0, image.len()), model.clone());
+                prop_assert_eq!(image.holes, image.pages.iter().filter(|page| page.is_none()).count());
+                let tail = image.tail(0);
+                prop_assert!(model.starts_with(&tail) && model[tail.len()..].iter().all(|byte| *byte == 0));
             }
         }
     }

@@ -91,18 +91,16 @@ impl FileSystem {
         undone
     }
 
+    /// Like [`FileSystem::redo`], this leaves the used space to be counted again.
     fn undo(&mut self, ino: Ino, change: &Change) -> Vec<u8> {
-        let mut grown = 0i64;
-        let bytes = match (change, &mut self.inodes[ino as usize]) {
+        match (change, &mut self.inodes[ino as usize]) {
             (Change::Write { offset, len, old, old_len }, Some(Inode { body: Body::File(image), .. })) => {
                 let bytes = image.slice(*offset, *len);
-                grown = *old_len as i64 - image.len() as i64;
                 image.resize(*old_len);
                 image.write(*offset.min(old_len), if old.is_empty() { &[] } else { old });
                 bytes
             }
             (Change::Resize { len, old_len, tail }, Some(Inode { body: Body::File(image), .. })) => {
-                grown = *old_len as i64 - *len as i64;
                 image.resize(*old_len);
                 if !tail.is_empty() {
                     image.write(*len, tail);
@@ -116,21 +114,15 @@ impl FileSystem {
                 Vec::new()
             }
             _ => unreachable!("files have byte changes and directories have entry changes"),
-        };
-        self.used = self.used.saturating_add_signed(grown);
-        bytes
+        }
     }
 
     fn redo(&mut self, ino: Ino, one: Undone) {
-        let mut grown = 0i64;
         match (&one.pending.change, &mut self.inodes[ino as usize]) {
             (Change::Write { offset, .. }, Some(Inode { body: Body::File(image), .. })) => {
-                let before = image.len() as i64;
                 image.write(*offset, &one.bytes);
-                grown = image.len() as i64 - before;
             }
             (Change::Resize { len, .. }, Some(Inode { body: Body::File(image), .. })) => {
-                grown = *len as i64 - image.len() as i64;
                 image.resize(*len);
             }
             (Change::Entries(entries), _) => {
@@ -140,7 +132,6 @@ impl FileSystem {
             }
             _ => unreachable!("files have byte changes and directories have entry changes"),
         }
-        self.used = self.used.saturating_add_signed(grown);
         if let Ok(inode) = self.inode_mut(ino) {
             inode.pending.push(one.pending);
         }
@@ -183,7 +174,7 @@ impl FileSystem {
 
     fn recount(&mut self) {
         let named = || self.inodes.iter().flatten().filter(|inode| inode.links > 0);
-        self.used = named().map(Inode::size).sum();
+        self.used = named().map(Inode::space).sum();
         self.named = 1 + named().count() as u64;
     }
 }

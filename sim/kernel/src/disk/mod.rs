@@ -19,6 +19,7 @@ use contract::{DiskError, ProcessId};
 use damage::Blemish;
 use image::Image;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// Index of an inode.
 pub type Ino = u32;
@@ -79,6 +80,13 @@ pub struct Doer {
     pub event: u64,
 }
 
+/// A change of a file that may take space.
+pub(crate) enum Growth {
+    Write(Range<usize>),
+    Resize(usize),
+    FillHoles,
+}
+
 impl FileSystem {
     /// An empty file system that can hold `capacity` bytes and any number of files.
     pub fn new(capacity: u64) -> FileSystem {
@@ -136,10 +144,10 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
-        let old_len = image.len();
+        let (old_len, old_space) = (image.len(), image.space());
         let old = if offset < old_len { image.slice(offset, bytes.len()).into_boxed_slice() } else { Box::default() };
         image.write(offset, bytes);
-        let grown = image.len() - old_len;
+        let grown = image.space() - old_space;
         inode.pending.push(Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len }));
         inode.touch(doer.process);
         if inode.links > 0 {
@@ -154,15 +162,41 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
-        let old_len = image.len();
-        let tail = image.slice(len, old_len.saturating_sub(len)).into_boxed_slice();
+        let (old_len, old_space) = (image.len(), image.space());
+        let tail = image.tail(len).into_boxed_slice();
         image.resize(len);
+        let space = image.space();
         inode.pending.push(Pending::new(doer, order, Change::Resize { len, old_len, tail }));
         inode.touch(doer.process);
         if inode.links > 0 {
-            self.used = self.used + len as u64 - old_len as u64;
+            self.used = self.used + space as u64 - old_space as u64;
         }
         Ok(())
+    }
+
+    /// Sets whether a file grows by holes; the caller has checked the space. No power loss undoes it.
+    pub(crate) fn set_sparse(&mut self, ino: Ino, is_sparse: bool) -> Result<(), DiskError> {
+        let inode = self.inode_mut(ino)?;
+        let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
+        let old_space = image.space();
+        image.set_sparse(is_sparse);
+        let space = image.space();
+        if inode.links > 0 {
+            self.used = self.used + space as u64 - old_space as u64;
+        }
+        Ok(())
+    }
+
+    /// The new space that a change of a file takes.
+    #[inline]
+    pub(crate) fn needs(&self, ino: Ino, growth: Growth) -> Result<usize, DiskError> {
+        let image = self.file(ino)?;
+        Ok(match growth {
+            Growth::Write(bytes) => image.growth(bytes),
+            Growth::Resize(_) if image.is_sparse() => 0,
+            Growth::Resize(len) => len.saturating_sub(image.len()),
+            Growth::FillHoles => image.len().saturating_sub(image.space()),
+        })
     }
 
     /// Makes the changes of an inode durable when the sync ends, at `sync.stamp`, together with

@@ -238,14 +238,14 @@ impl FileSystem {
             inode.links += 1;
             if inode.links == 1 {
                 self.named += 1;
-                self.used += inode.size();
+                self.used += inode.space();
             }
         }
         if let Some(inode) = before.and_then(|ino| self.inodes[ino as usize].as_mut()) {
             inode.links -= 1;
             if inode.links == 0 {
                 self.named -= 1;
-                self.used = self.used.saturating_sub(inode.size());
+                self.used = self.used.saturating_sub(inode.space());
                 self.unlinks += 1;
             }
         }
@@ -310,6 +310,13 @@ fn names(mut path: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Inode {
+    pub(super) fn space(&self) -> u64 {
+        match &self.body {
+            Body::File(image) => image.space() as u64,
+            Body::Directory(_) => 0,
+        }
+    }
+
     pub(super) fn size(&self) -> u64 {
         match &self.body {
             Body::File(image) => image.len() as u64,

@@ -10,7 +10,7 @@ use contract::disk::Storage;
 use contract::{File, Open};
 use std::ops::Range;
 
-/// The simulated disk keeps every byte of a file in memory, even those of a hole.
+/// The simulated disk keeps a file in memory, with an entry for each page of a hole.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 impl Os {
@@ -41,6 +41,9 @@ impl Os {
         let appends = self.descriptors[it.handle].flags & libc::O_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
         check_len(start + bytes.len() as u64)?;
+        if !appends && start > 0 && start > self.outside.len(file)? {
+            self.outside.set_sparse(file, true)?;
+        }
         let count =
             if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
         self.note_modified(self.files[it.id].inode);
@@ -73,7 +76,7 @@ impl Os {
             libc::SEEK_SET => by,
             libc::SEEK_CUR => by.checked_add_unsigned(self.files[id].offset).unwrap_or(-1),
             libc::SEEK_END => by.checked_add_unsigned(self.file_len(id)?).unwrap_or(-1),
-            // No file has holes.
+            // Linux allows a file system to report no holes.
             libc::SEEK_DATA | libc::SEEK_HOLE if by as u64 >= self.file_len(id)? => return errno(libc::ENXIO),
             libc::SEEK_DATA => by,
             libc::SEEK_HOLE => self.file_len(id)? as i64,
@@ -102,7 +105,7 @@ impl Os {
         let len = unsigned(call.long(1))?;
         let it = self.file_at(call.int(0), libc::EINVAL)?;
         match self.files[it.id].kind {
-            Kind::Regular { file, .. } if self.may_write(it) => self.resize_file(file, self.files[it.id].inode, len),
+            Kind::Regular { file, .. } if self.may_write(it) => self.set_len(file, self.files[it.id].inode, len),
             _ => errno(libc::EINVAL),
         }
     }
@@ -117,12 +120,12 @@ impl Os {
             return errno(libc::EINVAL);
         }
         let file = self.outside.open(&target.path, Open::Write)?;
-        let reply = self.resize_file(file, stat.inode, len);
+        let reply = self.set_len(file, stat.inode, len);
         self.outside.close(file);
         reply
     }
 
-    /// Space beyond the end cannot be reserved, so `FALLOC_FL_KEEP_SIZE` does nothing.
+    /// It reserves all holes of the file, also those outside the range, and nothing beyond the end.
     pub(super) fn allocate_file(&mut self, call: &Call) -> Reply {
         let it = self.file_at(call.int(0), libc::ENODEV)?;
         let (offset, len @ 1..) = (unsigned(call.long(2))?, unsigned(call.long(3))?) else {
@@ -131,13 +134,21 @@ impl Os {
         let (&Kind::Regular { file, .. }, true) = (&self.files[it.id].kind, self.may_write(it)) else {
             return errno(libc::EBADF);
         };
-        match call.int(1) {
-            0 if offset + len > self.outside.len(file)? => {
-                self.resize_file(file, self.files[it.id].inode, offset + len)
-            }
-            0 | libc::FALLOC_FL_KEEP_SIZE => Ok(0),
-            _ => errno(libc::EOPNOTSUPP),
+        let grows = match call.int(1) {
+            0 => offset + len > self.outside.len(file)?,
+            libc::FALLOC_FL_KEEP_SIZE => false,
+            _ => return errno(libc::EOPNOTSUPP),
+        };
+        self.outside.set_sparse(file, false)?;
+        if grows { self.resize_file(file, self.files[it.id].inode, offset + len) } else { Ok(0) }
+    }
+
+    /// Growing a file in this way reserves nothing, so a later write may find the disk full.
+    fn set_len(&mut self, file: File, inode: u64, len: u64) -> Reply {
+        if len > self.outside.len(file)? {
+            self.outside.set_sparse(file, true)?;
         }
+        self.resize_file(file, inode, len)
     }
 
     fn resize_file(&mut self, file: File, inode: u64, len: u64) -> Reply {
