@@ -7,6 +7,7 @@ use crate::program;
 use kernel::Origin;
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Folders of the framework's sources, in this repository and in a copy downloaded by cargo.
 const FRAMEWORK: [&str; 14] = [
@@ -30,6 +31,10 @@ const KERNEL: &str = "/sim/kernel/src/";
 const CLOSURE: &str = "a closure";
 /// Return addresses kept per effect.
 const FRAMES_MAX: usize = 48;
+
+/// Crates from a registry whose code counts as a component's.
+#[allow(clippy::disallowed_methods, reason = "it changes which lines a report names, and no run")]
+static SUSPECTS: LazyLock<String> = LazyLock::new(|| std::env::var("STORMPROOF_SUSPECT").unwrap_or_default());
 
 /// A line of a component's code.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -184,11 +189,20 @@ fn owner(file: &Path) -> Owner {
     let file = as_in_repository(file);
     // The template of a new project lies in the framework's folder, and our tests run it there.
     let is_framework = FRAMEWORK.iter().any(|own| file.contains(own)) && !file.ends_with("/cli/new/lib.rs");
-    match file.contains("/rustc/") || file.contains("/registry/src/") || is_framework {
+    let is_library = file.contains("/registry/src/") && !is_suspected(&file, &SUSPECTS);
+    match file.contains("/rustc/") || is_library || is_framework {
         true if file.contains(KERNEL) => Owner::Kernel,
         true => Owner::Other,
         false => Owner::Component,
     }
+}
+
+/// Whether a file from a registry is of one of these crates, which are separated by commas.
+fn is_suspected(file: &str, crates: &str) -> bool {
+    let package = file.split_once("/registry/src/").and_then(|(_, rest)| rest.split('/').nth(1)).unwrap_or_default();
+    // A name may have digits and hyphens, but only a version has dots.
+    let name = package.split('.').next().and_then(|start| start.rsplit_once('-')).map(|(name, _)| name);
+    crates.split(',').any(|suspect| Some(suspect.trim()) == name)
 }
 
 /// Whether a source file belongs to the component itself, not to the framework, a library or a judge.
@@ -224,7 +238,14 @@ pub fn shown(file: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Owner, anonymous, owner};
+    use super::{Owner, anonymous, is_suspected, owner};
+
+    #[test]
+    fn a_suspect_is_a_whole_name() {
+        let file = "/cargo/registry/src/index-1/raft-engine-0.4.0-rc.1/src/lib.rs";
+        let suspects = ["raft-engine", "redb, raft-engine", "raft", "engine", "index", ""];
+        assert_eq!(suspects.map(|it| is_suspected(file, it)), [true, true, false, false, false, false]);
+    }
 
     #[test]
     fn async_code_and_closures_are_named_after_the_function_around_them() {

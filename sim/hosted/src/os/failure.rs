@@ -48,7 +48,12 @@ fn lines(origin: &Origin) -> Vec<Place> {
 }
 
 fn shown(place: &Place) -> String {
-    format!("{}:{}", place.file, place.line)
+    format!("{}:{}", portable(&place.file), place.line)
+}
+
+/// A file from a registry begins with its package, so that a signature is the same on every machine.
+fn portable(file: &str) -> &str {
+    file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/')).map_or(file, |(_, rest)| rest)
 }
 
 fn caller() -> Option<String> {
@@ -87,7 +92,7 @@ impl Os {
                 let place = text(1)?;
                 let file = place.rsplit_once(':').map_or("", |(file, _)| file);
                 let caller = if places::is_component(file.as_ref()) { None } else { caller() };
-                self.fail(Caught { message: text(0)?, place, caller });
+                self.fail(Caught { message: text(0)?, place: portable(&place).to_owned(), caller });
             }
             private::UNWIND if self.failure.expected > 0 => {
                 self.failure.expected -= 1;

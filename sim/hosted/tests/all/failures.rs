@@ -30,6 +30,12 @@ fn so_does_a_panic_under_the_programs_own_hook() {
 }
 
 #[test]
+fn a_panic_in_a_library_has_no_path_of_this_machine() {
+    let report = failure(&alone(|| async { drop(tokio::runtime::Runtime::new()) }));
+    assert_says(&report, &["Cannot drop a runtime", "(tokio-1."]);
+}
+
+#[test]
 fn an_expected_panic_unwinds() {
     let program = || say(std::thread::spawn(|| panic!("planned")).join().is_err());
     let sim = alone(program);
