@@ -22,6 +22,8 @@
 //! |---|---|
 //! | write a test in Rust alone | [`Sim`] |
 //! | name a function in scenario files | [`system`], [`client`] |
+//! | test a storage engine for crash safety | [`store`] |
+//! | vary an option with the seed | [`choose`] |
 //! | report to oracles | [`report`], [`mark`], or a `tracing` event with the field `fact` |
 //! | find the other nodes | [`node`], [`nodes`] |
 //!
@@ -43,8 +45,9 @@ mod os;
 mod outside;
 mod role;
 mod sim;
+pub mod store;
 
-pub use guest::handle::{mark, node, nodes, report};
+pub use guest::handle::{choose, mark, node, nodes, report};
 #[doc(hidden)]
 pub use os::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, system};

@@ -1,6 +1,7 @@
 //! A test in Rust alone. It writes the scenario, so a failure is shrunk and explained like any other.
 
 use crate::role::{Main, client, system};
+use crate::store::{self, Store};
 use component::oracle::OracleKind;
 use component::{Judge, judge};
 use contract::plan::{Role, RoleKind};
@@ -61,6 +62,11 @@ impl Sim {
     pub fn nodes(mut self, count: usize, role: Role) -> Sim {
         self.groups.push(Group { role, count });
         self
+    }
+
+    /// Adds a node that works on a [`Store`], and the oracle that checks what it finds there.
+    pub fn store<S: Store>(self) -> Sim {
+        self.nodes(1, store::role::<S>()).judge::<store::Commits>()
     }
 
     /// Lets the seed inject these faults, each at intervals of up to two seconds.

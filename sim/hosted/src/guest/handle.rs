@@ -4,6 +4,7 @@ use crate::os::call::private;
 use crate::role::Setup;
 use component::Facts;
 use contract::{Mark, ProcessId};
+use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
 
 /// A node of the scenario.
@@ -44,6 +45,21 @@ pub fn node() -> String {
 /// The names of the nodes of `role`, in order. Each is a host name. Empty outside the simulator.
 pub fn nodes(role: &str) -> Vec<String> {
     peers().iter().filter(|peer| peer.role == role).map(|peer| peer.name.clone()).collect()
+}
+
+/// One of the options, each as likely as the others. In the simulator the seed decides.
+///
+/// # Panics
+/// If there is none.
+pub fn choose<T>(options: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>) -> T {
+    let mut options = options.into_iter();
+    let drawn = random().checked_rem(options.len() as u64).and_then(|nth| options.nth(nth as usize));
+    drawn.expect("there is an option to choose")
+}
+
+/// Each `RandomState` has other keys, and the first ones come from `getrandom`.
+pub(crate) fn random() -> u64 {
+    RandomState::new().hash_one(())
 }
 
 /// Reports a fact to the oracles. Does nothing outside the simulator.

@@ -13,3 +13,4 @@ mod harness;
 mod network;
 mod process;
 mod sockets;
+mod store;
