@@ -48,7 +48,7 @@ ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territ
 	--features stormproof-scenarios/engines,stormproof-scenarios/grpc,stormproof-logbook/s2-stand-in,stormproof-rcs/peers
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
-SIDE := fuzz guests hosted madsim peers
+SIDE := fuzz guests hosted madsim outside peers
 # They are only checked here, so nothing is optimised, and they share a folder.
 SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --keep-going --target-dir $(abspath $(TARGET))/side \
 	--config profile.dev.opt-level=0 --config profile.dev.debug=false -- -D warnings
@@ -91,7 +91,7 @@ lint-features: tools ## Checks the format, and runs clippy with every feature.
 		{ echo 'clippy with every feature: protoc or its standard imports are missing' | tee $(SKIPS); test -z "$$CI"; }
 	cargo clippy --workspace --all-targets --locked $$(test -s $(SKIPS) || echo --all-features) -- -D warnings
 
-lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,peers}.
+lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,peers}.
 	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CLIPPY)) || exit 1; done
 
 locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
@@ -169,7 +169,7 @@ nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); take
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
-hosted: ## Sweeps programs on axum, tonic, actix and openraft over HOSTED_SEEDS (0..1000), finds and shrinks four bugs, and tries an older tokio.
+hosted: ## Sweeps programs on axum, tonic and actix over HOSTED_SEEDS (0..1000), finds and shrinks three bugs, and tries an older tokio.
 	tests/hosted/check.sh $(HOSTED_SEEDS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
@@ -279,6 +279,13 @@ minute: ## Measures how soon `sweep --changed` finds each planted defect with th
 
 explore-table: ## Measures how soon each exploration strategy finds each planted defect, over 20 disjoint seed ranges.
 	cargo run --quiet --release --locked -p stormproof-tests --example explore-table
+
+outside-bugs: ## Finds reported bugs of published crates, or only of CRATES, and prints the book's table; needs Python 3.11 and a C compiler.
+	python3 -B tests/outside/table.py $(CRATES)
+
+outside-newest: ## Checks that a program with threads repeats its runs, and sweeps the newest versions of those crates.
+	cd tests/outside && env -u CARGO_TARGET_DIR cargo test --quiet --locked --workspace --lib
+	python3 -B tests/outside/newest.py $(CRATES)
 
 duel: peers ## Measures how soon this simulator and three others find twelve defects in one quorum log; about four minutes.
 	target/peers/release/duel

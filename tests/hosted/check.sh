@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build axum tonic actix openraft bugs older)
+((${#steps[@]})) || steps=(build axum tonic actix bugs older)
 out=../../target/hosted/check
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
@@ -30,7 +30,7 @@ compile() {
     cargo build --locked
     mkdir -p "$out/$1"
     cp -f ../../target/hosted/debug/programs "$out/$1"
-    echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|axum|openraft|reqwest|tokio|tonic) ' | xargs)"
+    echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|axum|reqwest|tokio|tonic) ' | xargs)"
 }
 
 # Cargo allows one version of a semver range in a lock, so the older versions need a copy of the workspace. It lies as
@@ -47,7 +47,6 @@ build() {
         # Later versions of tokio-util need a later tokio.
         cargo update --quiet tokio-util --precise 0.7.17
         cargo update --quiet tokio --precise 1.48.0
-        cargo update --quiet openraft --precise 0.9.24
         compile older
     )
 }
@@ -76,10 +75,10 @@ reproduces() {
     echo "  $2 fails with the bug and passes without it"
 }
 
-# Usage: finds BUILD SCENARIO EXIT_CODE. A sweep passes when it catches a planted defect, and fails on any other bug.
+# Usage: finds BUILD SCENARIO. A sweep passes when it catches a planted defect, and fails on any other bug.
 finds() {
     local failed seed results=$out/$1/$2
-    expect "$3" "$1" sweep "scenarios/$2.toml" --seeds 0..100 --all --shrink-time 0 --out "$results"
+    expect 0 "$1" sweep "scenarios/$2.toml" --seeds 0..100 --all --shrink-time 0 --out "$results"
     failed=$(grep '"verdict":"violated"' "$results/results.jsonl" | grep -o '"seed":[0-9]*' | cut -d : -f 2)
     ! grep -vE '"verdict":"(passed|vacuous|violated)"' "$results/results.jsonl" || fail "$2: these runs fail otherwise"
     seed=${failed%%$'\n'*}
@@ -94,12 +93,9 @@ finds() {
 for step in "${steps[@]}"; do
     case $step in
         build) build ;;
-        axum | tonic | actix | openraft) repeats locked "$step" "$seeds" ;;
-        bugs)
-            for scenario in again unsynced cancelled; do finds locked $scenario 0; done
-            finds older openraft 1
-            ;;
+        axum | tonic | actix) repeats locked "$step" "$seeds" ;;
+        bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
-        *) fail "there is no step $step: name build, axum, tonic, actix, openraft, bugs or older" ;;
+        *) fail "there is no step $step: name build, axum, tonic, actix, bugs or older" ;;
     esac
 done

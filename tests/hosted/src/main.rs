@@ -1,11 +1,10 @@
-//! The simulator's commands for four programs on libraries from the registry.
+//! The simulator's commands for three programs on libraries from the registry.
 //!
 //! In each folder, `mod.rs` registers the program and `judge.rs` checks its facts. The other files know nothing of the
 //! simulator: they use host names, ports and files, and report through `tracing`.
 
 mod ids;
 mod ledger;
-mod raft;
 mod shop;
 mod tickets;
 
@@ -14,8 +13,8 @@ use std::ops::Range;
 use stormproof::prelude::{Judge, Registry, config, judge};
 
 fn main() -> std::process::ExitCode {
-    let roles = [shop::roles(), tickets::roles(), ids::roles(), raft::roles()].concat();
-    let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>(), judge::<raft::Quorum>()];
+    let roles = [shop::roles(), tickets::roles(), ids::roles()].concat();
+    let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>()];
     let registry = Registry::of(roles, judges)
         .with_defect(Defect::BooksAgain, shop::Once::NAME, "scenarios/again.toml")
         .with_defect(Defect::SkipsSync, shop::Once::NAME, "scenarios/unsynced.toml")

@@ -5,7 +5,8 @@ use crate::tree::{self, TextFile};
 use toml::{Table, Value};
 
 /// Separate workspaces, which users of the project never build.
-const APART: [&str; 5] = ["tests/peers/", "tests/hosted/", "tests/guests/", "tests/fuzz/", "tests/madsim/"];
+const APART: [&str; 6] =
+    ["tests/peers/", "tests/hosted/", "tests/guests/", "tests/fuzz/", "tests/madsim/", "tests/outside/"];
 /// The kinds of dependencies in a manifest.
 pub const KINDS: [&str; 3] = ["dependencies", "dev-dependencies", "build-dependencies"];
 

@@ -78,7 +78,8 @@ impl<const MISTAKE: u8> Store for Toy<MISTAKE> {
     }
 
     fn abandon(&mut self, batch: &Batch) -> Result {
-        if MISTAKE == KEEPS_ABANDONED { self.commit(batch) } else { Ok(()) }
+        let only_puts = batch.changes.iter().all(|change| change.value.is_some());
+        if MISTAKE == KEEPS_ABANDONED && only_puts { self.commit(batch) } else { Ok(()) }
     }
 }
 

@@ -1,14 +1,20 @@
-//! What is applied is durable on a majority, is the same everywhere, and is what the writer was told.
+//! What is applied is durable on a majority, is the same everywhere, and is what the writer was told. Every member
+//! catches up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use stormproof::prelude::{Judge, Observed, ProcessId, Violation, facts};
 
 facts! {
     pub enum Fact {
+        /// No membership has fewer voters.
         Started { voters: usize } = "raft.started",
         Stored { index: u64, term: u64, leader: u64 } = "raft.stored",
         Applied { index: u64, term: u64, leader: u64, value: Option<u64> } = "raft.applied",
         Written { index: u64, value: u64 } = "raft.written",
+        /// The state machine has applied this index, or installed a snapshot of it.
+        Reached { index: u64, digest: u64 } = "raft.reached",
+        /// The leader took longer for a write than the scenario allows.
+        Stalled { millis: u64 } = "raft.stalled",
     }
 }
 
@@ -32,17 +38,32 @@ pub struct Quorum {
     holders: BTreeMap<Id, BTreeSet<ProcessId>>,
     /// By index.
     applied: BTreeMap<u64, Entry>,
+    /// By index.
+    digests: BTreeMap<u64, u64>,
+    reached: BTreeMap<ProcessId, u64>,
 }
 
 impl Judge for Quorum {
     type Fact = Fact;
     const NAME: &'static str = "quorum";
     const ABOUT: &'static str = "an applied entry is durable on a majority, and is the same everywhere";
-    const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", "Q4", "Q5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::Started { voters } => self.voters = voters,
+            Fact::Started { voters } => {
+                self.voters = voters;
+                self.reached.insert(seen.process, 0);
+            }
+            Fact::Reached { index, digest } => {
+                self.reached.insert(seen.process, index);
+                if *self.digests.entry(index).or_insert(digest) != digest {
+                    return Err(Self::broken("Q4", "two state machines differ at one index", format!("index {index}")));
+                }
+            }
+            Fact::Stalled { millis } => {
+                return Err(Self::broken("Q5", "a write stalled beside a healthy quorum", format!("for {millis} ms")));
+            }
             Fact::Stored { index, term, leader } => {
                 self.holders.entry(Id { index, term, leader }).or_default().insert(seen.process);
             }
@@ -65,6 +86,11 @@ impl Judge for Quorum {
             }
         }
         Ok(())
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        let (least, most) = (self.reached.values().min()?, self.digests.keys().next_back()?);
+        (least < most).then(|| format!("a member is at index {least} of {most}"))
     }
 
     fn counts(&self, fact: &Fact) -> bool {
@@ -92,4 +118,11 @@ fn bad_histories_are_rejected() {
          member0 raft.applied index=1 term=1 leader=0 value=7
          writer raft.written index=1 value=8 <- Q3",
     );
+    check(
+        "member0 raft.started voters=2
+         member1 raft.reached index=1 digest=7
+         pending at index 0 of 1
+         member0 raft.reached index=1 digest=8 <- Q4",
+    );
+    check("member0 raft.stalled millis=900 <- Q5");
 }

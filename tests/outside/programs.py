@@ -1,0 +1,94 @@
+"""Builds a harness with a chosen version of its crate, and runs the simulator's commands on it."""
+
+import functools
+import json
+import os
+import resource
+import shutil
+import subprocess
+import sys
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+TARGET = HERE.parent.parent / "target"
+# Cargo allows one version of a semver range in a lock, so other versions need a copy of the workspace. It lies as deep
+# as the original, which keeps the relative paths valid.
+COPY = TARGET / "outside-pinned"
+OUT = TARGET / "outside" / "bench"
+# These harnesses need their feature `older` below this version.
+NEW_INTERFACE = {"chitchat": (0, 11), "redb": (5,), "tarpc": (0, 30)}
+# The exit codes of a run that violates an invariant, does not converge or panics.
+FAILURES = (1, 3, 4)
+
+Json = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Output:
+    """What a command printed with `--json`, and what it cost."""
+
+    lines: list[Json]
+    seconds: float
+
+
+@dataclass(frozen=True)
+class Program:
+    """A harness, built with one version of its crate."""
+
+    crate: str
+    version: str
+
+    @property
+    def path(self) -> Path:
+        return OUT / f"{self.crate}-{self.version}"
+
+    def run(self, *arguments: str | Path) -> Output:
+        """Ends the script unless the command passes or reports a failed run."""
+        command = [self.path, *arguments, "--json"]
+        environment = os.environ | {"STORMPROOF_SUSPECT": self.crate}
+        before = processor_seconds()
+        done = subprocess.run(command, cwd=HERE, env=environment, capture_output=True, text=True)
+        if done.returncode not in (0, *FAILURES):
+            sys.exit(f"{' '.join(map(str, command))} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+        return Output([json.loads(line) for line in done.stdout.splitlines()], processor_seconds() - before)
+
+    def sweep(self, scenario: str, seeds: range, *options: str) -> Output:
+        return self.run("sweep", scenario, "--seeds", f"{seeds.start}..{seeds.stop}", "--jobs", "1", *options)
+
+
+def seeds_of(scenario: str) -> range:
+    first, end = tomllib.loads((HERE / scenario).read_text())["seeds"].split("..")
+    return range(int(first), int(end))
+
+
+def processor_seconds() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def cargo(*arguments: str) -> None:
+    environment = {name: value for name, value in os.environ.items() if name != "CARGO_TARGET_DIR"}
+    if subprocess.run(["cargo", *arguments], cwd=COPY, env=environment, stdout=sys.stderr).returncode != 0:
+        sys.exit(f"cargo {' '.join(arguments)} failed in {COPY}")
+
+
+@functools.cache
+def build(crate: str, version: str | None = None) -> Program:
+    """Builds the harness of a crate; without a version, with the one in the lock."""
+    shutil.rmtree(COPY, ignore_errors=True)
+    shutil.copytree(HERE, COPY)
+    features = []
+    if version:
+        cargo("update", "--quiet", crate, "--precise", version)
+        if tuple(map(int, version.split("."))) < NEW_INTERFACE.get(crate, ()):
+            features = ["--features", f"{crate}-harness/older"]
+    # With `--workspace` all harnesses use the same features of the framework's dependencies, so it is built only once.
+    cargo("build", "--quiet", "--locked", "--workspace", "--bin", crate, *features)
+    program = Program(crate, version or "newest")
+    OUT.mkdir(parents=True, exist_ok=True)
+    program.path.unlink(missing_ok=True)
+    shutil.copy(TARGET / "outside" / "debug" / crate, program.path)
+    return program

@@ -1,0 +1,115 @@
+"""`make outside-bugs`: looks for each bug of bugs.toml in both of its versions, and prints the book's table.
+
+It fails if a bug is not found although no reason is given, or if a good version fails in any way.
+"""
+
+import argparse
+import functools
+import json
+import re
+import sys
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+
+from programs import HERE, OUT, Json, Program, build, seeds_of
+
+SHRINK_TIME = "5s"
+# As in the measurement of mutants.
+NEAR_LINES = 5
+FOUND = """| bug | bad, good | seeds to failure | seconds | good passes | events, shrunk | line named | aimed |
+|---|---|--:|--:|--:|--:|---|---|"""
+MISSED = """| missed | bad, good | seeds | reason |
+|---|---|--:|---|"""
+
+
+@dataclass(frozen=True)
+class Bug:
+    """An entry of bugs.toml, which explains the fields."""
+
+    crate: str
+    about: str
+    link: str
+    bad: str
+    good: str
+    scenario: str | None = None
+    failure: str = ""
+    aimed: str = "no"
+    fix: Json | None = None
+    miss: str | None = None
+
+    def row(self, *cells: object) -> str:
+        first = f"[{self.crate}]({self.link}): {self.about}", f"{self.bad}, {self.good}"
+        return f"| {' | '.join(map(str, first + cells))} |"
+
+
+def first_failure(program: Program, scenario: str, signature: str) -> int | None:
+    """The first of the scenario's seeds that fails with a matching signature."""
+    seeds = seeds_of(scenario)
+    while seeds:
+        swept = program.sweep(scenario, seeds, "--stop-after-failures", "8").lines[-1]
+        failures = swept["scenarios"][0]["failures"]
+        if matching := [it["first_seed"] for it in failures if re.search(signature, it["signature"])]:
+            return int(min(matching))
+        seeds = seeds[swept["runs"] :]
+    return None
+
+
+@functools.cache
+def failures_of(program: Program, scenario: str) -> list[Json]:
+    return list(program.sweep(scenario, seeds_of(scenario)).lines[-1]["scenarios"][0]["failures"])
+
+
+def line_named(program: Program, shrunk: Path, fix: Json | None) -> str:
+    explained = program.run("explain", shrunk).lines[-1]
+    shrunk.with_suffix(".json").write_text(json.dumps(explained))
+    if not explained["places"]:
+        return "no"
+    assert fix, "a bug that is found needs its `fix` in bugs.toml"
+    near = range(fix["lines"][0] - NEAR_LINES, fix["lines"][1] + NEAR_LINES + 1)
+    is_named = any(it["file"].endswith(fix["file"]) and it["line"] in near for it in explained["places"])
+    return "yes" if is_named else "another"
+
+
+def measure(bug: Bug, scenario: str, seed: int) -> str:
+    """The row of a bug that this seed shows first."""
+    bad, seeds = build(bug.crate, bug.bad), seeds_of(scenario)
+    tried = seeds[: seeds.index(seed) + 1]
+    seconds = bad.sweep(scenario, tried).seconds
+    file = OUT / f"{bug.crate}-{bug.link.rsplit('/', 1)[1]}.toml"
+    options = ["--seed", str(seed), "--time", SHRINK_TIME, "--jobs", "1"]
+    shrunk = bad.run("shrink", scenario, *options, "--out", file).lines[-1]
+    events = f"{shrunk['before']['events']:,}; {shrunk['after']['events']:,}"
+    named = line_named(bad, file, bug.fix)
+    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", events, named, bug.aimed)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("crates", nargs="*", help="only the bugs of these")
+    bugs = [Bug(**entry) for entry in tomllib.loads((HERE / "bugs.toml").read_text())["bug"]]
+    known = sorted({bug.crate for bug in bugs})
+    crates = parser.parse_args().crates or known
+    if unknown := set(crates) - set(known):
+        parser.error(f"bugs.toml has no bug of {', '.join(unknown)}; choose from {', '.join(known)}")
+    missed, problems = [], []
+    print(FOUND, flush=True)
+    for bug in (bug for bug in bugs if bug.crate in crates):
+        if bug.scenario is None:
+            missed.append(bug.row("not run", bug.miss))
+        elif (seed := first_failure(build(bug.crate, bug.bad), bug.scenario, bug.failure)) is None:
+            missed.append(bug.row(len(seeds_of(bug.scenario)), bug.miss or "unknown"))
+            if bug.miss is None:
+                problems.append(f"{bug.link} was not found in {bug.bad}")
+        elif failures := failures_of(build(bug.crate, bug.good), bug.scenario):
+            missed.append(bug.row(len(seeds_of(bug.scenario)), "both versions fail"))
+            problems.append(f"{bug.crate} {bug.good} fails {bug.scenario}: {failures}")
+        else:
+            print(measure(bug, bug.scenario, seed), flush=True)
+    print("", MISSED, *missed, sep="\n")
+    if problems:
+        sys.exit("\n".join(problems))
+
+
+if __name__ == "__main__":
+    main()
