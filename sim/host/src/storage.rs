@@ -40,12 +40,33 @@ struct OpenFile {
     appending: bool,
 }
 
+/// Makes the name of a directory durable, and those of the directories above it on its file system. Any of them may be new,
+/// or left by a process that died before it synced them.
+pub fn sync_parents(directory: impl std::os::fd::AsFd) -> io::Result<()> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let parent = match rustix::fs::openat(&directory, "..", flags, Mode::empty()) {
+        // It belongs to somebody else, who has made what is in it.
+        Err(Errno::ACCESS) => return Ok(()),
+        opened => opened?,
+    };
+    let (below, above) = (rustix::fs::fstat(&directory)?, rustix::fs::fstat(&parent)?);
+    if below.st_dev != above.st_dev || below.st_ino == above.st_ino {
+        return Ok(());
+    }
+    match rustix::fs::fsync(&parent) {
+        // The file system cannot sync directories, or cannot change.
+        Err(Errno::INVAL | Errno::ROFS) => Ok(()),
+        synced => synced.map_err(io::Error::from).and_then(|()| sync_parents(parent)),
+    }
+}
+
 impl DirStorage {
-    /// Opens `data_dir`, which is made if it is missing. At most `open_files_max` files are open at once.
+    /// Opens `data_dir`, which is made durably if it is missing. At most `open_files_max` files are open at once.
     pub fn open_dir(data_dir: &Path, open_files_max: usize) -> io::Result<DirStorage> {
         std::fs::create_dir_all(data_dir)?;
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let root = rustix::fs::openat(CWD, data_dir, flags, Mode::empty())?;
+        sync_parents(&root)?;
         let (files, faults, vitals) = (BTreeMap::new(), BTreeMap::new(), Arc::default());
         Ok(DirStorage { root, files, next: 1, open_files_max, faults, injected: BTreeMap::new(), vitals })
     }

@@ -73,7 +73,8 @@ impl Bucket {
             return Ok(bucket(Place::Memory(Arc::default()), Path::default()));
         }
         if let Some(path) = url.strip_prefix("file://").filter(|path| path.starts_with('/')) {
-            std::fs::create_dir_all(path).map_err(|error| fails(&error))?;
+            let made = std::fs::create_dir_all(path).and_then(|()| std::fs::File::open(path));
+            made.and_then(host::storage::sync_parents).map_err(|error| fails(&error))?;
             let store = LocalFileSystem::new_with_prefix(path).map_err(|error| fails(&error))?.with_fsync(true);
             return Ok(bucket(Place::Folder { path: path.into(), store: Arc::new(store) }, Path::default()));
         }
