@@ -5,9 +5,13 @@ use super::descriptors::{DESCRIPTORS_MAX, Object};
 use super::poll::Epoll;
 use super::threads::ThreadId;
 use super::{Os, PROCESSORS, UNLISTED};
+use crate::machine::pages::PAGE;
 
 /// Linux returns no more from one `getrandom`.
 const RANDOM_MAX: usize = (32 << 20) - 1;
+
+/// From linux/prctl.h.
+const PR_GET_AUXV: i32 = 0x4155_5856;
 
 /// Names for the calls that programs are known to make and we refuse.
 const NAMES: &[(i64, &str)] = {
@@ -82,6 +86,7 @@ impl Os {
                 self.threads.rename(call.pointer(1).string()?);
                 Ok(0)
             }
+            SYS_prctl if call.int(0) == PR_GET_AUXV => auxiliary_vector(call),
             // What an old or restricted Linux answers, and programs are prepared for.
             SYS_prctl => errno(EINVAL),
             SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => errno(ENOSYS),
@@ -128,6 +133,15 @@ impl Os {
             field[..64].iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte as libc::c_char);
         }
     }
+}
+
+/// rustix asks for it, and panics without it. It names no vDSO, whose clocks would be the real ones.
+fn auxiliary_vector(call: &Call) -> Reply {
+    let entries = [[libc::AT_PAGESZ, PAGE as u64], [libc::AT_CLKTCK, 100], [libc::AT_NULL, 0]];
+    let bytes: Vec<u8> = entries.into_iter().flatten().flat_map(u64::to_ne_bytes).collect();
+    let len = bytes.len().min(call.size(2));
+    call.pointer(1).bytes_mut(len)?.copy_from_slice(&bytes[..len]);
+    Ok(bytes.len())
 }
 
 fn limit(resource: i32) -> libc::rlimit {

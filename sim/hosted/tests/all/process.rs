@@ -156,6 +156,12 @@ fn inline_system_calls_are_simulated_and_keep_the_registers() {
 }
 
 #[test]
+fn rustix_learns_the_sizes_of_pages_and_ticks() {
+    let program = || say([rustix::param::page_size() as u64, rustix::param::clock_ticks_per_second()]);
+    assert_eq!(said(&alone(program), 0), ["[4096, 100]"]);
+}
+
+#[test]
 fn tracing_events_with_a_fact_become_marks() {
     let program = || {
         tracing::info!(key = 1, "no fact");
