@@ -169,7 +169,7 @@ nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); take
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
-hosted: ## Sweeps programs on axum, tonic and actix over HOSTED_SEEDS (0..1000), finds and shrinks three bugs, and tries an older tokio.
+hosted: ## Sweeps programs on axum, tonic and actix over HOSTED_SEEDS (0..1000), finds and shrinks three bugs, tries an older tokio, and sweeps our own gateway and front.
 	tests/hosted/check.sh $(HOSTED_SEEDS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.

@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build axum tonic actix bugs older)
+((${#steps[@]})) || steps=(build axum tonic actix bugs older ours)
 out=../../target/hosted/check
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
@@ -41,7 +41,7 @@ build() {
     local copy=../../target/hosted-older
     rm -rf "$copy"
     mkdir -p "$copy"
-    cp -pR .cargo Cargo.toml Cargo.lock src "$copy"
+    cp -pR .cargo Cargo.toml Cargo.lock ours src "$copy"
     (
         cd "$copy"
         # Later versions of tokio-util need a later tokio.
@@ -96,6 +96,12 @@ for step in "${steps[@]}"; do
         axum | tonic | actix) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
-        *) fail "there is no step $step: name build, axum, tonic, actix, bugs or older" ;;
+        ours)
+            cargo build --locked -p ours
+            mkdir -p "$out/ours"
+            cp -f ../../target/hosted/debug/ours "$out/ours/programs"
+            for scenario in gateway front; do repeats ours $scenario "$seeds"; done
+            ;;
+        *) fail "there is no step $step: name build, axum, tonic, actix, bugs, older or ours" ;;
     esac
 done

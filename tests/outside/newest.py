@@ -22,7 +22,8 @@ SCENARIOS = {
     "redb": STORES + ERRORS,
     "rumqttc": [f"rumqttc/{name}.toml" for name in ("at_least_once", "exactly_once", "no_queue")],
     "surrealkv": STORES + ERRORS,
-    "tarpc": ["tarpc/clocks.toml", "tarpc/network.toml"],
+    # It no longer reads the wall clock, so clocks.toml would be vacuous.
+    "tarpc": ["tarpc/network.toml"],
 }
 THREADS = "threads/threads.toml"
 
