@@ -33,7 +33,7 @@ const CLOSURE: &str = "a closure";
 const FRAMES_MAX: usize = 48;
 
 /// Crates from a registry whose code counts as a component's.
-#[allow(clippy::disallowed_methods, reason = "it changes which lines a report names, and no run")]
+#[allow(clippy::disallowed_methods, reason = "it changes which lines are named, and no event of a run")]
 static SUSPECTS: LazyLock<String> = LazyLock::new(|| std::env::var("STORMPROOF_SUSPECT").unwrap_or_default());
 
 /// A line of a component's code.
