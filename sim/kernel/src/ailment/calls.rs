@@ -77,6 +77,11 @@ fn refusal(kind: FaultKind, errand: Errand, ppm: u32) -> Option<(DiskError, u32)
 }
 
 impl Ailment {
+    /// Whether it is of this kind and still lasts at `time`.
+    fn is(&self, kind: FaultKind, time: u64) -> bool {
+        self.kind == kind && time <= self.until
+    }
+
     /// Random bits for a choice about a call under this fault.
     fn bits(&self, draw: &Draw, about: Identity, nth: u32) -> u64 {
         draw.slot_bits(about.then(Step::Disk, 1, nth), self.key)
@@ -84,9 +89,10 @@ impl Ailment {
 }
 
 impl Ailments {
-    /// The faults of one kind that affect the call.
-    fn met(&self, kind: FaultKind, draw: &Draw, about: Identity) -> impl Iterator<Item = &Ailment> {
-        self.0.iter().filter(move |it| it.kind == kind && hits(it.bits(draw, about, 0), it.ppm))
+    /// The faults of one kind that affect a call made at `time`. A handler runs ahead of the world's clock, so a
+    /// fault that is still listed may have ended by then.
+    fn met(&self, kind: FaultKind, draw: &Draw, about: Identity, time: u64) -> impl Iterator<Item = &Ailment> {
+        self.0.iter().filter(move |it| it.is(kind, time) && hits(it.bits(draw, about, 0), it.ppm))
     }
 }
 
@@ -97,8 +103,8 @@ impl Scope<'_> {
 
     /// The faults of one kind that affect the call: the slot of each, and random bits for its effect.
     fn met(&mut self, kind: FaultKind, about: Identity) -> Vec<(usize, u64)> {
-        let draw = self.world.draw;
-        self.ailments().met(kind, &draw, about).map(|it| (it.slot, it.bits(&draw, about, 1))).collect()
+        let (draw, time) = (self.world.draw, self.local);
+        self.ailments().met(kind, &draw, about, time).map(|it| (it.slot, it.bits(&draw, about, 1))).collect()
     }
 
     /// How long a call takes if it normally takes `usual`. A slow disk adds a delay; a hung one
@@ -108,11 +114,11 @@ impl Scope<'_> {
         let World { nodes, processes, storm, draw, .. } = &mut *self.world;
         let ailments = &nodes[self.node.0 as usize].ailments;
         let mut time = usual;
-        for slow in ailments.met(FaultKind::SlowDisk, draw, about) {
+        for slow in ailments.met(FaultKind::SlowDisk, draw, about, self.local) {
             storm.fired(slow.slot);
             time = time.saturating_add(within(slow.bits(draw, about, 1), slow.amount.0, slow.amount.1));
         }
-        for hung in ailments.met(FaultKind::HungDisk, draw, about) {
+        for hung in ailments.met(FaultKind::HungDisk, draw, about, self.local) {
             if hung.until > self.local.saturating_add(time) {
                 storm.fired(hung.slot);
                 time = hung.until - self.local;
@@ -126,9 +132,9 @@ impl Scope<'_> {
     /// was done; a full or read-only file system refuses it beforehand.
     #[cold]
     pub(crate) fn refusal(&mut self, about: Identity, errand: Errand) -> Option<Refusal> {
-        let draw = self.world.draw;
+        let (draw, time) = (self.world.draw, self.local);
         let refuses = |it: &Ailment| {
-            let (error, ppm) = refusal(it.kind, errand, it.ppm)?;
+            let (error, ppm) = refusal(it.kind, errand, it.ppm).filter(|_| time <= it.until)?;
             let changes = !matches!(errand, Errand::Read | Errand::OpenToRead | Errand::OpenToWrite);
             let done = error == DiskError::Io && changes && hits(it.bits(&draw, about, 2), DONE_PPM);
             hits(it.bits(&draw, about, 0), ppm).then_some((it.slot, Refusal { error, done }))
@@ -157,7 +163,7 @@ impl Scope<'_> {
         let World { nodes, storm, .. } = &mut *self.world;
         let mut room = wanted;
         let ailments = nodes[self.node.0 as usize].ailments.0.iter_mut();
-        for full in ailments.filter(|it| it.kind == FaultKind::DiskFull) {
+        for full in ailments.filter(|it| it.is(FaultKind::DiskFull, self.local)) {
             if wanted > full.room {
                 storm.fired(full.slot);
             }
@@ -175,7 +181,8 @@ impl Scope<'_> {
         if journaled || !self.disk().is_dirty(ino) {
             return Ok(());
         }
-        let mut lies = self.ailments().0.iter_mut().filter(|it| it.kind == FaultKind::FsyncLie);
+        let time = self.local;
+        let mut lies = self.ailments().0.iter_mut().filter(|it| it.is(FaultKind::FsyncLie, time));
         let Some(slot) = lies.find_map(|it| it.owned_up.insert(ino).then_some(it.slot)) else { return Ok(()) };
         let event = self.world.now;
         self.world.storm.fired(slot);

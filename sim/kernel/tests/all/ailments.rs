@@ -43,6 +43,17 @@ fn two_faults_of_one_kind_strike_one_node_and_end_each_at_its_time() {
 }
 
 #[test]
+fn a_fault_that_ends_within_a_handler_spares_its_later_calls() {
+    let always = |kind| FaultSpec { chance_ppm: 1_000_000, ..fault(kind, 1) };
+    // The append returns after both faults have ended; the sync and two renames follow.
+    let slow = FaultSpec { amount: Span::exactly(Duration::from_secs(3)), ..always(FaultKind::SlowDisk) };
+    let mut world = world(vec![slow, always(FaultKind::FsyncFailure)], 1);
+    assert_eq!(errors(&mut world, 20 * SECOND), [""; 0]);
+    let fired: u64 = world.fault_counts().iter().map(|(_, count)| count.fired).sum();
+    assert_eq!(fired, 1);
+}
+
+#[test]
 fn which_error_a_call_meets_does_not_depend_on_what_struck_first() {
     let spec = |kind, after: u64| FaultSpec {
         every: Span::exactly(Duration::from_millis(after)),
