@@ -4,11 +4,14 @@
 //! they never panic, never allocate more than [`BODY_MAX`] because of a length in a short input, and say
 //! what is wrong. Golden-bytes tests pin the layouts, to catch a mistake made in both encoder and decoder.
 
+mod encoder;
+
 use crate::address::ProcessId;
 use crate::message::Protocol;
 use bincode::de::read::{BorrowReader, SliceReader};
 use bincode::de::{BorrowDecode, Decoder, DecoderImpl};
 use bincode::serde::BorrowCompat;
+use encoder::Encoder;
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -61,8 +64,7 @@ const CLAIM_MAX: usize = usize::MAX / 2;
 /// Appends the encoding of `value` to `out`. On an error, `out` is unchanged.
 pub fn encode_into<T: Serialize>(value: &T, out: &mut Vec<u8>) -> Result<(), CodecError> {
     let start = out.len();
-    let result = bincode::serde::encode_into_writer(value, VecWriter(out), bincode::config::standard());
-    let failure = match result {
+    let failure = match value.serialize(&mut Encoder(out)) {
         Ok(()) if out.len() - start <= BODY_MAX => return Ok(()),
         Ok(()) => CodecError::TooLong,
         Err(error) => invalid(error),
@@ -81,7 +83,9 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
 
 /// Encodes a value of any size, for a caller that splits it into messages or records.
 pub fn encode_large<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
-    bincode::serde::encode_to_vec(value, bincode::config::standard()).map_err(invalid)
+    let mut out = Vec::new();
+    value.serialize(&mut Encoder(&mut out)).map_err(invalid)?;
+    Ok(out)
 }
 
 /// Decodes `bytes`, which must hold exactly one value. `T` must not contain a sequence of zero-sized
@@ -121,21 +125,6 @@ fn front<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), CodecError> {
 #[cold]
 fn invalid(error: impl fmt::Display) -> CodecError {
     CodecError::Invalid(error.to_string())
-}
-
-struct VecWriter<'a>(&'a mut Vec<u8>);
-
-impl bincode::enc::write::Writer for VecWriter<'_> {
-    #[inline(always)]
-    fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
-        // Most writes are one byte (tags, small numbers, byte arrays), and a push is faster for those.
-        if let [byte] = bytes {
-            self.0.push(*byte);
-            return Ok(());
-        }
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
 }
 
 /// A message on a stream. Layout, little endian, lengths in bytes: magic `SP` (2), version

@@ -4,6 +4,7 @@ mod calls;
 mod cell;
 mod codec;
 mod disk;
+mod encoder;
 mod fake;
 mod golden;
 mod inbox;
