@@ -18,7 +18,7 @@ use contract::plan::Directory;
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 /// A question that processes ask each other. Declare it with [`question!`](crate::question!).
@@ -180,7 +180,7 @@ impl<Q: Question> Hear for Answer<Q> {
     type Wire = Answered<Q>;
 
     fn hear(Answered { id, answer }: Answered<Q>, from: ProcessId, asking: &mut Asking) -> Option<Self> {
-        let open = asking.open.remove(&(Answered::<Q>::PROTOCOL, id))?;
+        let open = asking.remove((Answered::<Q>::PROTOCOL, id))?;
         Some(Answer { from, ..open.end(id, Some(answer)) })
     }
 
@@ -317,13 +317,26 @@ macro_rules! hears {
 }
 
 /// The open questions of one process.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Asking {
-    /// By the protocol of the answer, and the question's id.
-    open: BTreeMap<(Protocol, u64), Open>,
+    open: BTreeMap<Key, Open>,
     last_id: u64,
     /// No question is due before this.
     soonest: Option<Time>,
+    /// All questions by [`Open::due`], or none: it is filled when there are more than [`FEW`].
+    schedule: BTreeSet<(Time, Key)>,
+}
+
+/// Up to this many questions, looking at all of them is faster than keeping them in order.
+const FEW: usize = 64;
+
+/// The protocol of a question's answer, and its id.
+type Key = (Protocol, u64);
+
+impl Debug for Asking {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Asking").field("open", &self.open).field("last_id", &self.last_id).finish()
+    }
 }
 
 /// A question that waits for its answer.
@@ -367,7 +380,7 @@ impl Open {
 impl Asking {
     /// No questions yet. `first` is random, so that answers to an earlier incarnation match no question of this one.
     pub(crate) fn starting_at(first: u64) -> Asking {
-        Asking { open: BTreeMap::new(), last_id: first, soonest: None }
+        Asking { last_id: first, ..Asking::default() }
     }
 
     pub(crate) fn new_id(&mut self) -> u64 {
@@ -397,26 +410,47 @@ impl Asking {
             next,
             expires,
         };
-        self.soonest = Some(self.soonest.map_or(open.due(), |soonest| soonest.min(open.due())));
-        self.open.insert((Answered::<Q>::PROTOCOL, id), open);
+        self.insert((Answered::<Q>::PROTOCOL, id), open);
         asked
+    }
+
+    fn insert(&mut self, key: Key, open: Open) {
+        let due = open.due();
+        self.soonest = Some(self.soonest.map_or(due, |soonest| soonest.min(due)));
+        let replaced = self.open.insert(key, open);
+        if !self.schedule.is_empty() {
+            if let Some(replaced) = replaced {
+                self.schedule.remove(&(replaced.due(), key));
+            }
+            self.schedule.insert((due, key));
+        } else if self.open.len() > FEW {
+            self.schedule = self.open.iter().map(|(key, open)| (open.due(), *key)).collect();
+        }
+    }
+
+    fn remove(&mut self, key: Key) -> Option<Open> {
+        let open = self.open.remove(&key)?;
+        if !self.schedule.is_empty() {
+            self.schedule.remove(&(open.due(), key));
+        }
+        Some(open)
     }
 
     /// Drops a question; returns whether it was open.
     pub(crate) fn forget<Q: Question>(&mut self, id: u64) -> bool {
-        self.open.remove(&(Answered::<Q>::PROTOCOL, id)).is_some()
+        self.remove((Answered::<Q>::PROTOCOL, id)).is_some()
     }
 
     pub(crate) fn count<Q: Question>(&self) -> usize {
         self.open.range((Answered::<Q>::PROTOCOL, 0)..=(Answered::<Q>::PROTOCOL, u64::MAX)).count()
     }
 
-    /// When the next question is due for a retry or to be given up, if that is before `awake_at`. Looks at all questions only if it
-    /// may be.
+    /// When the next question is due for a retry or to be given up, if that is before `awake_at`.
+    #[inline]
     pub(crate) fn due_before(&mut self, awake_at: Option<Time>) -> Option<Time> {
         let is_before = |due: &Time| awake_at.is_none_or(|at| *due < at);
         self.soonest.filter(is_before)?;
-        self.soonest = self.open.values().map(Open::due).min();
+        self.soonest = self.schedule.first().map(|(due, _)| *due).or_else(|| self.open.values().map(Open::due).min());
         self.soonest.filter(is_before)
     }
 
@@ -425,20 +459,43 @@ impl Asking {
         self.open.is_empty()
     }
 
-    /// Gives up one question whose deadline has passed at `now`.
-    pub(crate) fn give_up(&mut self, now: Time) -> Option<Overdue> {
-        let late = |open: &Open| open.expires.is_some_and(|expires| expires <= now);
-        let (protocol, id) = *self.open.iter().find(|(_, open)| late(open))?.0;
-        let open = self.open.remove(&(protocol, id))?;
-        Some(Overdue { protocol, id, open })
+    /// The questions that `wanted` selects, the greatest key first. It may select only those that are due at `now`.
+    fn due(&self, now: Time, wanted: impl Fn(&Open) -> bool) -> Vec<Key> {
+        if self.schedule.is_empty() {
+            return self.open.iter().filter(|(_, open)| wanted(open)).map(|(key, _)| *key).rev().collect();
+        }
+        let due = self.schedule.iter().take_while(|(due, _)| *due <= now).map(|(_, key)| *key);
+        let mut keys: Vec<Key> = due.filter(|key| wanted(&self.open[key])).collect();
+        keys.sort_unstable_by(|a, b| b.cmp(a));
+        keys
+    }
+
+    /// Gives up one question whose deadline has passed at `now`. `late` keeps the others for the next call.
+    pub(crate) fn give_up(&mut self, now: Time, late: &mut Vec<Key>) -> Option<Overdue> {
+        let is_late = |open: &Open| open.expires.is_some_and(|expires| expires <= now);
+        loop {
+            if late.is_empty() {
+                *late = self.due(now, is_late);
+            }
+            let key @ (protocol, id) = late.pop()?;
+            // A handler may have dropped it meanwhile, or asked it anew.
+            if self.open.get(&key).is_some_and(is_late) {
+                return Some(Overdue { protocol, id, open: self.remove(key)? });
+            }
+        }
     }
 
     /// Sends the retries that are due.
     pub(crate) fn repeat<S: Service>(&mut self, ctx: &mut Context<'_, Serving<S>>) {
         let now = ctx.now();
-        for open in self.open.values_mut().filter(|open| open.next <= now) {
+        for key in self.due(now, |open| open.next <= now).into_iter().rev() {
+            let Some(open) = self.open.get_mut(&key) else { unreachable!("only open questions are scheduled") };
+            let was_due = open.due();
             open.attempts += 1;
             open.next = now + open.retry.wait(open.attempts, ctx.random());
+            if self.schedule.remove(&(was_due, key)) {
+                self.schedule.insert((open.due(), key));
+            }
             ctx.parts().0.send_to_child(open.to, open.child, open.asked.clone());
         }
     }

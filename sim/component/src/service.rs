@@ -238,7 +238,8 @@ impl<S: Service> Actor for Serving<S> {
             Due::Questions => {
                 // One at a time: the handler may still count or drop the overdue questions that follow.
                 let now = ctx.now();
-                while let Some(overdue) = self.asking.give_up(now) {
+                let mut late = Vec::new();
+                while let Some(overdue) = self.asking.give_up(now, &mut late) {
                     self.run(ctx, |service, ctx| service.hear(S::Heard::overdue(overdue), ctx))?;
                 }
                 self.asking.repeat(ctx);

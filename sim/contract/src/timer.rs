@@ -24,11 +24,15 @@ impl Alarm {
 #[derive(Clone, Debug)]
 pub struct Timers<T> {
     /// The latest slot of each timer, sorted by timer. A timer keeps its entry until another one takes its slot: most
-    /// timers are set again as soon as they have fired. A map would be compiled anew for each actor.
-    latest: Vec<u32>,
+    /// timers are set again as soon as they have fired. A map would be compiled anew for each actor, so this is a list,
+    /// cut into runs that are short enough to insert into. No run is empty, unless it is the only one.
+    latest: Vec<Vec<u32>>,
     slots: Vec<Slot<T>>,
     free: Vec<u32>,
 }
+
+/// A longer run is split in two.
+const RUN_MAX: usize = 512;
 
 #[derive(Clone, Debug)]
 struct Slot<T> {
@@ -41,14 +45,14 @@ struct Slot<T> {
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Timers { latest: Vec::new(), slots: Vec::new(), free: Vec::new() }
+        Timers { latest: vec![Vec::new()], slots: Vec::new(), free: Vec::new() }
     }
 }
 
 impl<T: Copy + Ord> Timers<T> {
     /// Arms `timer`, replacing an earlier setting. The caller must pass the returned alarm to the host.
     pub fn set(&mut self, timer: T) -> Alarm {
-        let slot = self.armed(timer).unwrap_or_else(|| self.take_slot(timer));
+        let slot = self.slot_for(timer);
         let generation = self.slots[slot as usize].generation.wrapping_add(1);
         self.slots[slot as usize] = Slot { timer, armed: true, generation, due: None };
         Alarm { slot, generation }
@@ -85,30 +89,49 @@ impl<T: Copy + Ord> Timers<T> {
         self.is_live(alarm).then(|| self.retire(alarm.slot))
     }
 
-    /// The place of `timer` in `latest`, or where it belongs.
-    fn place(&self, timer: T) -> Result<usize, usize> {
-        self.latest.binary_search_by_key(&timer, |slot| self.slots[*slot as usize].timer)
+    /// The run that has `timer`, or where it belongs, and its place there.
+    #[inline]
+    fn place(&self, timer: T) -> (usize, Result<usize, usize>) {
+        let timer_in = |slot: &u32| self.slots[*slot as usize].timer;
+        let run = self.latest[1..].partition_point(|run| timer_in(&run[0]) <= timer);
+        (run, self.latest[run].binary_search_by_key(&timer, timer_in))
     }
 
     fn armed(&self, timer: T) -> Option<u32> {
-        let slot = self.latest[self.place(timer).ok()?];
+        let (run, place) = self.place(timer);
+        let slot = self.latest[run][place.ok()?];
         self.slots[slot as usize].armed.then_some(slot)
+    }
+
+    /// The slot that `timer` is armed in, or else a free one.
+    fn slot_for(&mut self, timer: T) -> u32 {
+        let (run, place) = self.place(timer);
+        let Ok(place) = place else { return self.take_slot(timer) };
+        let slot = self.latest[run][place];
+        let is_own = self.slots[slot as usize].armed || self.free.pop_if(|free| *free == slot).is_some();
+        if is_own { slot } else { self.take_slot(timer) }
     }
 
     fn take_slot(&mut self, timer: T) -> u32 {
         let slot = self.free.pop().unwrap_or(self.slots.len() as u32);
-        match self.slots.get(slot as usize).map(|slot| slot.timer) {
+        match self.slots.get(slot as usize).map(|slot| self.place(slot.timer)) {
             None => self.slots.push(Slot { timer, armed: false, generation: 0, due: None }),
-            Some(before) if before == timer => {}
-            Some(before) => {
-                if let Some(place) = self.place(before).ok().filter(|place| self.latest[*place] == slot) {
-                    self.latest.remove(place);
+            Some((run, Ok(place))) if self.latest[run][place] == slot => {
+                self.latest[run].remove(place);
+                if self.latest[run].is_empty() && self.latest.len() > 1 {
+                    self.latest.remove(run);
                 }
             }
+            Some(_) => {}
         }
-        match self.place(timer) {
-            Ok(place) => self.latest[place] = slot,
-            Err(place) => self.latest.insert(place, slot),
+        let (run, place) = self.place(timer);
+        match place {
+            Ok(place) => self.latest[run][place] = slot,
+            Err(place) => self.latest[run].insert(place, slot),
+        }
+        if self.latest[run].len() > RUN_MAX {
+            let upper = self.latest[run].split_off(RUN_MAX / 2);
+            self.latest.insert(run + 1, upper);
         }
         slot
     }

@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // a benchmark reads the clock
 
+use contract::plan::Plan;
 use contract::{Duration, NodeId, ProcessId, Time};
 use kernel::draw::{Draw, Identity, Purpose, StreamFor, stream};
 use kernel::{DiskSettings, NetworkSettings, Progress, Settings, Span, World};
@@ -11,9 +12,9 @@ use rand_core::Rng;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Instant;
-use support::bench::{cost, pingpong, quorum};
+use support::bench::{cost, growth, pingpong, quorum};
 
-const USAGE: &str = "usage: bench-kernel pingpong|quorum-log|short|draws|faults [--nodes N] [--outstanding K] \
+const USAGE: &str = "usage: bench-kernel pingpong|quorum-log|short|draws|faults|growth [--nodes N] [--outstanding K] \
                      [--deliveries N] [--appends N] [--runs N] [--events N] [--rounds N] [--seed S] [--no-disk]";
 
 struct Options {
@@ -169,6 +170,31 @@ fn bench_draws(options: &Options) {
     assert!(sum != 0, "the draws are used");
 }
 
+/// Prints what an event costs as the nodes grow tenfold, or one actor's timers or open questions.
+fn bench_growth(options: &Options) {
+    const SIZES: [u32; 3] = [1_000, 10_000, 100_000];
+    let row = |name: &str, plan: fn(u32) -> Plan| {
+        let nanos = SIZES.map(|size| {
+            let mut world = World::new(Arc::new(plan(size)), &settings(Span::millis(1, 10)), options.seed);
+            let mut run = |events: u64| {
+                let (start, before) = (Instant::now(), world.events());
+                while world.events() < before + events {
+                    world.run_until(world.now() + Duration::from_millis(1));
+                }
+                start.elapsed().as_nanos() / u128::from(world.events() - before)
+            };
+            // The start, and a first event for each node, timer or question.
+            run(2 * u64::from(size));
+            run(options.events).to_string()
+        });
+        println!("| {name} | {} |", nanos.join(" | "));
+    };
+    println!("| nanoseconds an event | {} |\n|---|--:|--:|--:|", SIZES.map(|size| size.to_string()).join(" | "));
+    row("nodes", |size| pingpong::plan(size, 1));
+    row("timers", |size| growth::plan(growth::Many::Timers, size));
+    row("open questions", |size| growth::plan(growth::Many::Questions, size));
+}
+
 /// Prints what faults cost, as a table. Fails if all of them together exceed the limit.
 fn bench_faults(options: &Options) -> ExitCode {
     let wanted = cost::Options { events: options.events, rounds: options.rounds, seed: options.seed };
@@ -192,6 +218,10 @@ fn main() -> ExitCode {
     match options() {
         Ok(options) if options.workload == "draws" => {
             bench_draws(&options);
+            return ExitCode::SUCCESS;
+        }
+        Ok(options) if options.workload == "growth" => {
+            bench_growth(&options);
             return ExitCode::SUCCESS;
         }
         Ok(options) if options.workload == "faults" => return bench_faults(&options),

@@ -60,6 +60,25 @@ proptest! {
 }
 
 #[test]
+fn thousands_of_timers_are_found_while_their_names_move_on() {
+    let (mut timers, mut latest) = (Timers::default(), BTreeMap::new());
+    for step in 0..60_000_u64 {
+        let name = step / 10 + (step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52);
+        assert_eq!(timers.is_set(name), latest.contains_key(&name));
+        if step % 7 == 0 {
+            assert_eq!(timers.cancel(name), latest.remove(&name).is_some());
+        } else {
+            latest.insert(name, timers.set(name));
+        }
+        if latest.len() > 2_000 {
+            let (lowest, alarm) = latest.pop_first().expect("there are many");
+            assert_eq!(timers.fire(alarm), Some(lowest));
+        }
+    }
+    assert!(latest.len() > 1_900 && latest.iter().all(|(name, alarm)| timers.is_set(*name) && timers.is_live(*alarm)));
+}
+
+#[test]
 fn slots_are_used_again_so_that_many_names_in_turn_need_few() {
     let mut timers = Timers::default();
     let mut highest = 0;
