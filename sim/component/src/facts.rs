@@ -14,6 +14,12 @@ pub trait Facts: Sized {
     fn into_mark(self) -> Mark;
     /// Reads the fact from a mark; `None` if the mark is of another kind.
     fn read(mark: &Mark) -> Option<Result<Self, Unreadable>>;
+    /// `false` promises that [`Facts::read`] gives `None` for every mark of this kind, so judges need not see them.
+    #[doc(hidden)]
+    fn may_have_kind(kind: &str) -> bool {
+        let _ = kind;
+        true
+    }
 }
 
 /// Reads a fact for an oracle; `None` if the mark is of another kind. A fact with a missing field, or one of another
@@ -157,6 +163,10 @@ macro_rules! facts {
                     })+
                     _ => None,
                 }
+            }
+
+            fn may_have_kind(kind: &str) -> bool {
+                [$($kind),+].contains(&kind)
             }
         }
     };

@@ -96,6 +96,7 @@ impl<J: Judge> Oracle for Judging<J> {
 
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
         let fact = read::<J::Fact>(J::NAME, seen)?;
+        debug_assert!(fact.is_none() || self.reads_kind(&seen.mark.kind), "{} denies a kind that it reads", J::NAME);
         let exits = seen.mark.kind == "system.exit";
         if fact.is_none() && !exits && seen.mark.kind != "system.boot" {
             return Ok(());
@@ -108,6 +109,10 @@ impl<J: Judge> Oracle for Judging<J> {
         let Some(fact) = fact else { return Ok(()) };
         self.judged += u64::from(self.judge.counts(&fact));
         self.judge.see(fact, seen).map_err(|violation| violation.seen_in(&[seen.event]))
+    }
+
+    fn reads_kind(&self, kind: &str) -> bool {
+        J::Fact::may_have_kind(kind) || matches!(kind, "system.exit" | "system.boot")
     }
 
     fn finish(&mut self) -> Result<(), Violation> {

@@ -11,6 +11,12 @@ pub trait Oracle: Send {
     fn name(&self) -> &'static str;
     /// Checks the next mark, in time order. Ignores marks that are meant for other oracles.
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation>;
+    /// `false` promises that [`Oracle::observe`] ignores every mark of this kind, so that it need not be called.
+    #[doc(hidden)]
+    fn reads_kind(&self, kind: &str) -> bool {
+        let _ = kind;
+        true
+    }
     /// Checks what must hold at quiescence. Called once, when the healed run has converged.
     fn finish(&mut self) -> Result<(), Violation> {
         Ok(())

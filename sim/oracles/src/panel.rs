@@ -43,6 +43,19 @@ impl Panel {
         self.oracles.iter_mut().try_for_each(|oracle| oracle.observe(seen))
     }
 
+    /// The oracles that read marks of this kind, by their places in the panel.
+    #[doc(hidden)]
+    pub fn readers(&self, kind: &str) -> Vec<usize> {
+        (0..self.oracles.len()).filter(|place| self.oracles[*place].reads_kind(kind)).collect()
+    }
+
+    /// Like [`Panel::observe`], given the [`Panel::readers`] of the mark's kind.
+    #[doc(hidden)]
+    #[inline]
+    pub fn observe_with(&mut self, readers: &[usize], seen: &Observed) -> Result<(), Violation> {
+        readers.iter().try_for_each(|place| self.oracles[*place].observe(seen))
+    }
+
     /// Passes marks in order, up to and including the first that breaks something.
     pub fn observe_all(&mut self, seen: &[Observed]) -> Result<(), Violation> {
         seen.iter().try_for_each(|seen| self.observe(seen))

@@ -10,6 +10,7 @@ use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId};
 use oracles::{OracleKind, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The mark that a workload's process emits when it is done.
 const DONE: &str = "workload.done";
@@ -26,10 +27,19 @@ pub struct Judge {
     clients: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
     /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
-    coverage: Vec<(Name, u64)>,
+    kinds: Vec<Kind>,
     violation: Option<Violation>,
     /// Whether an oracle was waiting when they were last asked, and has heard nothing since.
     still_waits: bool,
+}
+
+/// A kind of mark that the run has seen.
+#[derive(Clone)]
+struct Kind {
+    name: Name,
+    count: u64,
+    /// See [`Panel::readers`].
+    readers: Arc<[usize]>,
 }
 
 impl Judge {
@@ -57,7 +67,7 @@ impl Judge {
             named,
             clients,
             done: BTreeSet::new(),
-            coverage: Vec::new(),
+            kinds: Vec::new(),
             violation: None,
             still_waits: false,
         }
@@ -69,26 +79,29 @@ impl Judge {
             return false;
         }
         self.still_waits = false;
-        self.count(&seen.mark.kind);
+        let kind = self.count(&seen.mark.kind);
         if seen.mark.kind == DONE {
             self.done.insert(seen.process);
         } else if seen.mark.kind == BOOT {
             self.done.remove(&seen.process);
         }
-        self.violation = self.panel.observe(seen).err();
+        self.violation = self.panel.observe_with(&self.kinds[kind].readers, seen).err();
         self.violation.is_none()
     }
 
-    fn count(&mut self, kind: &Name) {
-        let same = |(known, _): &(Name, u64)| std::ptr::eq::<str>(&**known, &**kind);
-        let found = self.coverage.iter().position(same);
-        let Some(at) = found.or_else(|| self.coverage.iter().position(|(known, _)| known == kind)) else {
-            return self.coverage.push((kind.clone(), 1));
+    /// Counts a mark, and returns the place of its kind.
+    fn count(&mut self, name: &Name) -> usize {
+        let found = self.kinds.iter().position(|known| std::ptr::eq::<str>(&*known.name, &**name));
+        let Some(at) = found.or_else(|| self.kinds.iter().position(|known| known.name == *name)) else {
+            self.kinds.push(Kind { name: name.clone(), count: 1, readers: self.panel.readers(name).into() });
+            return self.kinds.len() - 1;
         };
-        self.coverage[at].1 += 1;
-        if at > 0 && self.coverage[at].1 > self.coverage[at - 1].1 {
-            self.coverage.swap(at, at - 1);
+        self.kinds[at].count += 1;
+        if at > 0 && self.kinds[at].count > self.kinds[at - 1].count {
+            self.kinds.swap(at, at - 1);
+            return at - 1;
         }
+        at
     }
 
     /// Excuses a process that stays broken for good: nothing waits for it any more.
@@ -137,6 +150,6 @@ impl Judge {
 
     /// How often each kind of mark was seen.
     pub fn coverage(&self) -> BTreeMap<Name, u64> {
-        self.coverage.iter().cloned().collect()
+        self.kinds.iter().map(|kind| (kind.name.clone(), kind.count)).collect()
     }
 }

@@ -71,6 +71,10 @@ impl<F: Facts> Facts for Either<F> {
         let own = F::read(mark).map(|fact| fact.map(Either::Own));
         own.or_else(|| Some(Event::read(mark)?.map(Either::Event)))
     }
+
+    fn may_have_kind(kind: &str) -> bool {
+        F::may_have_kind(kind) || Event::may_have_kind(kind)
+    }
 }
 
 /// The oracle `J`, which is given both kinds of facts.

@@ -28,6 +28,10 @@ impl Facts for Progress {
         let history = History::read(mark).map(|fact| fact.map(Progress::History));
         history.or_else(|| (mark.kind == BEGAN).then_some(Ok(Progress::Began)))
     }
+
+    fn may_have_kind(kind: &str) -> bool {
+        History::may_have_kind(kind) || kind == BEGAN
+    }
 }
 
 impl Judge for Announced {
