@@ -177,6 +177,11 @@ impl Clock {
         self.carried = -self.gathered;
     }
 
+    /// Whether [`Clock::heal`] would change no reading.
+    pub(crate) fn is_right(&self) -> bool {
+        self.drift_ppm == 0 && self.errors.is_empty() && self.carried == -self.gathered
+    }
+
     /// Drift of the clocks, in parts per million.
     pub fn drift_ppm(&self) -> i64 {
         self.drift_ppm

@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 use crate::net::FOREVER;
+use crate::process::{Node, Process};
 use crate::queue::Revision;
 use crate::world::World;
 use contract::NodeId;
@@ -30,6 +31,21 @@ impl World {
         for node in core {
             self.repair(*node);
         }
+    }
+
+    /// After [`World::heal_core`]: whether nothing stays broken, so that the events are those after [`World::heal`].
+    pub fn is_whole_around(&self, core: &BTreeSet<NodeId>) -> bool {
+        let now = self.now;
+        let is_whole = |it: &Node| {
+            let is_on = !it.absent && it.off_until <= now && it.paused_until <= now;
+            is_on && it.ailments.is_empty() && it.users.is_none() && it.skewed_by.is_none() && it.clock.is_right()
+        };
+        let runs = |it: &Process| it.is_up() && it.hung_until <= now;
+        self.net.is_quiet()
+            && !self.net.is_slow()
+            && self.stricken().is_empty()
+            && (0..).zip(&self.nodes).all(|(node, it)| core.contains(&NodeId(node)) || is_whole(it))
+            && self.processes.iter().all(|it| core.contains(&it.node) || runs(it))
     }
 
     /// The nodes on which a fault is active now.

@@ -11,6 +11,7 @@ use crate::judge::Judge;
 use crate::liveness::{self, AT_THE_END, Check};
 use crate::operator;
 use crate::panics;
+use crate::passenger::Passenger;
 use crate::registry::Registry;
 use crate::stalls;
 use contract::time::Duration;
@@ -44,6 +45,8 @@ pub struct Engine {
     forks: VecDeque<Fork>,
     /// Copies made for liveness checks, which still have to run.
     copies: Vec<Engine>,
+    /// The oracles of the last copy, while this run's marks can stand in for its own.
+    passenger: Option<Passenger>,
     /// The liveness check that this engine was copied for, if any.
     #[doc(hidden)]
     pub check: Option<Check>,
@@ -136,6 +139,7 @@ impl Engine {
             history: None,
             checks: VecDeque::new(),
             copies: Vec::new(),
+            passenger: None,
             check: None,
             follows: None,
             healed: None,
@@ -156,8 +160,21 @@ impl Engine {
     /// Runs until it is over.
     pub fn run_out(&mut self) {
         while !matches!(self.phase, Phase::Over(_)) {
+            let was_stormy = matches!(self.phase, Phase::Storm(_));
             self.advance();
+            // Only here, where no caller can change the world between the healing and the end.
+            if was_stormy && matches!(self.phase, Phase::Calm(_)) {
+                self.passenger = self.copies.last().and_then(|copy| copy.as_passenger_of(&self.world));
+            }
         }
+    }
+
+    /// This copy's oracles, if its events will be those of `original`, which has just been healed.
+    fn as_passenger_of(&self, original: &World) -> Option<Passenger> {
+        let core = self.core();
+        let is_same = (self.world.now(), self.world.fingerprint()) == (original.now(), original.fingerprint());
+        let is_alike = is_same && matches!(self.phase, Phase::Calm(_)) && self.world.is_whole_around(&core);
+        is_alike.then(|| Passenger { judge: self.judge.clone(), core })
     }
 
     /// Runs to the end and returns the result.
@@ -255,6 +272,9 @@ impl Engine {
     /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
     fn judged<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
+        if let Some(passenger) = &mut self.passenger {
+            passenger.observe(&self.marks);
+        }
         let judge = &mut self.judge;
         let sound = self.marks.iter().all(|mark| judge.observe(mark));
         if let Some(history) = &mut self.history {
@@ -318,9 +338,16 @@ impl Engine {
 
     fn end_slice(&mut self, until: Time, progress: Progress) {
         self.slice = None;
+        // Beyond the budget a copy ends by other rules. And the run's lists of files are not the copy's.
+        let mut passenger = self.passenger.take().filter(|_| !self.scenario.is_beyond_budget(self.world.damaged()));
+        let has_passed = passenger.as_mut().and_then(|it| it.has_passed(&self.world));
+        if has_passed == Some(true) {
+            self.copies.pop();
+        }
         self.phase = self.next_phase(until, progress);
-        if matches!(self.phase, Phase::Over(End::Converged | End::Hopeless)) {
-            self.run_copies();
+        match self.phase {
+            Phase::Over(End::Converged | End::Hopeless) => self.run_copies(),
+            _ => self.passenger = passenger.filter(|_| has_passed.is_none()),
         }
     }
 

@@ -41,6 +41,29 @@ fn count(marks: &[Observed], process: u32, kind: &str) -> usize {
 const MIDST: u64 = 2 * SECOND;
 
 #[test]
+fn a_world_that_is_whole_around_its_core_runs_like_a_fully_healed_one() {
+    let (core, mut whole) = (nodes(&[0, 1, 3]), [0, 0]);
+    for kind in FaultKind::ALL {
+        // Within the fault on a node outside the core, just after it, and in its second occurrence.
+        for heal_at in [MIDST, 3 * SECOND, 3 * SECOND + SECOND / 2, 4 * SECOND + 1] {
+            let settings = Settings { faults: vec![fault(kind)], ..Settings::default() };
+            let mut partly = World::new(probe::plan(5), &settings, 7);
+            partly.run_until(Time(heal_at));
+            let mut fully = partly.clone();
+            partly.heal_core(&core);
+            fully.heal();
+            let is_whole = partly.is_whole_around(&core.iter().copied().collect());
+            whole[usize::from(is_whole)] += 1;
+            for world in [&mut partly, &mut fully] {
+                world.run_until(Time(heal_at + 3 * SECOND));
+            }
+            assert!(!is_whole || partly.fingerprint() == fully.fingerprint(), "{kind:?} at {heal_at}");
+        }
+    }
+    assert!(whole.iter().all(|count| *count > FaultKind::ALL.len()), "{whole:?}");
+}
+
+#[test]
 fn a_cut_around_a_node_outside_stays_for_ever_and_no_other_link_is_touched() {
     for kind in [FaultKind::Partition, FaultKind::Loss, FaultKind::Clog] {
         let (world, marks) = healed(fault(kind), &[0, 1, 3, 4], MIDST);

@@ -3,7 +3,9 @@
 
 use crate::fixture::{Folder, Printed, command, registry};
 use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
-use contract::NodeId;
+use contract::{NodeId, Observed, ProcessId};
+use oracles::{Oracle, OracleKind, Violation};
+use runner::engine::Phase;
 use runner::liveness::{AT_THE_END, all, draw, hopeless, leave_out};
 use runner::{Exit, Scenario};
 use serde_json::Value;
@@ -61,6 +63,59 @@ fn a_client_that_needs_one_node_is_found_on_a_copy_only_and_the_report_says_for_
     {
         assert!(all.contains(reason), "{reason}: {all}");
     }
+}
+
+/// Fails at rest if the first keeper was excused, and never stops waiting if the second one was.
+#[derive(Clone, Default)]
+struct Unforgiving(BTreeSet<ProcessId>);
+
+impl Oracle for Unforgiving {
+    fn name(&self) -> &'static str {
+        "unforgiving"
+    }
+    fn observe(&mut self, _: &Observed) -> Result<(), Violation> {
+        Ok(())
+    }
+    fn finish(&mut self) -> Result<(), Violation> {
+        if self.0.contains(&ProcessId(0)) { Err(Violation::new(self.name(), "U1", "excused")) } else { Ok(()) }
+    }
+    fn pending(&self) -> Option<String> {
+        self.0.contains(&ProcessId(1)).then(|| "the second keeper".to_owned())
+    }
+    fn excuse(&mut self, process: ProcessId) {
+        self.0.insert(process);
+    }
+    fn judged(&self) -> u64 {
+        1
+    }
+    fn clone_box(&self) -> Box<dyn Oracle> {
+        Box::new(self.clone())
+    }
+}
+
+#[test]
+fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the_marks_of_the_original() {
+    let mut registry = quorum_registry();
+    let make = || -> Box<dyn Oracle> { Box::new(Unforgiving::default()) };
+    registry.oracles.push(OracleKind { name: "unforgiving", about: "needs two keepers", invariants: &["U1"], make });
+    let (calm, _) = QUORUM.split_once("[[fault]]").expect("it has faults");
+    let text = format!("{calm}[expect]\noracles = ['convergence', 'unforgiving']\n");
+    let scenario = Scenario::parse("a.toml", &text, &registry).expect("the scenario is right");
+    let mut exits = Vec::new();
+    for seed in 0..40 {
+        let drawn = runner::draw::draw(&scenario, seed, 0, false).expect("it can be built");
+        let mut reading = runner::run::checked(&scenario, &registry, &drawn);
+        reading.checks.retain(|check| check.at == AT_THE_END);
+        // Slice by slice, every copy runs.
+        let mut running = reading.clone();
+        while !matches!(running.phase(), Phase::Over(_)) {
+            running.advance();
+        }
+        let [read, ran] = [reading, running].map(|it| runner::run::finished(&scenario, seed, it.run()).verdict);
+        assert_eq!(read, ran, "seed {seed}");
+        exits.push(read.exit);
+    }
+    assert!([Exit::Passed, Exit::Violated, Exit::NotConverged].iter().all(|exit| exits.contains(exit)), "{exits:?}");
 }
 
 #[test]
