@@ -48,7 +48,7 @@ struct Change<'p> {
 /// When `reach.txt` cannot be read, or knows none of the scenarios.
 pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<Portion>, String> {
     let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
-    let reaches = scenarios.iter().map(|it| reach::usual(&it.path)).collect::<Result<Vec<_>, _>>()?;
+    let reaches = reach::usual_of(scenarios.iter().map(|it| &*it.path))?;
     if reaches.iter().all(|reach| reach.marks.is_empty()) {
         return Err("--changed has to know what the scenarios reach: sweep them with --learn first".to_owned());
     }

@@ -124,7 +124,7 @@ pub fn sweep(
         interrupted: &options.interrupted,
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
-    let tallies = sweep.recipes.iter().map(|recipe| Tally::new(recipe, options)).collect::<Result<_, _>>()?;
+    let tallies = Tally::for_each(&sweep.recipes, options)?;
     let mut sums = Sums { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
     let start = past.map_or(Ok(Some(Position::default())), |past| sums.recall(past))?;
     let Some(start) = start else { return Ok(sums.tallies) };

@@ -7,7 +7,7 @@
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
 use super::tally::Tally;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how long a run takes. Written by `sweep --learn`.\n";
@@ -47,8 +47,18 @@ impl Share {
 
 /// What was learned about a scenario; empty if nothing was.
 pub fn usual(scenario: &str) -> Result<Reach, String> {
-    let (file, name) = place(scenario);
-    Ok(read(&file, |other| other == name)?.remove(&name).unwrap_or_default())
+    Ok(usual_of([scenario])?.pop().unwrap_or_default())
+}
+
+/// What was learned about each of the scenarios. Reads each file once.
+pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Reach>, String> {
+    let places: Vec<(PathBuf, String)> = scenarios.into_iter().map(place).collect();
+    let names: BTreeSet<&str> = places.iter().map(|(_, name)| &**name).collect();
+    let mut files = BTreeMap::new();
+    for file in places.iter().map(|(file, _)| file).collect::<BTreeSet<_>>() {
+        files.insert(file, read(file, |name| names.contains(name))?);
+    }
+    Ok(places.iter().map(|(file, name)| files[file].get(name).cloned().unwrap_or_default()).collect())
 }
 
 /// Replaces what is known about the tally's scenario, and returns the file.
@@ -77,7 +87,7 @@ fn place(scenario: &str) -> (PathBuf, String) {
     (path.with_file_name("reach.txt"), path.file_name().unwrap_or_default().to_string_lossy().into_owned())
 }
 
-/// Checks all lines, but keeps only the marks of the wanted scenarios. A sweep reads the file once for each of its scenarios.
+/// Checks all lines, but keeps only the marks of the wanted scenarios.
 fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, String> {
     let text = match input::read(file) {
         Err(error) if error.is_missing() => String::new(),

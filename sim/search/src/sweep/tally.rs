@@ -160,8 +160,16 @@ impl Counts {
 }
 
 impl Tally {
-    /// An empty tally. Fails if what was learned about the scenario cannot be read.
-    pub(super) fn new(recipe: &Recipe<'_>, options: &Options) -> Result<Tally, String> {
+    /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
+    pub(super) fn for_each(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, String> {
+        // A strategy changes how often marks are reached.
+        let is_comparable = !options.learn && options.strategy.is_none();
+        let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
+        let mut reaches = reach::usual_of(paths)?.into_iter();
+        Ok(recipes.iter().map(|recipe| Tally::new(recipe, reaches.next().unwrap_or_default(), options)).collect())
+    }
+
+    fn new(recipe: &Recipe<'_>, usual: reach::Reach, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
         let asks: BTreeSet<FaultKind> =
@@ -176,11 +184,9 @@ impl Tally {
             new: Seen::default(),
         };
         let faults = asks.iter().map(|&kind| (kind, FaultCount::default())).collect();
-        // A strategy changes how often marks are reached.
-        let is_comparable = !options.learn && options.strategy.is_none();
-        Ok(Tally {
+        Tally {
             demanded: scenario.expect.reached.clone(),
-            usual: if is_comparable { reach::usual(&scenario.path)?.marks } else { BTreeMap::new() },
+            usual: usual.marks,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
@@ -193,7 +199,7 @@ impl Tally {
             quiet_below: options.until_quiet,
             negative: scenario.expect.defect.map(negative),
             ..Tally::default()
-        })
+        }
     }
 
     /// Adds the next run.
