@@ -18,7 +18,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::bench::{pingpong, quorum, steady};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use support::bench::{growth, pingpong, quorum, steady};
 use support::faults::neighbour;
 
 /// As in the program: simulated runs allocate a lot.
@@ -125,6 +126,11 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
             pin(&format!("steady/{name}"), seed, &stormy_run(steady::plan(true), steady::faults(&kinds), seed));
         }
     }
+    // On both sides of the sizes at which an actor's tables change their layout.
+    for (many, count) in [(growth::Many::Timers, 1_500), (growth::Many::Questions, 50), (growth::Many::Questions, 500)]
+    {
+        pin(&format!("growth/{many:?}/{count}"), 1, &stormy_run(Arc::new(growth::plan(many, count)), Vec::new(), 1));
+    }
     for kind in AMONG_NEIGHBOURS {
         for seed in 1..=2 {
             let faults = vec![kind.usual(vec![NodeId(0)])];
@@ -215,6 +221,39 @@ fn an_unrelated_actor_in_the_registry_changes_nothing() {
     for file in files("scenarios/fast").into_iter().step_by(3) {
         assert_eq!(run(&plain, &file), run(&crowded, &file), "{file}");
     }
+}
+
+/// An actor that memoizes a function that is not pure: every second call gives 0.
+#[derive(Clone, Debug)]
+struct Impure;
+
+impl Actor for Impure {
+    type Config = ();
+    type Inbox = Inbox;
+    type Timer = ();
+    fn boot((): &(), ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        let call = || component::memo::memoized([], |[]| CALLS.fetch_add(1, Relaxed) % 2);
+        ctx.mark(contract::mark!("impure.called", is_same = call() == call()));
+        Ok(Impure)
+    }
+    fn on_message(&mut self, _: ProcessId, _: Inbox, _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+    fn on_timer(&mut self, (): (), _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_sweep_memoizes_and_reports_a_function_that_is_not_pure() {
+    let mut registry = scenarios::registry();
+    registry.roles.push(Role { build: |_| Ok(blueprint::<Impure>(())), ..unrelated("impure") });
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("impure.toml");
+    std::fs::write(&file, include_str!("../million.toml").replace("edge = 1", "impure = 1, edge = 1")).unwrap();
+    let (out, exit) = stormproof(&registry, &["sweep", &file.to_string_lossy(), "--seeds", "0..1", "--recheck", "1"]);
+    assert_eq!(exit, runner::Exit::NotDeterministic.into(), "{out}");
+    assert!(out.contains("is each memoized function pure?"), "{out}");
 }
 
 #[test]

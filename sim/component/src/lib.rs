@@ -33,6 +33,7 @@ pub mod family;
 mod forward;
 pub mod history;
 pub mod judge;
+pub mod memo;
 pub mod metrics;
 pub mod operator;
 pub mod oracle;

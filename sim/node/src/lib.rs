@@ -16,6 +16,8 @@ pub mod actor {
     #[doc(inline)]
     pub use component::ask::{Answer, Ask, Call, Question, To, once};
     #[doc(inline)]
+    pub use component::memo::memoized;
+    #[doc(inline)]
     pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question};
     #[doc(inline)]
     pub use contract::calls::Retry;

@@ -36,6 +36,8 @@ pub mod supervision;
 
 pub use component::family::Outline;
 #[doc(hidden)]
+pub use component::memo::memoizing;
+#[doc(hidden)]
 pub use component::operator::{RESTORED, restore_record};
 pub use component::oracle::{Oracle, OracleKind, Violation};
 pub use edn::write_edn;

@@ -11,6 +11,8 @@ use contract::Time;
 use contract::plan::PlanError;
 use contract::time::nanos;
 use kernel::World;
+#[doc(hidden)]
+pub use oracles::memoizing;
 
 /// How much a run keeps for its report. Never changes the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

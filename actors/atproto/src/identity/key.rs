@@ -1,5 +1,6 @@
 //! Public keys and signatures: ECDSA over secp256k1 or P-256, always of the SHA-256 of a message.
 
+use component::memo::memoized;
 use k256::ecdsa::signature::{Signer, Verifier};
 
 const DID_KEY_PREFIX: &str = "did:key:";
@@ -61,6 +62,14 @@ pub enum PublicKey {
 impl PublicKey {
     /// Checks a signature of 64 bytes, r before s.
     pub fn verify(&self, message: &[u8], signature: &[u8]) -> Result<(), KeyError> {
+        let Self::K256(key) = self else { return self.check(message, signature) };
+        // An uncompressed point is quick to read back.
+        memoized([key.to_sec1_point(false).as_bytes(), message, signature], |[point, message, signature]| {
+            Self::from_point(Curve::K256, point)?.check(message, signature)
+        })
+    }
+
+    fn check(&self, message: &[u8], signature: &[u8]) -> Result<(), KeyError> {
         if signature.len() != SIGNATURE_BYTES {
             return Err(KeyError::SignatureLength);
         }
@@ -133,10 +142,12 @@ impl PublicKey {
             return Err(KeyError::KeyLength);
         }
         match curve {
-            Curve::K256 => k256::ecdsa::VerifyingKey::from_sec1_bytes(point).map(Self::K256),
-            Curve::P256 => p256::ecdsa::VerifyingKey::from_sec1_bytes(point).map(Self::P256),
+            Curve::K256 => {
+                memoized([point], |[it]| k256::ecdsa::VerifyingKey::from_sec1_bytes(it).ok().map(Self::K256))
+            }
+            Curve::P256 => p256::ecdsa::VerifyingKey::from_sec1_bytes(point).ok().map(Self::P256),
         }
-        .map_err(|_| KeyError::NotOnCurve)
+        .ok_or(KeyError::NotOnCurve)
     }
 }
 
@@ -152,7 +163,9 @@ pub enum SigningKey {
 impl SigningKey {
     /// A key on secp256k1.
     pub fn k256(secret: &[u8; 32]) -> Result<Self, KeyError> {
-        k256::ecdsa::SigningKey::from_slice(secret).map(Self::K256).map_err(|_| KeyError::SecretRange)
+        memoized([secret], |[it]| {
+            k256::ecdsa::SigningKey::from_slice(it).map(Self::K256).map_err(|_| KeyError::SecretRange)
+        })
     }
 
     /// A key on NIST P-256.

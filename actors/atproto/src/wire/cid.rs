@@ -13,6 +13,11 @@ use serde::ser::{Serialize, Serializer};
 use serde_bytes::Bytes;
 use sha2::{Digest, Sha256};
 
+/// In a simulation, each node hashes the same blocks.
+pub(super) fn sha256(bytes: &[u8]) -> [u8; 32] {
+    component::memo::memoized([bytes], |[bytes]| Sha256::digest(bytes).into())
+}
+
 /// The identifier of a commit, tree node, record or blob: CIDv1 with SHA-256, of DAG-CBOR or raw bytes.
 ///
 /// Its serde form is a DAG-CBOR link. JSON has no links: write the text form there.
@@ -45,12 +50,12 @@ impl Cid {
 
     /// The identifier of a DAG-CBOR block: a commit, a tree node, a record or an operation of the directory.
     pub fn of_cbor(bytes: &[u8]) -> Cid {
-        Cid::new(Cid::CBOR, Sha256::digest(bytes).into())
+        Cid::new(Cid::CBOR, sha256(bytes))
     }
 
     /// The identifier of a blob.
     pub fn of_raw(bytes: &[u8]) -> Cid {
-        Cid::new(Cid::RAW, Sha256::digest(bytes).into())
+        Cid::new(Cid::RAW, sha256(bytes))
     }
 
     /// Reads the binary form. Other versions, codecs and hashes are errors.
@@ -77,7 +82,7 @@ impl Cid {
 
     /// Whether these are the bytes that the identifier stands for.
     pub fn matches(&self, bytes: &[u8]) -> bool {
-        self.0[4..] == *Sha256::digest(bytes)
+        self.0[4..] == sha256(bytes)
     }
 
     fn new(prefix: [u8; 4], hash: [u8; 32]) -> Cid {

@@ -55,7 +55,7 @@ impl Base<'_> {
 
     /// Runs to the end and returns the result.
     pub fn end(&self, engine: Engine) -> Finished {
-        run::finished(self.subject.scenario, self.drawn.seed, engine.run())
+        run::finished(self.subject.scenario, self.drawn.seed, run::memoizing(self.drawn.seed, || engine.run()))
     }
 
     /// How many variants of a power loss to try: one is enough if nothing is unsynced.

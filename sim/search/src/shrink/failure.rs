@@ -128,7 +128,7 @@ fn drawn(scenario: &Scenario) -> Option<Drawn> {
 fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Observed {
     let mut engine = run::checked(scenario, registry, drawn);
     engine.explains = false;
-    engine.run_out();
+    run::memoizing(drawn.seed, || engine.run_out());
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
     let world = engine.world();
     let failing = Failing {

@@ -19,6 +19,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Instant;
 
+const UNEXPLAINED: &str =
+    "two runs ended differently, but two runs in lock-step did not; is each memoized function pure?";
+
 /// The system counts the processor time of a running thread with about this precision.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -72,15 +75,16 @@ impl<'a> Recipe<'a> {
             let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
             Ok(Verdict { explored: Some(Explored { states }), ..run::finished(scenario, seed, ended).verdict })
         };
-        let verdict = run()?;
+        let verdict = run::memoizing(seed, run)?;
         if self.recheck == 0 || !seed.is_multiple_of(self.recheck) || verdict.is_late() {
             return Ok(verdict);
         }
+        // Nothing is remembered now, so that a memoized function that is not pure shows.
         let again = run()?;
         if again == verdict || again.is_late() {
             return Ok(verdict);
         }
-        let unexplained = || vec!["two runs ended differently, but two runs in lock-step did not".to_owned()];
+        let unexplained = || vec![UNEXPLAINED.to_owned()];
         let difference = determinism::difference(scenario, registry, seed)?.unwrap_or_else(unexplained);
         Ok(verdict.not_deterministic(difference))
     }

@@ -1,6 +1,6 @@
 //! Keys of the tree: the paths of records.
 
-use sha2::{Digest, Sha256};
+use crate::wire::cid::sha256;
 
 /// The longest key: a collection of 317 characters, a slash and a record key of 512.
 pub const KEY_BYTES_MAX: usize = 830;
@@ -8,7 +8,7 @@ pub const KEY_BYTES_MAX: usize = 830;
 /// The level of the tree on which a key belongs: half the number of zero bits with which its hash starts. One key in
 /// four lies above the lowest level, one in sixteen above the next, and so on.
 pub fn height(key: &[u8]) -> u8 {
-    let hash = Sha256::digest(key);
+    let hash = sha256(key);
     let zeros = hash.iter().position(|byte| *byte != 0).map_or(256, |at| 8 * at as u32 + hash[at].leading_zeros());
     (zeros / 2) as u8
 }
