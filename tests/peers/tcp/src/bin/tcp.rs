@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use peer_tcp::Work;
 use std::process::Command;
 
-const CONTESTANTS: [&str; 3] = ["hosted", "turmoil", "madsim"];
+const CONTESTANTS: [&str; 4] = ["hosted", "turmoil", "madsim", "moonpool"];
 const REPEATS: usize = 5;
 const ROWS: [(&str, Work); 4] = [
     ("message, 2 nodes", Work { nodes: 2, connections: 1, rounds: 10_000 }),
@@ -22,7 +22,7 @@ fn measure(contestant: &str, work: Work) -> Result<f64> {
 }
 
 fn main() -> Result<()> {
-    println!("| microseconds of processor time | {} |\n|---|--:|--:|--:|", CONTESTANTS.join(" | "));
+    println!("| microseconds of processor time | {} |\n|---|--:|--:|--:|--:|", CONTESTANTS.join(" | "));
     for (title, work) in ROWS {
         let mut all = CONTESTANTS.map(|_| Vec::new());
         for _ in 0..REPEATS {
