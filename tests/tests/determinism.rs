@@ -223,7 +223,7 @@ fn an_unrelated_actor_in_the_registry_changes_nothing() {
     }
 }
 
-/// An actor that memoizes a function that is not pure: every second call gives 0.
+/// An actor that memoizes a function that is not pure. Its runs repeat, but differ when results are remembered.
 #[derive(Clone, Debug)]
 struct Impure;
 
@@ -233,8 +233,8 @@ impl Actor for Impure {
     type Timer = ();
     fn boot((): &(), ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
         static CALLS: AtomicU64 = AtomicU64::new(0);
-        let call = || component::memo::memoized([], |[]| CALLS.fetch_add(1, Relaxed) % 2);
-        ctx.mark(contract::mark!("impure.called", is_same = call() == call()));
+        let call = || component::memo::memoized([], |[]| CALLS.fetch_add(10, Relaxed));
+        ctx.mark(contract::mark!("impure.called", difference = call().abs_diff(call())));
         Ok(Impure)
     }
     fn on_message(&mut self, _: ProcessId, _: Inbox, _: &mut Context<'_, Self>) -> Result<(), Halt> {
