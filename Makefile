@@ -329,14 +329,17 @@ bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three
 	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
 	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel $(if $(BEFORE),--contestant before=$(BEFORE)/target/release/bench-kernel)
 
-bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE names another built checkout to compare with.
+bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE and OLDEST name other built checkouts to compare with; OLDEST needs Valgrind.
 	cargo build --quiet --release --locked
-	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE))
+	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE)) $(if $(OLDEST),--released $(OLDEST) --instructions)
+
+bench-growth: ## Measures what an event costs with up to 100,000 nodes, timers or open questions.
+	cargo run --quiet --profile bench --locked -p stormproof-tests --bin bench-kernel -- growth
 
 peers: ## Builds the benchmarks for the other simulators.
 	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
 
-bench-hosted: ## Runs the same TCP programs hosted, on turmoil and on madsim, and compares their processor time.
+bench-hosted: ## Runs the same TCP programs hosted and on three other simulators, and compares their processor time.
 	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --locked -p peer-tcp
 	target/peers/release/tcp
 

@@ -20,4 +20,6 @@ mod book {
     mod judge {}
     #[doc = include_str!("../../book/src/oracles.md")]
     mod oracles {}
+    #[doc = include_str!("../../book/src/speed.md")]
+    mod speed {}
 }
