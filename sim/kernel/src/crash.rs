@@ -177,6 +177,7 @@ impl World {
                     cause: event,
                     identity,
                     copied_by: None,
+                    bytes: None,
                     payload,
                 });
             }
@@ -196,7 +197,16 @@ impl World {
         }
         let Some(payload) = it.blueprint.answer_while_down(payload) else { return };
         let (cause, identity) = (self.trace.events(), identity.then(Step::Message, from.0, 0));
-        self.send(Message { from: to, to: from, sent: self.now, cause, identity, copied_by: None, payload });
+        self.send(Message {
+            from: to,
+            to: from,
+            sent: self.now,
+            cause,
+            identity,
+            copied_by: None,
+            bytes: None,
+            payload,
+        });
     }
 
     /// Undoes the effects of `victim` that are later than now.

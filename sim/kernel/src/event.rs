@@ -19,6 +19,8 @@ pub struct Message {
     pub identity: Identity,
     /// The fault slot that made this copy, if one did. The fault fires when the copy arrives.
     pub copied_by: Option<u32>,
+    /// The length of its encoding, once it waits in a send queue.
+    pub bytes: Option<u32>,
     pub payload: Box<dyn Payload>,
 }
 

@@ -56,13 +56,19 @@ impl World {
     /// another node it waits in the send queue of its link, which drops its oldest.
     #[cold]
     pub(crate) fn shed(&mut self, from: contract::ProcessId, to: contract::ProcessId) {
+        // Each is encoded only once: a link to a paused process holds thousands, and every arrival needs their sum.
+        for event in self.processes[to.0 as usize].mailbox.iter_mut().skip(self.limits.mailbox) {
+            if let Event::Message(it @ Message { bytes: None, .. }) = event {
+                it.bytes = Some(encoded(&*it.payload).len() as u32);
+            }
+        }
         loop {
             let waiting = self.processes[to.0 as usize].mailbox.iter().enumerate();
             let messages =
                 waiting.filter_map(|(at, it)| if let Event::Message(it) = it { Some((at, it)) } else { None });
             let queued: Vec<_> = messages.skip(self.limits.mailbox).filter(|(_, it)| it.from == from).collect();
             let Some(&(oldest, message)) = queued.first() else { return };
-            let bytes = || queued.iter().map(|(_, it)| encoded(&*it.payload).len()).sum::<usize>();
+            let bytes = || queued.iter().filter_map(|(_, it)| it.bytes).map(|bytes| bytes as usize).sum::<usize>();
             if !self.is_local(message) && queued.len() <= self.limits.mailbox && bytes() <= self.limits.queue_bytes() {
                 return;
             }

@@ -219,7 +219,7 @@ impl Host for Scope<'_> {
         }
         self.effect(EffectKind::Send, self.local);
         let (from, sent, cause) = (self.process, self.local, self.event);
-        self.world.send(Message { from, to, sent, cause, identity, copied_by: None, payload });
+        self.world.send(Message { from, to, sent, cause, identity, copied_by: None, bytes: None, payload });
     }
 
     #[inline]

@@ -12,7 +12,7 @@ const FUNCTION_LINES_MAX: usize = 70;
 const HEARTS: [(&str, &str); 0] = [];
 
 /// The most lines of code per folder, without blank lines, comments and tests.
-const BUDGETS: [(&str, usize); 2] = [("sim/contract/src/", 1_790), ("sim/kernel/src/", 6_520)];
+const BUDGETS: [(&str, usize); 2] = [("sim/contract/src/", 1_790), ("sim/kernel/src/", 6_540)];
 
 fn long_files(files: &[TextFile], hearts: &[(&str, &str)]) -> Vec<String> {
     let mut complaints = Vec::new();
