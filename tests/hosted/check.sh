@@ -68,8 +68,8 @@ repeats() {
 
 # Usage: reproduces BUILD FILE. The fixed code is the locked build without a planted defect.
 reproduces() {
-    expect 1 "$1" replay "$2"
-    grep -q 'it still fails the same way' "$said" || fail "$2 fails in another way"
+    expect 1 "$1" replay "$2" --json
+    grep -q '"failure":"same"' "$said" || fail "$2 fails in another way"
     sed -E '/^(defect|caught_by) *=/d' "$2" >"$out/fixed.toml"
     expect 0 locked sweep "$out/fixed.toml"
     echo "  $2 fails with the bug and passes without it"
@@ -88,6 +88,8 @@ finds() {
     reproduces "$1" "$results.toml"
     [[ -z ${STORMPROOF_REWRITE:-} ]] || cp "$results.toml" found/
     reproduces "$1" "found/$2.toml"
+    # A release wrote this copy, so it is never rewritten.
+    reproduces "$1" "../../scenarios/tests/released/6e590f6/hosted/$2.toml"
 }
 
 for step in "${steps[@]}"; do
