@@ -68,8 +68,10 @@ repeats() {
 
 # Usage: reproduces BUILD FILE. The fixed code is the locked build without a planted defect.
 reproduces() {
+    local signature
+    signature=$(grep '^signature = ' "$2") || fail "$2 has no signature"
     expect 1 "$1" replay "$2" --json
-    grep -q '"failure":"same"' "$said" || fail "$2 fails in another way"
+    grep -qF "\"signature\":${signature#signature = }" "$said" || fail "$2 fails in another way"
     sed -E '/^(defect|caught_by) *=/d' "$2" >"$out/fixed.toml"
     expect 0 locked sweep "$out/fixed.toml"
     echo "  $2 fails with the bug and passes without it"
