@@ -270,7 +270,7 @@ endif
 
 ##@ Measurements: finding, shrinking and explaining bugs
 
-defects: ## Measures how soon each planted defect is found, and writes the book's tables; half an hour, resumable.
+defects: ## Measures how soon each planted defect is found, and writes target/defects-table.md; half an hour, resumable.
 	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
 
 minute: ## Measures how soon `sweep --changed` finds each planted defect with the ordinary scenarios; needs Python 3.

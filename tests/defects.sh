@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Writes book/src/defects-table.md. Results are kept in FILE, so a second call goes on where the first was stopped.
+# Writes defects-table.md beside FILE. Results are kept in FILE, so a second call goes on where the first was stopped.
 # Remove FILE after a change of the sources: it does not know which build its results are from.
 # Usage: tests/defects.sh PROGRAM FILE
 set -euo pipefail
 table() { "$program" defects --table --keep "$kept" "$@" | cut -d'|' -f1-7,12; }
 program=$1 kept=$2
 {
-    printf '# The table of defects\n\n`make defects` writes this page. [Evidence](proof.md) explains it.\n\n## Every defect\n\n'
+    printf '# The table of defects\n\n`make defects` writes this page. book/src/proof.md explains it.\n\n## Every defect\n\n'
     table
     printf '\n## The two that need threads\n\n```text\n'
     make --no-print-directory loom 2>/dev/null | grep -oE '[0-9]+ orders are right; P.*'
@@ -15,4 +15,4 @@ program=$1 kept=$2
     printf '\n## Random pairs\n\n'
     table --pairs 30 --ranges 3
 } | tee "$kept.md"
-mv "$kept.md" book/src/defects-table.md
+mv "$kept.md" "$(dirname "$kept")/defects-table.md"

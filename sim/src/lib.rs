@@ -20,6 +20,7 @@
 //!
 //! | feature | adds |
 //! |---|---|
+//! | `cover` | the commands `cover` and `mutants`: what sweeps miss |
 //! | `files` | `shared`: operations on files that several processes share |
 //! | `hosted` | `hosted`: unchanged tokio programs as simulated processes |
 //! | `lines` | the condition to look at first, in the explanation of a failure |

@@ -6,8 +6,8 @@ pub mod faults;
 /// The book's chapters. Their Rust examples are compiled and run as doc tests.
 #[cfg(doctest)]
 mod book {
-    #[doc = include_str!("../../book/src/actor.md")]
-    mod actor {}
+    #[doc = include_str!("../../book/src/contract.md")]
+    mod contract {}
     #[doc = include_str!("../../book/src/by-hand.md")]
     mod by_hand {}
     #[doc = include_str!("../../book/src/children.md")]

@@ -1,4 +1,4 @@
-//! What may leave, where to, for whom and at what cost: a TOML file. The book's chapter *The outbound gateway* lists its keys.
+//! What may leave, where to, for whom and at what cost: a TOML file. The book's chapter *Gateway reference* lists its keys.
 //!
 //! A destination that the file does not name gets nothing.
 
