@@ -17,10 +17,10 @@ from programs import HERE, OUT, Json, Program, build, seeds_of
 SHRINK_TIME = "5s"
 # As in the measurement of mutants.
 NEAR_LINES = 5
-FOUND = """| bug | bad, good | seeds to failure | seconds | good passes | events, shrunk | line named | aimed |
-|---|---|--:|--:|--:|--:|---|---|"""
-MISSED = """| missed | bad, good | seeds | reason |
-|---|---|--:|---|"""
+FOUND = """| bug | bad | good | seeds to failure | seconds | good passes | events | shrunk | line named | aimed |
+|---|---|---|--:|--:|--:|--:|--:|---|---|"""
+MISSED = """| missed | bad | good | seeds | reason |
+|---|---|---|--:|---|"""
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Bug:
     miss: str | None = None
 
     def row(self, *cells: object) -> str:
-        first = f"[{self.crate}]({self.link}): {self.about}", f"{self.bad}, {self.good}"
+        first = f"[{self.crate}]({self.link}): {self.about}", self.bad, self.good
         return f"| {' | '.join(map(str, first + cells))} |"
 
 
@@ -79,7 +79,7 @@ def measure(bug: Bug, scenario: str, seed: int) -> str:
     file = OUT / f"{bug.crate}-{bug.link.rsplit('/', 1)[1]}.toml"
     options = ["--seed", str(seed), "--time", SHRINK_TIME, "--jobs", "1"]
     shrunk = bad.run("shrink", scenario, *options, "--out", file).lines[-1]
-    events = f"{shrunk['before']['events']:,}; {shrunk['after']['events']:,}"
+    events = f"{shrunk['before']['events']:,} | {shrunk['after']['events']:,}"
     named = line_named(bad, file, bug.fix)
     return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", events, named, bug.aimed)
 
