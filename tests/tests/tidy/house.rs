@@ -26,14 +26,14 @@ fn components_without_readme(files: &[TextFile]) -> Vec<String> {
 }
 
 #[test]
-fn the_change_log_tells_what_is_not_yet_released() {
-    let changelog = tree::file("CHANGELOG.md").text;
-    let entries = unreleased(&changelog).expect("CHANGELOG.md has a section `## Unreleased`");
-    assert!(entries.lines().any(|line| line.starts_with("- ")), "`## Unreleased` of CHANGELOG.md lists no change");
+fn the_change_log_has_a_section_for_unreleased_changes() {
+    // The section is empty right after a release.
+    assert!(unreleased(&tree::file("CHANGELOG.md").text).is_some(), "add a section `## Unreleased` to CHANGELOG.md");
 }
 
 #[test]
-fn a_change_log_without_news_is_seen() {
+fn a_missing_section_is_seen_and_an_empty_one_is_accepted() {
+    assert_eq!(unreleased("# Changes\n\n## Unreleased\n\n## 0.1.0\n- First.\n"), Some(""));
     assert_eq!(unreleased("# Changes\n\n## 0.1.0\n- First.\n"), None);
     assert_eq!(unreleased("# Changes\n\n## Unreleased\n- New.\n\n## 0.1.0\n- Old.\n"), Some("- New.\n"));
 }

@@ -7,6 +7,7 @@
 mod book;
 mod cycles;
 mod deployment;
+mod exhaustive;
 mod house;
 mod judges;
 mod layering;
