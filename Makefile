@@ -121,7 +121,7 @@ compat: ## Checks the Rust API of all libraries for breaking changes since RELEA
 	cargo run --quiet --locked -p stormproof-compat -- $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
-	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test determinism
+	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test all determinism::
 
 new: ## Creates both projects of `stormproof new` and tests each from a clean build.
 	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
@@ -156,7 +156,7 @@ picture: run ## Takes the README's screenshot of a report; needs Chromium.
 ##@ Long simulations and other checks
 
 sweep: ## Checks fingerprints, regressions and crash points, then sweeps scenarios/fast over SEEDS (0..10000) into target/sweep.
-	cargo test --release --locked -p stormproof-tests --test determinism
+	cargo test --release --locked -p stormproof-tests --test all determinism::
 	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
 	$(STORMPROOF) sweep scenarios/regress
 	$(STORMPROOF) crash-points scenarios/fast/archive_seals.toml --second 4000
@@ -200,13 +200,13 @@ chaos: ## Runs all systems for an hour on real processes under faults, and the s
 	tests/chaos.sh $(TARGET)/release/stormproof $(TARGET)/chaos
 
 outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no client may wait for twice the election timeout.
-	STORMPROOF_RUN_IN=$(MEMORY) STORMPROOF_OUTAGES=$(OUTAGES) STORMPROOF_OUTAGE_MAX=1200 cargo test --quiet --locked -p stormproof-scenarios --test service clients -- --nocapture
+	STORMPROOF_RUN_IN=$(MEMORY) STORMPROOF_OUTAGES=$(OUTAGES) STORMPROOF_OUTAGE_MAX=1200 cargo test --quiet --locked -p stormproof-scenarios --test real service::clients -- --nocapture
 
 workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
 	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
 
 log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
-	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test log kills -- --nocapture
+	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
 
 procedures: $(RELEASED) ## Follows the book's chapter "Operations", idle and under load, and reads all data back; needs root for full disks.
 	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture

@@ -24,7 +24,7 @@ on() { # the same arguments, and what is special about the machine
     export "${variable}_LINKER=$2-gcc" "${variable}_RUNNER=$3 -L /usr/$2"
     printf 'running on %s (%s)\n' "$1" "$5"
     cargo test --quiet --locked --target "$1" -p stormproof-contract -p stormproof-kernel --tests --lib
-    cargo test --quiet --locked --target "$1" -p stormproof-tests --test determinism fingerprints
+    cargo test --quiet --locked --target "$1" -p stormproof-tests --test all fingerprints
     ran=$((ran + 1))
 }
 

@@ -22,10 +22,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use support::bench::{growth, pingpong, quorum, steady};
 use support::faults::neighbour;
 
-/// As in the program: simulated runs allocate a lot.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 const SEEDS: u64 = 3;
 
 fn root() -> PathBuf {

@@ -9,10 +9,6 @@ use runner::verdict::Verdict;
 use runner::{Scenario, draw, liveness, shrink};
 use std::path::Path;
 
-/// As in the program: simulated runs allocate a lot.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// Seeds of each scenario whose draws are compared. The first of them is also run; `STORMPROOF_RUNS` asks for more.
 const SEEDS: u64 = 30;
 

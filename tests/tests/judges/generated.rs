@@ -1,10 +1,10 @@
 //! Generated histories: legal ones are accepted, and a broken rule is reported at the fact that breaks it. On arbitrary
 //! damage, custody agrees with a slow reference and no oracle panics.
 
-use crate::all;
-use crate::legal::{Step, World};
-use crate::planted::Plant;
-use crate::reference;
+use super::all;
+use super::legal::{Step, World};
+use super::planted::Plant;
+use super::reference;
 use component::trial::{Random, damage, each_case, told};
 use contract::Observed;
 use oracles::{Panel, Violation};

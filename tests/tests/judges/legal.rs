@@ -5,7 +5,7 @@
 //! All of their marks are true, so every history must be accepted. If a [`Plant`] is set, it breaks one rule at the
 //! first opportunity where it matters.
 
-use crate::planted::{Expected, Plant};
+use super::planted::{Expected, Plant};
 use contract::{Mark, Observed, ProcessId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 

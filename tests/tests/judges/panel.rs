@@ -1,6 +1,6 @@
 //! Tests the panel, which runs several oracles on one history: selection by name, and independent clones.
 
-use crate::all;
+use super::all;
 use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};

@@ -2,7 +2,7 @@
 //!
 //! The model knows the true state of the cluster, so it knows which fact breaks which invariant.
 
-use crate::legal::{LEDGER, PRIMARY, World, accepted, place, removed, stored};
+use super::legal::{LEDGER, PRIMARY, World, accepted, place, removed, stored};
 use contract::Mark;
 
 /// The verdict that a broken history must get.

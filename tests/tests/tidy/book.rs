@@ -1,7 +1,7 @@
 //! Checks the book and other prose: links lead to files, chapters are in the summary, and tables are complete.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 use kernel::FaultKind;
 
 /// The relative link targets of a Markdown file, without anchors. Code is ignored.

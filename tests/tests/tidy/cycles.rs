@@ -1,8 +1,8 @@
 //! Checks that the top-level modules of a crate import each other one way only. Cargo ensures that between crates.
 
-use crate::demand;
-use crate::source::Source;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::source::Source;
+use super::tree::{self, TextFile};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The source folders that the rule covers.

@@ -1,7 +1,7 @@
 //! Checks the files that no test can run: the container image and GitHub's workflows.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 
 /// The first major version of each action that runs on Node.js 24. GitHub has retired Node.js 20.
 const ACTIONS: [(&str, u32); 5] =

@@ -1,7 +1,7 @@
 //! Checks what newcomers rely on: the change log, licences, help for make targets, and a README for each component.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 
 /// The text of the section `## Unreleased`, up to the next section.
 fn unreleased(changelog: &str) -> Option<&str> {

@@ -1,7 +1,7 @@
 //! Checks that each judge has its own file, and a test with a bad history that it must reject.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 
 /// The crate of a file that belongs to a judge or its tests: the general oracles, or a component with `judges`.
 fn crate_of(file: &TextFile) -> Option<&str> {

@@ -1,9 +1,9 @@
 //! Checks which crates may depend on which. The table matches the one in ARCHITECTURE.md. A new edge needs a decision
 //! record in `book/src/decisions/` with the line "Edge: `from -> to`".
 
-use crate::demand;
-use crate::manifests::{self, KINDS, Manifest};
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::manifests::{self, KINDS, Manifest};
+use super::tree::{self, TextFile};
 
 /// What the crates of one layer may depend on inside the project.
 struct Layer {

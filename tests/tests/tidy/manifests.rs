@@ -1,7 +1,7 @@
 //! Checks the Cargo manifests: each version is stated once, all crates share the lints, and all benchmarks one profile.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 use toml::{Table, Value};
 
 /// Separate workspaces, which users of the project never build.

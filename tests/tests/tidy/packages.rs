@@ -1,9 +1,9 @@
 //! Checks what `cargo package` needs, without building the packages. `make installed` builds them.
 
-use crate::book::resolve;
-use crate::demand;
-use crate::manifests::{self, Manifest};
-use crate::tree::{self, TextFile};
+use super::book::resolve;
+use super::demand;
+use super::manifests::{self, Manifest};
+use super::tree::{self, TextFile};
 use toml::{Table, Value};
 
 /// Whether the crate in this folder is published: all are but tests and the book's examples.

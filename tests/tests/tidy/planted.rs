@@ -1,9 +1,9 @@
 //! Checks planted defects: the code calls them by name, and the production build has none.
 
-use crate::demand;
-use crate::manifests::{self, Manifest};
-use crate::source::Source;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::manifests::{self, Manifest};
+use super::source::Source;
+use super::tree::{self, TextFile};
 use toml::Value;
 
 /// The pages and files that tell operators how to build.

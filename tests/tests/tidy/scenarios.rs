@@ -1,7 +1,7 @@
 //! Checks that scenario files follow the rules of their folder, which says how costly they are and what they prove.
 
-use crate::demand;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::tree::{self, TextFile};
 use toml::Table;
 
 /// The folders, as `scenarios/README.md` explains them.

@@ -1,8 +1,8 @@
 //! Limits the size of files, functions, the contract and the kernel. Lower the limits when you can.
 
-use crate::demand;
-use crate::source::Source;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::source::Source;
+use super::tree::{self, TextFile};
 
 const FILE_LINES_MAX: usize = 600;
 const HEART_LINES_MAX: usize = 1_000;

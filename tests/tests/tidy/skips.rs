@@ -1,8 +1,8 @@
 //! Checks that tests report skips and find the public data through the crate `skip`.
 
-use crate::demand;
-use crate::source::Source;
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::source::Source;
+use super::tree::{self, TextFile};
 
 /// Lines of tests that print a skip, which the harness hides, or that look for the public data themselves.
 fn hidden_skips(files: &[TextFile]) -> Vec<String> {

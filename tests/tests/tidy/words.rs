@@ -1,8 +1,8 @@
 //! Words that are banned from code, with what to use instead and where they are allowed.
 
-use crate::demand;
-use crate::source::{Source, word_at};
-use crate::tree::{self, TextFile};
+use super::demand;
+use super::source::{Source, word_at};
+use super::tree::{self, TextFile};
 
 /// Exempt folders or files, with the reason.
 type Allowed = &'static [(&'static str, &'static str)];

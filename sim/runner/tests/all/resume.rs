@@ -20,17 +20,14 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(path).unwrap()
 }
 
-/// Entry point of the child process. Without the variable there is nothing to do.
-#[test]
-fn command_line_of_a_child() {
-    let Ok(arguments) = std::env::var(ARGUMENTS) else { return };
+fn run_as_child(arguments: &str) {
     let arguments: Vec<&str> = arguments.split('\n').collect();
     let Printed { exit, out, err } = command(&registry(), &arguments);
     std::fs::write(format!("{}.printed", arguments[1]), format!("{exit:?}\n{out}{err}")).unwrap();
 }
 
 fn child(arguments: &[&str]) -> Child {
-    let test = ["--exact", "resume::command_line_of_a_child", "--nocapture"];
+    let test = ["--exact", "resume::a_sweep_that_is_killed_again_and_again_ends_like_one_that_is_not", "--nocapture"];
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(test).env(ARGUMENTS, arguments.join("\n"));
     command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
@@ -58,6 +55,9 @@ fn wait_for(child: &mut Child, results: &str, bytes: u64) -> bool {
 
 #[test]
 fn a_sweep_that_is_killed_again_and_again_ends_like_one_that_is_not() {
+    if let Ok(arguments) = std::env::var(ARGUMENTS) {
+        return run_as_child(&arguments);
+    }
     let folder = Folder::new("killed");
     let calm = folder.write("calm.toml", CALM);
     let defect = folder.write("T01.toml", &planted("T01", ""));

@@ -1,18 +1,12 @@
 //! The relay on real sockets. The test plays a server of the AT Protocol and the directory of accounts.
 
-// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-#[path = "../running/mod.rs"]
-mod running;
-
+use crate::running::{Running, certificate};
 use atproto::identity::syntax::Tid;
 use atproto::server::account::Account;
 use atproto::server::repository::Envelope;
 use atproto::wire::Frame;
 use futures_util::{SinkExt, StreamExt};
 use host::ReservedPort;
-use running::{Running, certificate};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -54,7 +48,7 @@ impl World {
         let mut events = events(&mut account);
         // Event 5 is too long even to be read.
         events.insert(4, vec![0; 10_000_001]);
-        runtime.spawn(send(sockets, Arc::new(events), has_tls.then(|| TlsAcceptor::from(running::tls()))));
+        runtime.spawn(send(sockets, Arc::new(events), has_tls.then(|| TlsAcceptor::from(crate::running::tls()))));
         World { _runtime: runtime, server, directory, did }
     }
 

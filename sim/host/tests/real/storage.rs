@@ -1,15 +1,6 @@
 //! The contract's disk on a real directory, call by call.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "a test of the real world uses it, and fails by panicking"
-)]
-
-mod common;
-
-use common::Scratch;
+use crate::common::Scratch;
 use contract::disk::Storage;
 use contract::{Disk, DiskError, File, Open};
 use host::disk_fill::SmallDisk;

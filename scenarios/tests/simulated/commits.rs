@@ -1,7 +1,6 @@
 //! `bisect` and `prove`, with real git and Cargo. The program at each commit only prints the result of a sweep, so that
 //! it builds in a moment.
 
-#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests start programs and write files")]
 #![cfg(feature = "planted")]
 
 use std::fs;
@@ -102,7 +101,7 @@ fn prove_is_not_fooled_by_a_seed_that_passes() {
     let project = Project::new("lucky");
     project.program(None, "any");
     let planted =
-        include_str!("../negative/p01_teardown_unlink.toml").replace("[expect]", "[expect]\nsignature = 'lost'");
+        include_str!("../../negative/p01_teardown_unlink.toml").replace("[expect]", "[expect]\nsignature = 'lost'");
     let passes = |seed: &u64| {
         fs::write(project.0.join("lucky.toml"), planted.replace("seed   = 3", &format!("seed = {seed}"))).unwrap();
         [0, 6].contains(&project.run(env!("CARGO_BIN_EXE_stormproof"), &["run", "lucky.toml"]).0)

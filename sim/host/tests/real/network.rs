@@ -1,15 +1,6 @@
 //! What the network may do to a node: raw clients and raw servers that break every rule, one at a time.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "a test of the real world uses it, and fails by panicking"
-)]
-
-mod common;
-
-use common::{
+use crate::common::{
     Answer, Ask, CLUSTER, Client, ClientPlan, Flooder, Ledger, LedgerRules, Marks, Scratch, Setup, addr, eventually,
     in_system, of_kind, port,
 };
@@ -354,7 +345,7 @@ async fn raw_server(listener: &TcpListener, answer: Vec<u8>) -> TcpStream {
 
 async fn flooder_to_raw(limits: Limits, count: u64, body: usize) -> (TcpListener, Node, Marks, Scratch) {
     let dir = Scratch::new();
-    let listener = TcpListener::bind(common::anywhere()).await.unwrap();
+    let listener = TcpListener::bind(crate::common::anywhere()).await.unwrap();
     let setup = Setup { limits, ..Setup::new(&[(RAW, listener.local_addr().unwrap())]) };
     let plan = ClientPlan { server: ProcessId(RAW), first: 0, count, body, window: 0 };
     let (node, marks) = setup.start(&dir.0, vec![(1, blueprint::<Flooder>(plan))]);

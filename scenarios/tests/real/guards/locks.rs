@@ -1,7 +1,7 @@
 //! A lock covers all processes that its command started.
 
 use crate::running::Running;
-use crate::until;
+use crate::service::until;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;

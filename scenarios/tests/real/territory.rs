@@ -1,14 +1,9 @@
 //! Runs territories as operators do: a real connectome is imported, its subgraphs move, and hosts and managers are killed.
 
-// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-mod running;
-
+use crate::running::Running;
 use consensus::rcs::schema::migration::TRANSITIONS;
 use logbook::blocking::Log;
 use runner::test::Test;
-use running::Running;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -27,10 +22,6 @@ const LARVA: &str = "connectome/drosophila_larva_winding2023_edges.csv";
 /// Reading it takes a debug build more than a second.
 static LARVA_EDGES: LazyLock<Vec<Edge>> =
     LazyLock::new(|| table::read(std::fs::File::open(skip::public_data(LARVA).unwrap()).unwrap()).unwrap().edges);
-
-/// As in the program: simulated runs allocate a lot.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Edges with their weights.
 type Edges = BTreeMap<(u32, u32), u32>;
@@ -279,7 +270,7 @@ fn managers_take_every_transition_of_migrations() {
 
 #[test]
 fn the_book_shows_every_transition_of_migrations() {
-    let book = include_str!("../../book/src/territories.md");
+    let book = include_str!("../../../book/src/territories.md");
     let word = |state| serde_json::to_value(state).unwrap().as_str().unwrap().to_owned();
     for (before, after, when) in TRANSITIONS {
         let row = format!("| {} | {} | {when} |", word(before), word(after));

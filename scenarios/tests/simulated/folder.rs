@@ -1,8 +1,6 @@
 //! Checks every scenario file: it can be read, built and run, and the oracles catch each planted defect and nothing
 //! else.
 
-// The tests start the `stormproof` command and write scenario files. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 // Builds without planted defects cannot read the negative scenarios.
 #![cfg(feature = "planted")]
 
@@ -70,7 +68,7 @@ fn every_file_is_read_and_its_plan_is_built() {
 
 #[test]
 fn the_book_lists_every_command() {
-    let (help, chapter) = (check(&["--help"], 0), include_str!("../../book/src/commands.md"));
+    let (help, chapter) = (check(&["--help"], 0), include_str!("../../../book/src/commands.md"));
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     assert!(listed.clone().all(|line| line.len() <= 80 && !line.starts_with("   ")), "one short line each:\n{help}");
     let names = listed.filter(|line| line.starts_with("  ")).filter_map(|line| line.split_whitespace().next());

@@ -1,14 +1,8 @@
 //! Runs a replicated log as operators do, and kills its bookies and log processes while clients append: nothing that was
 //! acknowledged is lost, nothing is repeated, and the order has no gaps. `make log-kills` is the long form.
 
-// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-mod inputs;
-mod running;
-
+use crate::running::Running;
 use logbook::blocking::{Log, Owner};
-use running::Running;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::Stdio;

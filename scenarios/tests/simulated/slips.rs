@@ -1,7 +1,5 @@
 //! `explain` names a wrong value by repairing it, and a missing call among recent changes. Twins start this program again.
 
-#![allow(clippy::disallowed_methods, clippy::unwrap_used, missing_docs, reason = "these are tests")]
-
 use runner::explain::{Report, Twin, story, twin};
 use runner::run::{self, Keep};
 use runner::{Scenario, draw};
@@ -180,7 +178,7 @@ fn check<D: Registered>(changes: &[Range<u32>], comment: &str, why: &str) {
     }
     let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
     let seed = (0..100).find(fails).expect("the bug is found");
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/slips.rs").canonicalize().unwrap();
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulated/slips.rs").canonicalize().unwrap();
     let twin = Twin::of_test(std::thread::current().name().unwrap(), (SEED, seed.to_string())).unwrap();
     let twin = twin.with_changes([(file, changes.to_vec())].into());
     let report = Report::without_passing(&scenario, &registry, &drawn(seed)).with_spots(Some(&twin));

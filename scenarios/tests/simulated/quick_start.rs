@@ -1,7 +1,6 @@
 //! Runs the commands in the `sh` blocks of the README and the quick start, and checks their exit codes.
 //! A command must exit with 0, unless its line ends with a comment such as `# exits with 1`.
 
-#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests start programs and write files")]
 #![cfg(all(feature = "examples", feature = "planted"))]
 
 use std::fs;

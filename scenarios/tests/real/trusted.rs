@@ -1,19 +1,10 @@
 //! A cluster as it runs in production: with certificates, watched, and recorded.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "a test of the real world uses it, and fails by panicking"
-)]
-
-mod running;
-
+use crate::running::Running;
 use contract::codec::{self, Frame};
 use contract::{ProcessId, Protocol};
 use host::ReservedPort;
 use host::tls::Credentials;
-use running::Running;
 use serde_json::Value;
 use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Read, Write};

@@ -5,7 +5,7 @@ use atproto::wire::Frame;
 use atproto::wire::frame::{AccountEvent, Action, CommitEvent, SyncEvent};
 use std::fs;
 
-const COMMIT: &[u8] = include_bytes!("../released/a085d81/archive/next.cbor");
+const COMMIT: &[u8] = include_bytes!("../../released/a085d81/archive/next.cbor");
 
 fn template() -> CommitEvent<'static> {
     let Ok(Frame::Commit(event)) = Frame::decode(COMMIT) else { panic!("not a commit") };

@@ -1,8 +1,6 @@
 //! Runs the file protocols of the log, the consensus, the edge, the object store and the workspace through all short
 //! sequences and all crashes, and checks that each of their syncs is needed.
 
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
-
 use archive::segment::files::SegmentFiles;
 use archive::tombstones::files::TombstoneFiles;
 use consensus::files::WalFiles;
@@ -15,10 +13,6 @@ use journal::files::LogFiles;
 use kernel::Profile;
 use runner::exhaust::{Options, Report, explore};
 use workspace::files as shared;
-
-/// As in the program: simulated runs allocate a lot.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Above the default, because a torn append whose repair is itself interrupted leads to many states.
 const STATES_MAX: usize = 300_000;

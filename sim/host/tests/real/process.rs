@@ -1,15 +1,6 @@
 //! What the contract promises an actor, on the real host.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "a test of the real world uses it, and fails by panicking"
-)]
-
-mod common;
-
-use common::{Ask, Client, ClientPlan, Ledger, LedgerRules, Scratch, Setup, in_system, of_kind, port};
+use crate::common::{Ask, Client, ClientPlan, Ledger, LedgerRules, Scratch, Setup, in_system, of_kind, port};
 use contract::cell::blueprint;
 use contract::host::Liveness;
 use contract::{Actor, Context, Duration, Halt, Pid, ProcessId, inbox, mark};
@@ -40,7 +31,7 @@ fn work_on_a_thread_comes_back_through_the_door_as_a_message_to_oneself() {
     in_system(async {
         let dir = Scratch::new();
         let door = Door::default();
-        let ask = |id| Ask { id, body: vec![], reply_to: common::addr(LEDGER) };
+        let ask = |id| Ask { id, body: vec![], reply_to: crate::common::addr(LEDGER) };
         assert!(!door.put(ask(1)), "it leads nowhere yet");
         let setup = Setup { door: Some(door.clone()), ..Setup::new(&[]) };
         let (mut node, mut marks) = setup.start(&dir.0, vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);

@@ -1,18 +1,9 @@
 //! Clusters of OS processes: killed, stopped, filled up, restarted, and never left behind.
 //!
-//! This test binary is also the program that is spawned: with [`CHILD`] set, the test `child` reads its
+//! This test binary is also the program that is spawned: with [`CHILD`] set, the test [`ENTRY`] reads its
 //! assignment and becomes one process of the plan. What libtest itself prints then are foreign lines.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "a test of the real world uses it, and fails by panicking"
-)]
-
-mod common;
-
-use common::{Client, ClientPlan, Ledger, LedgerRules, Scratch, eventually, in_system, of_kind};
+use crate::common::{Client, ClientPlan, Ledger, LedgerRules, Scratch, eventually, in_system, of_kind};
 use conformance::{Case, Next, PATIENCE};
 use contract::cell::{Blueprint, blueprint};
 use contract::host::Liveness;
@@ -29,6 +20,8 @@ use std::sync::Arc;
 
 /// Names the role of a spawned copy of this binary.
 const CHILD: &str = "STORMPROOF_HOST_TEST_CHILD";
+/// The test through which a spawned copy enters.
+const ENTRY: &str = "cluster::a_quiet_cluster_does_its_work_and_stops_when_asked";
 /// Begins the names of the roles that run a case of [`conformance::cases`], whose number follows.
 const CASE: &str = "case ";
 const LEDGER: ProcessId = ProcessId(0);
@@ -56,17 +49,14 @@ fn plan(role: &str, process: ProcessId) -> Arc<dyn Blueprint> {
     }
 }
 
-#[test]
-fn child() {
-    let Some(role) = std::env::var_os(CHILD) else { return };
-    let role = role.to_str().unwrap().to_owned();
+fn run_child(role: &str) {
     if role == "parent" {
         return doomed_parent();
     }
     // Ends the line that libtest has begun, so that the first mark stands on its own.
     println!();
     let assignment = Assignment::receive().unwrap();
-    let blueprint = plan(&role, assignment.process);
+    let blueprint = plan(role, assignment.process);
     let status = run_process(ProcessConfig {
         assignment,
         blueprint,
@@ -82,7 +72,7 @@ fn command(role: impl Into<String>) -> impl FnMut(ProcessId) -> Command + 'stati
     let role = role.into();
     move |_| {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["child", "--exact", "--nocapture", "--test-threads=1"]).env(CHILD, &role);
+        command.args([ENTRY, "--exact", "--nocapture", "--test-threads=1"]).env(CHILD, &role);
         command
     }
 }
@@ -167,6 +157,9 @@ fn tally(log: &RunLog, kind: &str) -> (u64, u64) {
 
 #[test]
 fn a_quiet_cluster_does_its_work_and_stops_when_asked() {
+    if let Ok(role) = std::env::var(CHILD) {
+        return run_child(&role);
+    }
     let dir = Scratch::new();
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 400);

@@ -1,12 +1,7 @@
 //! The outbound gateway on real sockets. The test plays the clients and, with TLS, the destination.
 
-// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-mod running;
-
+use crate::running::{Running, certificate, tls};
 use host::ReservedPort;
-use running::{Running, certificate, tls};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

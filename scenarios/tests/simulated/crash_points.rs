@@ -1,8 +1,6 @@
 //! Runs `stormproof crash-points` on the real components. Edge custody, workspaces and the snapshot store recover from
 //! every crash; with a planted defect they do not.
 
-// The tests start the `stormproof` command and write a scenario file. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 // Builds without planted defects cannot read the negative scenarios.
 #![cfg(feature = "planted")]
 

@@ -1,8 +1,5 @@
 //! What real runs are given: the faults that a scenario plans for them, and the cluster files of `deploy/`.
 
-#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests read files")]
-#![cfg(feature = "real")]
-
 use host::{Strike, drive};
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,11 +1,6 @@
 //! Stores, lists, checks and restores snapshots of a running cluster, as operators do.
 
-// The test starts the `stormproof` command. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-mod running;
-
-use running::Running;
+use crate::running::Running;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;

@@ -1,17 +1,11 @@
 //! Compiles and sweeps the project that `stormproof new` makes, and checks what a failing test says.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    missing_docs,
-    reason = "the tests start programs and write files; the project has lints of its own"
-)]
+#![cfg(feature = "planted")]
 
-#[path = "../../sim/runner/src/cli/new/lib.rs"]
-mod starter;
+#[path = "../../../sim/runner/src/cli/new/lib.rs"]
+mod project;
 
-use starter::{Fact, registry};
+use project::{Fact, registry};
 use std::path::Path;
 use std::process::Command;
 use stormproof::prelude::*;
@@ -51,11 +45,7 @@ impl Judge for Small {
 /// Tells the test below to fail.
 const FAIL: &str = "STARTER_FAILS";
 
-#[test]
-fn fails_if_the_next_test_starts_it() {
-    if std::env::var_os(FAIL).is_none() {
-        return;
-    }
+fn fail() {
     let mut registry = registry();
     registry.oracles.push(judge::<Small>());
     let text = std::fs::read_to_string(scenario("counter.toml")).unwrap();
@@ -64,10 +54,14 @@ fn fails_if_the_next_test_starts_it() {
 
 #[test]
 fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
+    if std::env::var_os(FAIL).is_some() {
+        return fail();
+    }
+    let test = std::thread::current().name().unwrap().to_owned();
     let run = |scenario: Option<&str>| {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
-            .args(["fails_if_the_next_test_starts_it", "--exact"])
+            .args([&test, "--exact"])
             .env_remove("RUST_TEST_NOCAPTURE")
             .env(FAIL, "1")
             .envs(scenario.map(|file| ("STORMPROOF_SCENARIO", file)));
@@ -86,7 +80,7 @@ fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     }
     let again = said.lines().find_map(|line| line.strip_prefix("once more: STORMPROOF_SCENARIO=")).unwrap();
     let (file, command) = again.split_once(' ').unwrap();
-    assert!(command.ends_with(" fails_if_the_next_test_starts_it -- --exact"), "{command}");
+    assert!(command.ends_with(&format!(" {test} -- --exact")), "{command}");
     assert!(Path::new(file).with_file_name("report.html").exists());
     let again = run(Some(file));
     assert!(again.contains("small/S1: the sum is large (1 of 1 runs)"), "{again}");

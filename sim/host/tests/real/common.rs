@@ -1,5 +1,4 @@
 //! Small actors and the helpers that run them: a ledger on disk, its client, a flooder and a timer user.
-#![allow(dead_code, reason = "each test binary uses a part")]
 
 use contract::calls::{Calls, Retry};
 use contract::cell::Blueprint;

@@ -1,7 +1,5 @@
 //! Tests `stormproof workspace` as users see it: a whole session, and the message and advice for each failure.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)] // uses real files
-
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,15 +1,8 @@
 //! Runs the routing service as operators do, from an empty folder, and kills, pauses and restarts its nodes while clients
 //! write, read and watch. `make outages` also checks how long the clients wait.
 
-// The tests start the `stormproof` command and talk to it. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
-mod guards;
-mod operating;
-mod running;
-
+use crate::running::Running;
 use host::ReservedPort;
-use running::Running;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::ops::Deref;
@@ -74,7 +67,7 @@ fn get(address: SocketAddr, path: &str) -> Option<String> {
 }
 
 #[track_caller]
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
         if let Some(found) = look() {

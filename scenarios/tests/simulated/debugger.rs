@@ -1,8 +1,5 @@
 //! Tests what users do at a terminal: the debugger runs in tmux, which sends keys and shows the screen; `shrink` gets Ctrl-C.
 
-// The tests start the `stormproof` command in tmux. A helper that fails should fail its test.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
-
 use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};

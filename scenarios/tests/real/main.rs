@@ -1,0 +1,27 @@
+//! Tests of the `stormproof` program on real processes, files and sockets.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    clippy::unwrap_used,
+    reason = "the tests start programs and write files, and a helper that fails should fail its test"
+)]
+
+mod atproto;
+mod deployed;
+mod guards;
+mod inputs;
+mod log;
+mod operating;
+mod outbound;
+#[path = "../running/mod.rs"]
+mod running;
+mod service;
+mod snapshot;
+mod territory;
+mod trusted;
+mod workspace;
+
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,0 +1,21 @@
+//! Tests of the shipped scenarios, and of the commands that simulate them.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    clippy::unwrap_used,
+    reason = "the tests start programs and write files, and a helper that fails should fail its test"
+)]
+
+mod commits;
+mod crash_points;
+mod debugger;
+mod files;
+mod folder;
+mod quick_start;
+mod slips;
+mod starter;
+
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
