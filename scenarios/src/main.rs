@@ -10,6 +10,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    runner::cli::set_version(concat!(env!("CARGO_PKG_VERSION"), " (", env!("STORMPROOF_COMMIT"), ")"));
     let registry = scenarios::registry();
     #[cfg(feature = "examples")]
     let registry = examples::added_to(registry);

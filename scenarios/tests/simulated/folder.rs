@@ -67,6 +67,16 @@ fn every_file_is_read_and_its_plan_is_built() {
 }
 
 #[test]
+fn the_version_names_the_commit() {
+    let head = Command::new("git").current_dir(root()).args(["--git-dir=.git", "rev-parse", "HEAD"]).output();
+    let commit = match &head {
+        Ok(head) if head.status.success() => str::from_utf8(&head.stdout[..8]).unwrap(),
+        _ => "unknown commit",
+    };
+    assert_eq!(check(&["--version"], 0), format!("stormproof {} ({commit})\n", env!("CARGO_PKG_VERSION")));
+}
+
+#[test]
 fn the_book_lists_every_command() {
     let (help, chapter) = (check(&["--help"], 0), include_str!("../../../book/src/commands.md"));
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());

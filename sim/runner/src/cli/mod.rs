@@ -27,9 +27,11 @@ mod run;
 mod secrets;
 mod shrink;
 mod sweep;
+mod version;
 mod worker;
 
 pub use dependency::carry_framework;
+pub use version::set_version;
 
 use crate::console::Console;
 use crate::real::RealWorld;
@@ -60,7 +62,7 @@ const EXIT_CODES: &str = "Exit codes:
 
 /// Tests distributed systems of actors in a deterministic, seeded simulator.
 #[derive(Parser)]
-#[command(name = "stormproof", version, max_term_width = 110, after_help = EXIT_CODES)]
+#[command(name = "stormproof", version = version::get(), max_term_width = 110, after_help = EXIT_CODES)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
