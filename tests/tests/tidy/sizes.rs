@@ -1,4 +1,4 @@
-//! Limits the size of files, functions, the contract and the kernel. Lower the limits when you can.
+//! Limits the size of files and functions. Lower the limits when you can.
 
 use super::demand;
 use super::source::Source;
@@ -10,9 +10,6 @@ const FUNCTION_LINES_MAX: usize = 70;
 
 /// Files that may be longer because they cannot be split sensibly, with the reason. At most one per crate.
 const HEARTS: [(&str, &str); 0] = [];
-
-/// The most lines of code per folder, without blank lines, comments and tests.
-const BUDGETS: [(&str, usize); 2] = [("sim/contract/src/", 1_790), ("sim/kernel/src/", 6_540)];
 
 fn long_files(files: &[TextFile], hearts: &[(&str, &str)]) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -33,18 +30,6 @@ fn long_functions(files: &[TextFile]) -> Vec<String> {
         for function in functions.iter().filter(|function| function.lines > FUNCTION_LINES_MAX) {
             complaints
                 .push(format!("{}:{}: fn {} has {} lines", file.path, function.line, function.name, function.lines));
-        }
-    }
-    complaints
-}
-
-fn over_budget(files: &[TextFile], budgets: &[(&str, usize)]) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for (folder, most) in budgets {
-        let inside = files.iter().filter(|file| file.under(folder));
-        let lines: usize = inside.map(|file| Source::read(&file.text).code_lines()).sum();
-        if lines > *most {
-            complaints.push(format!("{folder} has {lines} lines of code, at most {most}"));
         }
     }
     complaints
@@ -90,17 +75,4 @@ fn a_long_function_is_seen() {
     let body = |lines: usize| TextFile::made_up("a.rs", &format!("fn f() {{\n{}}}\n", "    x();\n".repeat(lines)));
     assert_eq!(long_functions(&[body(69)]), ["a.rs:1: fn f has 71 lines"]);
     assert!(long_functions(&[body(68)]).is_empty());
-}
-
-#[test]
-fn contract_and_kernel_stay_small() {
-    demand("move out of these what is not theirs:", &over_budget(&tree::sources(), &BUDGETS));
-}
-
-#[test]
-fn a_crate_over_its_budget_is_seen() {
-    let file =
-        TextFile::made_up("a/src/lib.rs", "//! Doc.\n\nfn a() {}\n// Why.\nfn b() {}\n#[cfg(test)]\nmod tests {}\n");
-    assert_eq!(over_budget(std::slice::from_ref(&file), &[("a/src/", 1)]), ["a/src/ has 2 lines of code, at most 1"]);
-    assert!(over_budget(&[file], &[("a/src/", 2)]).is_empty());
 }

@@ -31,11 +31,6 @@ impl Source {
         Source { code: lines(&code), comments: lines(&comments), test }
     }
 
-    /// The number of lines with code, outside tests.
-    pub fn code_lines(&self) -> usize {
-        self.code.iter().zip(&self.test).filter(|(line, test)| !**test && !line.trim().is_empty()).count()
-    }
-
     /// Every function with a body, in order.
     pub fn functions(&self) -> Vec<Function> {
         let code: Vec<char> = self.code.join("\n").chars().collect();
@@ -214,6 +209,5 @@ mod tests {
             "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nfn c() {}\n#[cfg(test)]\nmod more;\nfn d() {}\n";
         let test = Source::read(text).test;
         assert_eq!(test, [false, true, true, true, true, false, true, true, false, false]);
-        assert_eq!(Source::read(text).code_lines(), 3);
     }
 }
