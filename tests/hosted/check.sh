@@ -58,7 +58,10 @@ repeats() {
         echo "$2, $1 versions, --jobs $jobs"
         time expect 0 "$1" sweep "scenarios/$2.toml" --seeds "$3" --jobs $jobs --out "$results-$jobs"
         tail -n 1 "$said" | sed 's/^/  /'
+        expect 0 "$1" history "scenarios/$2.toml" --seed "${3%..*}" --out "$results-$jobs.marks"
     done
+    # The fingerprints in the results leave out some values of marks.
+    diff "$results"-{1,4}.marks || fail "$2: the marks of two processes differ"
     cmp "$results"-{1,4}/results.jsonl || fail "$2: the two sweeps differ"
     runs=$(wc -l <"$results-1/results.jsonl")
     distinct=$(grep -o '"fingerprint":"[0-9a-f]*"' "$results-1/results.jsonl" | sort -u | wc -l)

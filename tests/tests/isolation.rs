@@ -106,12 +106,22 @@ fn all(registry: &Registry) -> Vec<Scenario> {
     scenarios
 }
 
+/// What is compared of a run.
+#[derive(Clone, Debug, PartialEq)]
+struct Outcome {
+    verdict: Verdict,
+    /// The digest of what the verdict's fingerprint leaves out.
+    details: u64,
+}
+
 /// Runs the given numbers on one thread. Each number selects a scenario and a seed.
-fn verdicts(scenarios: &[Scenario], registry: &Registry, order: &[usize]) -> Vec<(usize, Verdict)> {
+fn verdicts(scenarios: &[Scenario], registry: &Registry, order: &[usize]) -> Vec<(usize, Outcome)> {
     let one = |&number: &usize| {
         let (which, seed) = (number % scenarios.len(), (number / scenarios.len()) as u64);
-        let finished = run::run(&scenarios[which], registry, seed, Keep::LITTLE).expect("the plan can be built");
-        (number, finished.verdict)
+        let drawn =
+            runner::draw::draw(&scenarios[which], seed, Keep::LITTLE.trace, false).expect("the plan can be built");
+        let mut finished = run::run_with_details(&scenarios[which], registry, &drawn);
+        (number, Outcome { verdict: finished.verdict, details: finished.world.take_details().digest })
     };
     order.iter().map(one).collect()
 }
@@ -126,15 +136,17 @@ fn shuffled(count: usize) -> Vec<usize> {
     order
 }
 
-fn by_number(mut verdicts: Vec<(usize, Verdict)>) -> Vec<Verdict> {
+fn by_number(mut verdicts: Vec<(usize, Outcome)>) -> Vec<Outcome> {
     verdicts.sort_by_key(|(number, _)| *number);
     verdicts.into_iter().map(|(_, verdict)| verdict).collect()
 }
 
-fn differences(one: &[Verdict], other: &[Verdict]) -> Vec<String> {
+fn differences(one: &[Outcome], other: &[Outcome]) -> Vec<String> {
     assert_eq!(one.len(), other.len());
     let pairs = one.iter().zip(other).filter(|(one, other)| one != other);
-    pairs.map(|(one, other)| format!("{} seed {}:\n{one:?}\n{other:?}", one.scenario, one.seed)).collect()
+    pairs
+        .map(|(one, other)| format!("{} seed {}:\n{one:?}\n{other:?}", one.verdict.scenario, one.verdict.seed))
+        .collect()
 }
 
 #[test]
@@ -153,7 +165,7 @@ fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     assert_eq!(differences(&plain, &mixed), Vec::<String>::new());
     let alone = by_number(verdicts(&scenarios, &registry, &order));
     assert_eq!(differences(&plain, &alone), Vec::<String>::new());
-    let ended = |exit: Exit| plain.iter().filter(|verdict| verdict.exit == exit).count();
+    let ended = |exit: Exit| plain.iter().filter(|outcome| outcome.verdict.exit == exit).count();
     let (panicked, violated) = (ended(Exit::Panicked), ended(Exit::Violated));
     assert!(panicked >= 2 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");
 }

@@ -5,8 +5,8 @@
 
 use crate::{difference, record};
 use contract::Time;
-use contract::plan::PlanError;
-use kernel::{TraceLine, World};
+use contract::plan::{Plan, PlanError};
+use kernel::{Details, TraceLine, World};
 use scenario::engine::{Engine, Phase};
 use scenario::places::Symbols;
 use scenario::run::{self, Keep};
@@ -19,6 +19,8 @@ pub fn difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result
     let keep = Keep { trace: 64, narrate: false };
     let start = || Ok(run::checked(scenario, registry, &draw::draw(scenario, seed, keep.trace, keep.narrate)?));
     let (mut first, mut second): (Engine, Engine) = (start()?, start()?);
+    first.world_mut().keep_details();
+    second.world_mut().keep_details();
     let mut copy = first.clone();
     for slice in 1u64.. {
         let before = [&first, &second, &copy].map(|engine| engine.world().clone());
@@ -26,13 +28,18 @@ pub fn difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result
         second.advance();
         copy.advance();
         let [one, two, three] = before;
-        if differ(&first, &second) {
-            let mut lines = explain("a second run", one, two, &first, &second);
+        let [of_first, of_second, of_copy] =
+            [&mut first, &mut second, &mut copy].map(|engine| engine.world_mut().take_details());
+        let plan = first.world().plan();
+        if differ(&first, &second) || of_first.digest != of_second.digest {
+            let named = differing_detail("a second run", plan, &of_first, &of_second);
+            let mut lines = named.unwrap_or_else(|| explain("a second run", one, two, &first, &second));
             lines.extend(reasons(scenario, registry, seed)?);
             return Ok(Some(lines));
         }
-        if differ(&first, &copy) {
-            let mut lines = explain("a copied world", one, three, &first, &copy);
+        if differ(&first, &copy) || of_first.digest != of_copy.digest {
+            let named = differing_detail("a copied world", plan, &of_first, &of_copy);
+            let mut lines = named.unwrap_or_else(|| explain("a copied world", one, three, &first, &copy));
             lines.push(format!("likely: {SHARED}"));
             return Ok(Some(lines));
         }
@@ -44,6 +51,22 @@ pub fn difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result
         }
     }
     Ok(None)
+}
+
+/// Names the first listed detail in which two runs differ, with both values. `other` is what to call the second run.
+/// Returns `None` if there is none, or if the runs had diverged before its event.
+#[doc(hidden)]
+pub fn differing_detail(other: &str, plan: &Plan, one: &Details, two: &Details) -> Option<Vec<String>> {
+    let (one, two) = one.listed.iter().zip(&two.listed).find(|(one, two)| one != two)?;
+    if one.fingerprint != two.fingerprint {
+        return None;
+    }
+    let process = &plan.processes.get(one.process.0 as usize)?.name;
+    Some(vec![
+        format!("{other} differs first at event {} of {process}, in a {}", one.event, one.what),
+        format!("first: {}", one.values),
+        format!("other: {}", two.values),
+    ])
 }
 
 /// What makes a copied world differ.
@@ -86,7 +109,11 @@ fn explain(other: &str, mut one: World, mut two: World, after_one: &Engine, afte
     let end = after_one.world().now().max(after_two.world().now());
     loop {
         let stepped = (one.step_until(end), two.step_until(end));
-        if one.fingerprint() != two.fingerprint() || stepped.0 != stepped.1 {
+        let (of_one, of_two) = (one.take_details(), two.take_details());
+        if let Some(lines) = differing_detail(other, one.plan(), &of_one, &of_two) {
+            return lines;
+        }
+        if one.fingerprint() != two.fingerprint() || of_one.digest != of_two.digest || stepped.0 != stepped.1 {
             return compare(other, &one, &two);
         }
         if stepped.0.is_some() {

@@ -6,6 +6,7 @@
 mod ailment;
 pub mod clock;
 mod crash;
+mod details;
 pub mod disk;
 mod disk_calls;
 pub mod draw;
@@ -37,6 +38,7 @@ pub mod world;
 /// Whether this crate is optimised. If not, runs take many times longer.
 pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0");
 
+pub use details::{Detail, Details};
 pub use effect::{Effect, EffectKind};
 pub use fault::{Family, FaultCount, FaultKind, FaultSpec, Scope};
 pub use limits::HostLimits;

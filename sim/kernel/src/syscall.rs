@@ -268,6 +268,7 @@ impl Host for Scope<'_> {
     }
 }
 
+/// Merges some values, but stored tokens depend on it. [`crate::details`] tells them apart.
 fn value_hash(value: &contract::Value) -> u64 {
     match value {
         contract::Value::Flag(flag) => 2 + u64::from(*flag),

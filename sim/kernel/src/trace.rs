@@ -185,6 +185,11 @@ impl Trace {
         self.ring[self.oldest..].iter().chain(&self.ring[..self.oldest])
     }
 
+    /// The record of the latest event.
+    pub(crate) fn latest(&self) -> Option<&Record> {
+        self.ring[..self.oldest].last().or(self.ring.last())
+    }
+
     /// The notes of an event: what it carried, then what its handler did.
     pub fn notes(&self, event: u64) -> &[Note] {
         self.notes.as_ref().map_or(&[], |notes| notes.of(event))

@@ -4,6 +4,7 @@
 //! and each effect is stamped with that time. The process is busy for this whole span and takes no
 //! other event before its end. If it dies within the span, the effects with later stamps are undone.
 
+use crate::details::{self, Details};
 use crate::draw::{Draw, Identity, Purpose, Step, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
@@ -60,6 +61,8 @@ pub struct World {
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
     pub(crate) effects: Option<Vec<Effect>>,
+    /// What the fingerprint leaves out, if it is kept.
+    pub(crate) details: Option<Details>,
     deliveries: u64,
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
@@ -85,6 +88,7 @@ impl World {
             marks: Marks::default(),
             trace: Trace::new(settings),
             effects: None,
+            details: None,
             deliveries: 0,
             codec_mask: match settings.codec_sample {
                 0 => u64::MAX,
@@ -235,6 +239,7 @@ impl World {
             tag,
             message.identity.0,
         );
+        self.detail(message.from, "lost message", || details::of_message(message));
         if self.trace.narrates() {
             self.trace.note(event, Note::of(message));
         }
@@ -457,6 +462,7 @@ impl World {
 
     /// Records a mark in the order of its time.
     pub(crate) fn add_mark(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
+        self.detail(process, "mark", || mark.clone());
         if self.trace.narrates() {
             let origin = self.trace.origin();
             self.trace.note(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });

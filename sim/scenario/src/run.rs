@@ -58,6 +58,14 @@ pub fn run_drawn(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Fin
     finished(scenario, drawn.seed, checked(scenario, registry, drawn).run())
 }
 
+/// Like [`run_drawn`], for a run that is compared with another: see [`World::keep_details`].
+#[doc(hidden)]
+pub fn run_with_details(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Finished {
+    let mut engine = checked(scenario, registry, drawn);
+    engine.world_mut().keep_details();
+    finished(scenario, drawn.seed, engine.run())
+}
+
 /// Prepares a run of drawn settings, with liveness checks.
 pub fn checked(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
     let mut engine = Engine::new(scenario, drawn, registry);

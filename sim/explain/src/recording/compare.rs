@@ -1,7 +1,7 @@
 //! Finds where a run first diverges from a recorded one: event, time, process, field, and both values.
 
-use super::Recording;
 use super::sample::{DEEDS_MAX, Deeds, Sample, Samples, deed_words};
+use super::{Recording, marks};
 use contract::Time;
 use kernel::{Note, World};
 use scenario::file::Scenario;
@@ -64,7 +64,7 @@ impl Recording {
                     sample.map(|it| (samples.word(it.process).to_owned(), it.at))
                 };
                 let place = side(then, sides.0).or(side(&now, sides.1));
-                return end(self, world, place, event, equal_until);
+                return end(self, world, place, event, equal_until).or_else(|| between_samples(then, &now, world));
             };
             if let Some((field, recorded, happened)) = differ(then, one, (&now, two, world, event)) {
                 let (at, process) = (one.at.min(two.at), then.word(one.process).to_owned());
@@ -74,6 +74,20 @@ impl Recording {
         }
         None
     }
+}
+
+/// Compares the marks of two runs whose samples and fingerprints are equal.
+fn between_samples(then: &Samples, now: &Samples, world: &World) -> Option<Divergence> {
+    let (recorded, happened) = marks::recorded(then).zip(marks::recorded(now)).find(|(then, now)| then != now)?;
+    Some(Divergence {
+        event: world.events(),
+        equal_until: 0,
+        at: world.now().0,
+        process: "the whole run".to_owned(),
+        field: "facts stated",
+        recorded: recorded.clone(),
+        happened: happened.clone(),
+    })
 }
 
 /// Compares the ends of two runs, of which at least one has no more events.

@@ -6,6 +6,7 @@
 
 mod compare;
 mod file;
+mod marks;
 mod sample;
 
 pub use compare::Divergence;

@@ -24,6 +24,7 @@ pub struct Samples {
     /// The event of the first sample, a multiple of `every`. The oldest events of a very long run are gone.
     pub first: u64,
     /// The string table: names of processes, nodes, protocols, kinds of events and faults, and texts of actions.
+    /// If not every event is sampled, digests of the marks follow.
     pub words: Vec<String>,
     /// The samples, without gaps. A file stores them in separate records.
     #[serde(skip)]
@@ -94,6 +95,9 @@ impl Samples {
             samples.all.push(sample(scenario, world, &happening, &mut words));
         }
         samples.words = words.list;
+        if every > 1 {
+            samples.words.extend(super::marks::digests(world));
+        }
         samples
     }
 

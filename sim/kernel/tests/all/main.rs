@@ -3,9 +3,12 @@
 
 mod ailments;
 mod conformance;
+mod details;
 mod disk;
 mod heal;
 mod probe;
 mod profiles;
+mod scripted;
+mod send_queue;
 mod states;
 mod world;

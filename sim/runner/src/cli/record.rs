@@ -3,12 +3,12 @@
 #![allow(clippy::disallowed_methods, reason = "recordings are files of whoever asks for them")]
 
 use super::Session;
-use explain::recording::Recording;
-use scenario::Exit;
+use explain::recording::{self, Recording};
 use scenario::explore::again;
 use scenario::file::write::Comments;
 use scenario::file::{Scenario, Strategy};
 use scenario::verdict::Verdict;
+use scenario::{Exit, run};
 use search::shrink::Shrunk;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
@@ -65,12 +65,19 @@ fn write(
     let recording = Recording::make(scenario, text, session.registry, seed).map_err(|error| session.refused(error))?;
     let same = recording.signature.as_deref() == expected.0
         && expected.1.is_none_or(|fingerprint| fingerprint == recording.fingerprint);
-    if !same {
+    // The fingerprint leaves out some values of marks, which a replay compares.
+    let replayed =
+        run::run(scenario, session.registry, seed, recording::KEEP).map_err(|error| session.refused(error))?;
+    let divergence = recording.divergence(scenario, &replayed);
+    if !same || divergence.is_some() {
         let path = &scenario.path;
         session.console.note(format!(
             "error: seed {seed} of {path} went another way when it was recorded: check it with \
              `stormproof run {path} --seed {seed} --check-determinism`"
         ));
+        if let Some(divergence) = divergence {
+            session.console.note(divergence.lines().join("\n"));
+        }
         return Err(Exit::NotDeterministic);
     }
     let bytes = recording.encode().map_err(|error| session.refused(format!("cannot be recorded: {error}")))?;

@@ -7,6 +7,7 @@ mod commands;
 mod crash_points;
 mod debug;
 mod destinations;
+mod determinism;
 mod diagnostics;
 mod draws;
 mod exhaust;

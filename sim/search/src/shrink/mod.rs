@@ -36,6 +36,7 @@ pub use size::Size;
 
 use contract::plan::PlanError;
 use contract::time::Duration;
+use explain::determinism::differing_detail;
 use failure::Failure;
 use scenario::file::write::write;
 use scenario::run::{self, Keep};
@@ -180,14 +181,21 @@ fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Opt
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
     let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
-    let last = run::run_drawn(&shrunk.scenario, registry, &drawn);
+    let mut last = run::run_with_details(&shrunk.scenario, registry, &drawn);
     shrunk.after = Size::of(&shrunk.scenario, &drawn, &last);
     shrunk.text = write(&shrunk.scenario, &comment::comments(origin, &shrunk, &last, stall));
     let read = Scenario::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
-    let again = run::run(&shrunk.scenario, registry, seed, Keep::LITTLE).map_err(unbuilt)?.verdict;
+    let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
+    let run::Finished { verdict: again, mut world, .. } = run::run_with_details(&shrunk.scenario, registry, &drawn);
     if again.signature.as_ref() != Some(&shrunk.signature) || again.fingerprint != last.verdict.fingerprint {
         return Err(lost(format!("it ends with {:?}", again.signature)));
+    }
+    let (details, details_again) = (last.world.take_details(), world.take_details());
+    if details.digest != details_again.digest {
+        let mut lines = vec!["two runs of the shrunk file differ".to_owned()];
+        lines.extend(differing_detail("the second", world.plan(), &details, &details_again).unwrap_or_default());
+        return Err(Refusal { exit: Exit::NotDeterministic, why: lines.join("\n") });
     }
     Ok(shrunk)
 }

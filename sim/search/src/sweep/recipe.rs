@@ -12,7 +12,7 @@ use scenario::explore::bias;
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Scenario, Strategy};
-use scenario::run::{self, Keep};
+use scenario::run::{self, Finished, Keep};
 use scenario::verdict::{Explored, Verdict};
 use scenario::{Registry, draw};
 use std::borrow::Cow;
@@ -57,36 +57,53 @@ impl<'a> Recipe<'a> {
     }
 
     fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
-        let registry = self.registry;
         let planned = self.strategy.as_ref().map(|(strategy, lessons)| strategy.plan(&self.scenario, seed, lessons));
         let aimed = || changed::aim(&self.aims, seed).map(|mark| Cow::Owned(bias::aimed(&self.scenario, seed, mark)));
         let planned = planned.or_else(aimed);
         let scenario = planned.as_deref().unwrap_or(&self.scenario);
-        let run = || -> Result<Verdict, PlanError> {
-            let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
-            let mut engine = run::checked(scenario, registry, &drawn);
-            engine.alarm = self.alarm();
-            let Some((_, lessons)) = &self.strategy else {
-                return Ok(run::finished(scenario, seed, engine.run()).verdict);
-            };
-            let mut ended = engine.recording().run();
-            let (mut watch, mut own) = (Watch::new(&drawn.plan), Seen::default());
-            let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
-            let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
-            Ok(Verdict { explored: Some(Explored { states }), ..run::finished(scenario, seed, ended).verdict })
-        };
-        let verdict = run::memoizing(seed, run)?;
-        if self.recheck == 0 || !seed.is_multiple_of(self.recheck) || verdict.is_late() {
+        let Finished { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed))?;
+        if !self.rechecks(seed) || verdict.is_late() {
             return Ok(verdict);
         }
+        let details = world.take_details();
+        drop(world);
         // Nothing is remembered now, so that a memoized function that is not pure shows.
-        let again = run()?;
-        if again == verdict || again.is_late() {
+        let mut again = self.run_once(scenario, seed)?;
+        let details_again = again.world.take_details();
+        if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
             return Ok(verdict);
         }
-        let unexplained = || vec![UNEXPLAINED.to_owned()];
-        let difference = determinism::difference(scenario, registry, seed)?.unwrap_or_else(unexplained);
+        let unexplained = || {
+            let named = determinism::differing_detail("a second run", again.world.plan(), &details, &details_again);
+            let mut lines = named.unwrap_or_default();
+            lines.push(UNEXPLAINED.to_owned());
+            lines
+        };
+        let difference = determinism::difference(scenario, self.registry, seed)?.unwrap_or_else(unexplained);
         Ok(verdict.not_deterministic(difference))
+    }
+
+    fn rechecks(&self, seed: u64) -> bool {
+        self.recheck != 0 && seed.is_multiple_of(self.recheck)
+    }
+
+    fn run_once(&self, scenario: &Scenario, seed: u64) -> Result<Finished, PlanError> {
+        let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+        let mut engine = run::checked(scenario, self.registry, &drawn);
+        engine.alarm = self.alarm();
+        if self.rechecks(seed) {
+            engine.world_mut().keep_details();
+        }
+        let Some((_, lessons)) = &self.strategy else {
+            return Ok(run::finished(scenario, seed, engine.run()));
+        };
+        let mut ended = engine.recording().run();
+        let (mut watch, mut own) = (Watch::new(&drawn.plan), Seen::default());
+        let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
+        let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
+        let mut finished = run::finished(scenario, seed, ended);
+        finished.verdict.explored = Some(Explored { states });
+        Ok(finished)
     }
 
     /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
