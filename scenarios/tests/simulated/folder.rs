@@ -101,7 +101,7 @@ fn every_planted_defect_is_caught_by_its_oracle() {
         defects.iter().map(|defect| defect.id).partition(|id| RARE.contains(id));
     for (budget, ids) in [("200", usual), ("1000", rare)] {
         let text = check(&[&["defects", "--ranges", "1", "--budget", budget], &ids[..]].concat(), 0);
-        assert_eq!(text.matches("missed in 0 of 1 ranges").count(), ids.len(), "{text}");
+        assert_eq!(text.matches("missed in 0 of 1 range ").count(), ids.len(), "{text}");
     }
 }
 

@@ -83,7 +83,7 @@ fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     assert!(command.ends_with(&format!(" {test} -- --exact")), "{command}");
     assert!(Path::new(file).with_file_name("report.html").exists());
     let again = run(Some(file));
-    assert!(again.contains("small/S1: the sum is large (1 of 1 runs)"), "{again}");
+    assert!(again.contains("small/S1: the sum is large (1 of 1 run)"), "{again}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! The state is the actor's `Debug` output. Each line becomes a path with a value, such as `core.commit = 5`, and the
 //! two lists are compared.
 
+use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of changes reported for one event.
@@ -133,7 +134,7 @@ fn placed<'l>(line: &'l str, within: &mut Open) -> (String, &'l str) {
 fn close(part: Option<Open>, found: &mut BTreeMap<String, String>) {
     let Some(Open { path, elements, wrapper }) = part else { return };
     if let Some(count) = elements {
-        found.insert(path, format!("{count} items"));
+        found.insert(path, counted(count, "item"));
     } else if !wrapper.is_empty() {
         let inside = found.get(&path).cloned().unwrap_or_default();
         found.insert(path, format!("{wrapper}({inside})"));

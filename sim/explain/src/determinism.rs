@@ -10,6 +10,7 @@ use kernel::{Details, TraceLine, World};
 use scenario::engine::{Engine, Phase};
 use scenario::places::Symbols;
 use scenario::run::{self, Keep};
+use scenario::units::counted;
 use scenario::verdict::hex;
 use scenario::{Registry, Scenario, draw};
 
@@ -129,7 +130,7 @@ fn explain(other: &str, mut one: World, mut two: World, after_one: &Engine, afte
 
 fn state_line(world: &World) -> String {
     let Time(nanos) = world.now();
-    format!("{} events, {nanos} ns, fingerprint {}", world.events(), hex(world.fingerprint()))
+    format!("{}, {nanos} ns, fingerprint {}", counted(world.events(), "event"), hex(world.fingerprint()))
 }
 
 fn compare(other: &str, one: &World, two: &World) -> Vec<String> {

@@ -9,6 +9,7 @@ use crate::summary;
 use contract::Time;
 use kernel::What;
 use scenario::places::Place;
+use scenario::units::counted;
 use std::fmt::Write;
 
 /// How many of the first and of the last causes of a stall are listed. Its retries form long chains.
@@ -96,7 +97,12 @@ fn tell(out: &mut String, run: &Run, slice: &Slice) {
     }
     let (direct, cone) = (slice.count(Near::Direct), slice.count(Near::Before));
     let all = run.events.len();
-    let _ = writeln!(out, "causes: {direct} direct ones among {cone} events in the causal cone, of {all} recorded");
+    let _ = writeln!(
+        out,
+        "causes: {} among {} in the causal cone, of {all} recorded",
+        counted(direct, "direct one"),
+        counted(cone, "event")
+    );
     let told: Vec<usize> = (0..all).filter(|index| slice.near[*index] >= Near::Direct).collect();
     let begin = beginning(run, slice, &told);
     if begin > 0 {
@@ -122,7 +128,7 @@ fn tell(out: &mut String, run: &Run, slice: &Slice) {
         }
     }
     if run.tail() > 0 {
-        let _ = writeln!(out, "          the run goes on for {} more events without converging", run.tail());
+        let _ = writeln!(out, "          the run goes on for {} without converging", counted(run.tail(), "more event"));
     }
     let _ = writeln!(out, "(* {})\n", summary::evidence(run));
 }

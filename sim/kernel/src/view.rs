@@ -77,7 +77,9 @@ impl World {
                 lines.push(format!("{name} is down after incarnation {}", process.incarnation));
             } else if process.busy_until > self.now {
                 let until = Time(process.busy_until);
-                lines.push(format!("{name} is busy or paused until {until}, {} events wait", process.mailbox.len()));
+                let count = process.mailbox.len();
+                let wait = if count == 1 { "event waits" } else { "events wait" };
+                lines.push(format!("{name} is busy or paused until {until}, {count} {wait}"));
             }
         }
         for cut in self.net.cuts() {

@@ -12,7 +12,7 @@ use scenario::draw::Drawn;
 use scenario::file::action::Action;
 use scenario::file::write::fault_rows;
 use scenario::file::{FaultAsk, Group, Hardware, Scenario, keys, knob};
-use scenario::units::{show_nanos, show_span};
+use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,12 +33,12 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, judge
     }
     let early = if drawn.safety < scenario.limits.safety { " (healed early)" } else { "" };
     let limits = format!(
-        "{} requests, safety {}{early}, liveness {}, restart {}, choices {}",
-        scenario.limits.requests,
+        "{}, safety {}{early}, liveness {}, restart {}, choices {}",
+        counted(scenario.limits.requests, "request"),
         show_nanos(nanos(drawn.safety)),
         show_nanos(nanos(scenario.limits.liveness)),
         show_span(scenario.limits.restart),
-        if drawn.settings.choices { "on" } else { "off" },
+        if drawn.settings.choices { "on" } else { "off" }
     );
     console.row("limits", limits);
     console.row("hardware", hardware_line(scenario, &drawn.settings));
@@ -106,11 +106,11 @@ pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]
     console.say("");
     counts(console, verdict.faults.iter().copied(), &verdict.coverage);
     for (oracle, facts) in &verdict.undecided {
-        console.say(format!("undecided: oracle {oracle} could not decide {facts} facts"));
+        console.say(format!("undecided: oracle {oracle} could not decide {}", counted(facts, "fact")));
     }
     let fingerprint = verdict.fingerprint.map_or("none".to_owned(), hex);
     let (time, events) = (Time(verdict.virtual_time), verdict.events);
-    console.say(format!("time {time}, {events} events, fingerprint {fingerprint}"));
+    console.say(format!("time {time}, {}, fingerprint {fingerprint}", counted(events, "event")));
 }
 
 /// Prints how a run ended, which oracle found the failure, and the facts.
@@ -151,7 +151,8 @@ pub fn counts(
     faults: impl Iterator<Item = (FaultKind, FaultCount)>,
     coverage: &BTreeMap<Name, u64>,
 ) {
-    for (index, (kind, count)) in faults.enumerate() {
+    let (absent, occurred): (Vec<_>, Vec<_>) = faults.partition(|(_, count)| count.asked == 0 && count.fired == 0);
+    for (index, (kind, count)) in occurred.into_iter().enumerate() {
         if index == 0 {
             console.say_as(Tone::Strong, format!("{:<18} {:>8} {:>8}", "fault", "asked", "fired"));
         }
@@ -161,6 +162,10 @@ pub fn counts(
         } else {
             console.say(line);
         }
+    }
+    if !absent.is_empty() {
+        let names: Vec<&str> = absent.iter().map(|(kind, _)| kind.name()).collect();
+        console.say(format!("faults that never occurred: {}", names.join(", ")));
     }
     let count = |kind: String| coverage.get(&*kind).copied().unwrap_or(0);
     for (index, (name, action)) in Action::ALL.iter().filter(|(_, action)| count(action.asked()) > 0).enumerate() {

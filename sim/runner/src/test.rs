@@ -25,6 +25,7 @@ use explain::{Twin, twin};
 use scenario::file::{LoadError, Scenario};
 use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, draw, program, units};
 use search::shrink;
@@ -164,7 +165,9 @@ fn explain(failure: &Finding<'_>, registry: &Registry, options: &shrink::Options
 /// The signature of each kind of failure, with its count.
 fn kinds(tally: &Tally) -> Vec<String> {
     let failures = tally.failures().into_iter();
-    failures.map(|(signature, group)| format!("{signature} ({} of {} runs)", group.count, tally.counts.runs)).collect()
+    failures
+        .map(|(signature, group)| format!("{signature} ({} of {})", group.count, counted(tally.counts.runs, "run")))
+        .collect()
 }
 
 /// Where a test's reports go: beside what Cargo builds, and apart from those of tests that run at the same time.

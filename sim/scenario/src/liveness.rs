@@ -7,6 +7,7 @@
 
 use crate::draw::{Drawn, Draws, below};
 use crate::file::Scenario;
+use crate::units::counted;
 use contract::time::nanos;
 use contract::{NodeId, Time};
 use rand_chacha::ChaCha8Rng;
@@ -109,7 +110,8 @@ pub fn hopeless(scenario: &Scenario, damaged: &BTreeSet<NodeId>, core: &BTreeSet
         let lacks = inside.len() < group.count && whole < least;
         lacks.then(|| {
             let role = group.role.name;
-            format!("a core needs {least} of {} {role} nodes, and has {whole} with their data whole", group.count)
+            let nodes = counted(group.count, &format!("{role} node"));
+            format!("a core needs {least} of {nodes}, and has {whole} with their data whole")
         })
     })
 }

@@ -2,6 +2,7 @@
 //!
 //! Repeats the last phase of the run with a full trace, and analyses that.
 
+use crate::units::counted;
 use contract::time::Duration;
 use contract::{NodeId, ProcessId, Time};
 use kernel::{Progress, Traffic, World};
@@ -99,7 +100,6 @@ fn sentence(world: &World, it: &Traffic, answered: bool, span: Duration) -> Stri
     }
     ends.push(if answered { "some answered" } else { "none answered" }.to_owned());
     let count = it.lost + it.held + it.delivered;
-    let plural = if count == 1 { "" } else { "s" };
     let (from, to, span) = (name(it.from), name(it.to), span.as_secs_f64());
-    format!("{from} sent {count} message{plural} to {to} in the last {span} s: {}", ends.join(", "))
+    format!("{from} sent {} to {to} in the last {span} s: {}", counted(count, "message"), ends.join(", "))
 }

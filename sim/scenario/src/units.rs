@@ -21,6 +21,18 @@ impl Bounds {
     }
 }
 
+/// A count with its noun, which is given in the singular: `1 run`, `2 runs`, `0 boundaries`.
+#[doc(hidden)]
+pub fn counted(count: impl std::fmt::Display, noun: &str) -> String {
+    let count = count.to_string();
+    match noun.strip_suffix("ry") {
+        _ if count == "1" => format!("1 {noun}"),
+        Some(stem) => format!("{count} {stem}ries"),
+        None if noun.ends_with(['s', 'h']) => format!("{count} {noun}es"),
+        None => format!("{count} {noun}s"),
+    }
+}
+
 /// Time units, longest first, in nanoseconds.
 const TIMES: [(&str, u64); 6] = [
     ("h", 3_600_000_000_000),

@@ -8,6 +8,7 @@ use crate::legible;
 use crate::panics::without_numbers;
 use crate::program;
 use crate::token::Token;
+use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
 use contract::plan::Plan;
@@ -110,8 +111,8 @@ impl Verdict {
                 verdict.exit = Exit::NotConverged;
                 verdict.signature = Some("livelock: the run used up its events".to_owned());
                 verdict.facts = vec![format!(
-                    "{} events and no end: some actor goes round in circles (see `--trace`; `limits.events` sets the limit)",
-                    verdict.events
+                    "{} and no end: some actor goes round in circles (see `--trace`; `limits.events` sets the limit)",
+                    counted(verdict.events, "event")
                 )];
             }
             End::Late => {
@@ -120,8 +121,8 @@ impl Verdict {
                 // Where the run stopped depends on the machine, so two such runs may differ.
                 verdict.fingerprint = None;
                 verdict.facts = vec![format!(
-                    "given up after {} events, at {} of virtual time (`--run-limit` sets how long a run may take)",
-                    verdict.events,
+                    "given up after {}, at {} of virtual time (`--run-limit` sets how long a run may take)",
+                    counted(verdict.events, "event"),
                     Time(verdict.virtual_time)
                 )];
             }
@@ -238,7 +239,7 @@ impl Verdict {
     fn vacuous(&mut self, judge: &Judge) {
         let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
         let unmet = unmet.map(|(kind, count)| {
-            format!("fault {} was requested {} times and never took effect", kind.name(), count.asked)
+            format!("fault {} was requested {} and never took effect", kind.name(), counted(count.asked, "time"))
         });
         let idle = judge.idle_oracles();
         self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();

@@ -9,6 +9,7 @@ use contract::plan::PlanError;
 use scenario::explore::lessons;
 use scenario::file::{Fork, Strategy};
 use scenario::run::{self, Keep};
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, parallel, program};
 use serde::Serialize;
@@ -93,8 +94,8 @@ impl Proof {
             // The rule of three.
             Exit::Passed => format!(
                 "Fixed: {failed} of {runs} fresh seeds failed before and none does now, so with 95 % confidence \
-                 fewer than 1 in {} runs of this scenario still fail.",
-                runs / 3
+                 fewer than 1 in {} of this scenario still fail.",
+                counted(runs / 3, "run")
             ),
             Exit::Vacuous => format!("Not proven: no run fails, but see `{}`.", open.join("`, `")),
             _ => format!("Not fixed: see `{}`.", open.join("`, `")),
@@ -203,10 +204,17 @@ impl Claim<'_> {
             Some(it) => {
                 failure(&it.verdict, &replay(&it.struck.into_iter().map(|(_, point)| point).collect::<Vec<_>>()))
             }
-            None if certificate.cut_short => (Exit::Vacuous, format!("time was up after {first} crash points")),
-            None => {
-                (Exit::Passed, format!("it recovers at all {first} crash points, and from {second} second crashes"))
+            None if certificate.cut_short => {
+                (Exit::Vacuous, format!("time was up after {}", counted(first, "crash point")))
             }
+            None => (
+                Exit::Passed,
+                format!(
+                    "it recovers at all {}, and from {}",
+                    counted(first, "crash point"),
+                    counted(second, "second crash")
+                ),
+            ),
         })
     }
 

@@ -1,5 +1,6 @@
 //! Hex dump of a file: sixteen bytes per line, as hexadecimal numbers and as text.
 
+use scenario::units::counted;
 use std::ops::Range;
 
 /// Maximum number of bytes shown of a file.
@@ -11,7 +12,7 @@ pub fn dump(bytes: &[u8], unsynced: &[Range<u64>]) -> Vec<String> {
     let mut lines: Vec<String> =
         shown.chunks(16).enumerate().map(|(nth, line)| one(nth as u64 * 16, line, unsynced)).collect();
     if bytes.len() > SHOWN {
-        lines.push(format!("... {} more bytes", bytes.len() - SHOWN));
+        lines.push(format!("... {}", counted(bytes.len() - SHOWN, "more byte")));
     }
     lines
 }

@@ -5,6 +5,7 @@ use super::{Debugger, hex};
 use contract::{NodeId, ProcessId, Time};
 use kernel::{TraceLine, World};
 use scenario::engine::{End, Phase};
+use scenario::units::counted;
 use scenario::units::show_ppm;
 use scenario::verdict;
 use std::ops::Range;
@@ -62,7 +63,7 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
     let marks = timeline.here.marks.iter().take(MARKS_SHOWN);
     lines.extend(marks.map(|seen| format!("  mark at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
     if let Some(more) = timeline.here.marks.len().checked_sub(MARKS_SHOWN).filter(|more| *more > 0) {
-        lines.push(format!("  and {more} more marks"));
+        lines.push(format!("  and {}", counted(more, "more mark")));
     }
     lines
 }
@@ -178,8 +179,9 @@ fn oracles(debugger: &Debugger) -> Vec<String> {
         lines.push(format!("  events {:?}", violation.events));
     }
     lines.extend(judge.panel.pending().into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")));
-    lines
-        .extend(judge.panel.undecided().into_iter().map(|(oracle, count)| format!("{oracle} left {count} facts open")));
+    for (oracle, count) in judge.panel.undecided() {
+        lines.push(format!("{oracle} left {} open", counted(count, "fact")));
+    }
     lines
 }
 

@@ -6,6 +6,7 @@ use contract::Time;
 use kernel::{Note, World};
 use scenario::file::Scenario;
 use scenario::run::Finished;
+use scenario::units::counted;
 use scenario::verdict::seconds;
 use serde::Serialize;
 
@@ -103,7 +104,8 @@ fn end(
         return None;
     }
     let (process, at) = place.unwrap_or_else(|| ("the whole run".to_owned(), world.now().0));
-    let words = |(events, fingerprint): (u64, u64)| format!("{events} events, fingerprint {fingerprint:016x}");
+    let words =
+        |(events, fingerprint): (u64, u64)| format!("{}, fingerprint {fingerprint:016x}", counted(events, "event"));
     Some(Divergence {
         event: event.min(now.0.max(recorded.events)),
         equal_until,

@@ -2,6 +2,7 @@
 
 use super::{Outcome, Session};
 use clap::Args;
+use scenario::units::counted;
 use scenario::{Exit, units};
 use search::bisect::{Commit, Found, Progress, Search, commits};
 use search::checkout::Checkout;
@@ -63,7 +64,7 @@ fn report(session: &mut Session<'_, '_>, args: &BisectArgs, commits: &[Commit], 
     }
     session.console.say(match (good, suspects.len()) {
         (None, _) => "No commit was found at which it passes. It fails at least since:".to_owned(),
-        (_, 1) => format!("The first commit that fails, found with {builds} builds:"),
+        (_, 1) => format!("The first commit that fails, found with {}:", counted(builds, "build")),
         (_, count) => format!("One of {count} commits is the first that fails. Those that were tried:"),
     });
     for (age, found) in search.found.range(suspects) {

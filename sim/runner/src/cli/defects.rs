@@ -5,6 +5,7 @@ use crate::console::Tone;
 use clap::Args;
 use scenario::diagnostic::listed;
 use scenario::file::Strategy;
+use scenario::units::counted;
 use scenario::{DefectInfo, Exit, parallel, units};
 use search::detection::{Case, Detection, Search, detect, pairs};
 use serde_json::json;
@@ -162,10 +163,12 @@ fn show(session: &mut Session<'_, '_>, defect: &DefectInfo, found: &Detection) {
     let by: Vec<String> = first_by.iter().map(|(by, count)| format!("{by} {count}")).collect();
     let by = if by.is_empty() { "no oracle".to_owned() } else { by.join(", ") };
     console.say(format!(
-        "  stated oracle {caught_by}; first by: {by}; missed in {missed} of {ranges} ranges of {budget} {strategy} seeds"
+        "  stated oracle {caught_by}; first by: {by}; missed in {missed} of {} of {}",
+        counted(ranges, "range"),
+        counted(budget, &format!("{strategy} seed"))
     ));
     let lines = [
-        (*asserted > 0).then(|| format!("an assertion of the system came first in {asserted} other runs")),
+        (*asserted > 0).then(|| format!("an assertion of the system came first in {}", counted(asserted, "other run"))),
         found.chance_max.map(|it| format!("with 95 % confidence, a seed finds it with a chance below {it:.1e}")),
         (found.seeds_median.zip(found.seeds_p90).zip(found.seeds_max))
             .map(|((median, p90), max)| format!("seeds to detection: median {median}, p90 {p90}, max {max}")),

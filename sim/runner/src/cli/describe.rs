@@ -9,6 +9,7 @@ use kernel::FaultKind;
 use oracles::OracleKind;
 use scenario::file::action::Action;
 use scenario::file::knob;
+use scenario::units::counted;
 use scenario::{DefectInfo, Exit, Registry, schema};
 use serde_json::{Value, json};
 
@@ -18,7 +19,12 @@ pub fn check(session: &mut Session<'_, '_>, paths: &[String], as_json: bool) -> 
         let (nodes, faults) = (scenario.node_names().len(), scenario.faults.len());
         match as_json {
             true => session.console.say(json!({ "scenario": scenario.path, "nodes": nodes, "faults": faults })),
-            false => session.console.say(format!("{}: ok, {nodes} nodes, {faults} faults", scenario.path)),
+            false => session.console.say(format!(
+                "{}: ok, {}, {}",
+                scenario.path,
+                counted(nodes, "node"),
+                counted(faults, "fault")
+            )),
         }
     }
     Ok(Exit::Passed)

@@ -6,6 +6,7 @@ use clap::Args;
 use kernel::Profile;
 use scenario::Exit;
 use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
+use scenario::units::counted;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -101,7 +102,14 @@ fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> E
     let Trial { subject, profile, options } = trial;
     let mut pace = Pace::start();
     let report = subject.explore(options, &mut |Counts { sequences, states, recoveries, .. }| {
-        let line = || format!("{sequences} sequences, {states} states, {recoveries} recoveries");
+        let line = || {
+            format!(
+                "{}, {}, {}",
+                counted(sequences, "sequence"),
+                counted(states, "state"),
+                counted(recoveries, "recovery")
+            )
+        };
         pace.tell(session.console, line);
     });
     let exit = match &report.failure {
@@ -127,9 +135,22 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     let Counts { sequences, points, states, recoveries, second, omitted } = report.counts;
     let name = console.paint(Tone::Strong, trial.subject.name());
     let refusals = if trial.options.refusals { ", one call refused" } else { "" };
-    console.say(format!("{name}  up to {} operations{refusals}, under {}", trial.options.length, trial.profile));
-    console.say(format!("  {sequences} sequences, {points} crash points, {states} states after a crash"));
-    console.say(format!("  {recoveries} different recoveries, {second} states after a second crash, {seconds:.1} s"));
+    console.say(format!(
+        "{name}  up to {}{refusals}, under {}",
+        counted(trial.options.length, "operation"),
+        trial.profile
+    ));
+    console.say(format!(
+        "  {}, {}, {} after a crash",
+        counted(sequences, "sequence"),
+        counted(points, "crash point"),
+        counted(states, "state")
+    ));
+    console.say(format!(
+        "  {}, {} after a second crash, {seconds:.1} s",
+        counted(recoveries, "different recovery"),
+        counted(second, "state")
+    ));
     if let Some(failure) = &report.failure {
         say_failure(console, failure);
         return;
@@ -139,7 +160,7 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
         let line = format!("{omitted} or more states left out beyond {limit} a point: no certificate (see --states)");
         (console.paint(Tone::Doubtful, "CUT SHORT"), line)
     } else {
-        let line = format!("{states} of {states} states, {second} of {second} after a second crash");
+        let line = format!("{states} of {}, {second} of {second} after a second crash", counted(states, "state"));
         (console.paint(Tone::Good, "RECOVERED"), line)
     };
     console.say(format!("  {word}  {line}"));

@@ -44,7 +44,7 @@ impl ExplainArgs {
     }
 }
 
-/// Runs the scenario, explains it and writes the requested outputs. Prints the replay command last.
+/// Runs the scenario, explains it and writes the requested outputs.
 pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(|error| session.refused(error))?;
@@ -78,6 +78,10 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         session.console.say(json(&report));
     } else {
         say(session, &report);
+        // A shrunk file names its run already, and is shorter than a token.
+        if scenario.saved_seed() != Some(seed) {
+            session.console.say(format!("replay: {}", report.failing.verdict.replay()));
+        }
     }
     Ok(report.failing.verdict.exit)
 }
@@ -123,5 +127,4 @@ fn say(session: &mut Session<'_, '_>, report: &Report) {
             why.for_each(|line| session.console.say_as(Tone::Doubtful, line));
         }
     }
-    session.console.say(format!("replay: {}", verdict.replay()));
 }

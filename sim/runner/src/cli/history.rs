@@ -5,6 +5,7 @@ use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
 use scenario::run::{self, Finished, Keep};
+use scenario::units::counted;
 use scenario::{Exit, draw};
 use std::path::PathBuf;
 
@@ -51,6 +52,6 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         None => String::from_utf8_lossy(&text).lines().for_each(|line| session.console.say(line)),
     }
     let signature = verdict.signature.map_or(String::new(), |signature| format!(": {signature}"));
-    session.console.note(format!("seed {seed} {}{signature}; {} marks", verdict.exit.word(), marks.len()));
+    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "mark")));
     Ok(Exit::Passed)
 }

@@ -3,6 +3,7 @@
 use super::Pace;
 use crate::console::Console;
 use scenario::Scenario;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::sweep::Watcher;
 use std::io::{self, Write};
@@ -62,7 +63,7 @@ impl<W: Write> Watcher for Progress<'_, '_, W> {
             bar(runs, planned, failures);
         } else {
             let of = planned.map_or(String::new(), |planned| format!(" of {planned}"));
-            self.pace.tell(self.console, || format!("{runs}{of} runs{failures}"));
+            self.pace.tell(self.console, || format!("{}{failures}", counted(format!("{runs}{of}"), "run")));
         }
     }
 

@@ -7,6 +7,7 @@ use explain::recording::{self, Recording};
 use scenario::explore::again;
 use scenario::file::write::Comments;
 use scenario::file::{Scenario, Strategy};
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, run};
 use search::shrink::Shrunk;
@@ -83,6 +84,10 @@ fn write(
     let bytes = recording.encode().map_err(|error| session.refused(format!("cannot be recorded: {error}")))?;
     session.write(file, &bytes)?;
     let (events, samples, size) = (recording.events, recording.samples.all.len(), bytes.len().div_ceil(1024));
-    session.console.note(format!("recorded {samples} of {events} events in {} ({size} KiB)", file.display()));
+    session.console.note(format!(
+        "recorded {samples} of {} in {} ({size} KiB)",
+        counted(events, "event"),
+        file.display()
+    ));
     Ok(())
 }

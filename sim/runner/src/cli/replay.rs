@@ -9,9 +9,9 @@ use clap::Args;
 use explain::recording::{self, Recording};
 use scenario::exit::Exit;
 use scenario::file::Scenario;
-use scenario::program;
 use scenario::run::Keep;
-use scenario::token::{Token, quoted_for_shell};
+use scenario::token::Token;
+use scenario::units::counted;
 use scenario::verdict::{Verdict, hex};
 use serde_json::json;
 use std::io::Read;
@@ -61,7 +61,9 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         None => find(session, what)?,
     };
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
-    let finished = run::one(session, &scenario, seed, args.json, keep)?;
+    // The plan of a shrunk file would only repeat that file.
+    let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
+    let finished = run::one(session, &scenario, seed, is_quiet, keep)?;
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence(&scenario, &finished));
     let (word, sentence) = compare(&earlier, verdict);
@@ -92,13 +94,13 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         }
         (Some(Recording { samples, events, .. }), None) => {
             let samples = samples.all.len();
-            console.say(format!("the run is the recorded one, event by event: {samples} of {events} events compared"));
+            console.say(format!(
+                "the run is the recorded one, event by event: {samples} of {} compared",
+                counted(events, "event")
+            ));
         }
         (None, None) => {}
     }
-    let recorded = || program::command(&format!("replay {}", quoted_for_shell(what)));
-    let command = if recording.is_some() { recorded() } else { verdict.replay() };
-    session.console.say(format!("replay: {command}"));
     Ok(verdict.exit)
 }
 

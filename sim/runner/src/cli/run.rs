@@ -7,6 +7,7 @@ use contract::Time;
 use explain::determinism;
 use scenario::engine::Phase;
 use scenario::run::{self, Finished, Keep};
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Scenario, draw};
 use std::path::PathBuf;
@@ -67,26 +68,28 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     recorded.map(|()| verdict.exit)
 }
 
-/// Runs one seed. Prints its plan first, except with `--json`.
+/// Runs one seed. Prints its plan and its progress, unless `is_quiet`.
 pub fn one(
     session: &mut Session<'_, '_>,
     scenario: &Scenario,
     seed: u64,
-    json: bool,
+    is_quiet: bool,
     keep: Keep,
 ) -> Result<Finished, Exit> {
     let drawn = draw::draw(scenario, seed, keep.trace, keep.narrate).map_err(|error| session.refused(error))?;
     let mut engine = run::checked(scenario, session.registry, &drawn);
-    if !json {
+    if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
     for slice in 1u64.. {
         engine.advance();
         match engine.phase() {
             Phase::Over(_) => break,
-            Phase::Storm(until) | Phase::Calm(until) if !json && session.console.live && slice % SHOW_EVERY == 0 => {
+            Phase::Storm(until) | Phase::Calm(until)
+                if !is_quiet && session.console.live && slice % SHOW_EVERY == 0 =>
+            {
                 let (now, events): (Time, u64) = (engine.world().now(), engine.world().events());
-                session.console.note(format!("{now} of at most {until}, {events} events"));
+                session.console.note(format!("{now} of at most {until}, {}", counted(events, "event")));
             }
             _ => {}
         }

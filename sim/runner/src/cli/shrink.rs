@@ -6,7 +6,7 @@ use super::{ChosenRun, Outcome, Session, destinations, record};
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::token::quoted_for_shell;
+use scenario::units::counted;
 use scenario::{Exit, Scenario, parallel, units};
 use search::shrink::{self, Annotated, Options, Progress, Shrunk};
 use search::sweep::interrupt::Interrupt;
@@ -46,7 +46,8 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     let interrupt = Interrupt::listen().map_err(|error| session.broken(format!("cannot handle Ctrl-C: {error}")))?;
     let started = Instant::now();
     let console = &mut *session.console;
-    let mut told = None;
+    // A terminal gets no progress from a search that ends within a second. A log gets it from the start.
+    let mut told = console.live.then_some(0);
     let mut tell = |progress: Progress| {
         let seconds = started.elapsed().as_secs();
         if told.replace(seconds) != Some(seconds) {
@@ -88,14 +89,14 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     let Progress { dimension, before, after, runs } = progress;
     let seconds = elapsed.as_secs_f64();
     // These steps are named for what they do, not for what they count.
-    let counted = match dimension {
+    let unit = match dimension {
         "elsewhere" | "times" | "turned" => "events",
         "redraw" => "requests",
         "script" => "drawn faults",
         "nodes" => "more clients",
         other => other,
     };
-    console.note(format!("{seconds:>7.1} s  {runs:>7} runs  {counted:<12} {before:>6} -> {after}"));
+    console.note(format!("{seconds:>7.1} s  {:>12}  {unit:<12} {before:>6} -> {after}", counted(runs, "run")));
 }
 
 fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, shrunk: &Shrunk, elapsed: Duration) {
@@ -126,18 +127,20 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, s
             "not certified: the search was stopped, and this is the smallest so far (see --time)",
         );
     }
-    session.say_command("replay: ", &format!("replay {}", quoted_for_shell(&file)));
+    console.say(format!("wrote {file}, a regression test for `explain`, `debug` and `replay`"));
 }
 
 /// The signature, and the sizes before and after, one per line.
 fn summary(shrunk: &Shrunk, elapsed: Duration) -> Vec<String> {
     let mut lines = vec![format!("{}", shrunk.signature), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
     for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
-        lines.push(format!("{name:<14} {before:>10} {after:>10}"));
+        if before > 0 || after > 0 {
+            lines.push(format!("{name:<14} {before:>10} {after:>10}"));
+        }
     }
     let time = |nanos: u64| Time(nanos).to_string();
     let (before, after) = (time(shrunk.before.virtual_time), time(shrunk.after.virtual_time));
     lines.push(format!("{:<14} {before:>10} {after:>10}", "virtual time"));
-    lines.push(format!("{} runs in {:.1} s", shrunk.runs, elapsed.as_secs_f64()));
+    lines.push(format!("{} in {:.1} s", counted(shrunk.runs, "run"), elapsed.as_secs_f64()));
     lines
 }

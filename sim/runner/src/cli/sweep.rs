@@ -2,7 +2,7 @@
 
 use super::progress::{Progress, bar};
 use super::{Outcome, Pace, Session, destinations, record};
-use crate::console::Tone;
+use crate::console::{Console, Tone};
 use crate::show;
 use clap::Args;
 use contract::time::Duration;
@@ -10,6 +10,7 @@ use explain::Twin;
 use scenario::exit::Exit;
 use scenario::file::Scenario;
 use scenario::program;
+use scenario::units::counted;
 use search::shrink;
 use search::sweep::findings::{self, FINDINGS_MAX};
 use search::sweep::interrupt::Interrupt;
@@ -21,6 +22,9 @@ use search::sweep::{self, changed, folder, night, reach, reports};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
+
+/// The headline of a negative scenario that passes. `PASSED` would suggest that there is no bug.
+const FOUND: &str = "FOUND";
 
 #[derive(Args)]
 pub struct SweepArgs {
@@ -198,7 +202,12 @@ fn keep(
 fn learn(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), String> {
     for tally in tallies.iter().filter(|_| args.options.learn) {
         session.console.note(match tally.is_typical() {
-            true => format!("{}: {} marks of {}", reach::learn(tally)?.display(), tally.reached.len(), tally.path),
+            true => format!(
+                "{}: {} of {}",
+                reach::learn(tally)?.display(),
+                counted(tally.reached.len(), "mark"),
+                tally.path
+            ),
             false => format!("nothing learned from {}: that takes a whole sweep without failures", tally.path),
         });
     }
@@ -221,38 +230,79 @@ fn report(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally], wa
         session.console.say(reports::json(tallies, wall, exit));
         return;
     }
+    // The search for a planted defect ends at the first failure, so its statistics say little.
+    let is_brief = |tally: &Tally| has_found_its_defect(tally) && !args.options.all;
     for tally in tallies {
-        show_tally(session, tally);
+        if is_brief(tally) {
+            show_find(session, tally);
+        } else {
+            show_tally(session, tally);
+        }
     }
-    let console = &mut *session.console;
-    let Counts { runs, events, faults, coverage } = Counts::sum(tallies);
-    console.say("");
-    show::counts(console, faults.into_iter(), &coverage);
-    let word = console.paint(show::tone(exit), exit.headline());
-    let seconds = wall.as_secs_f64();
-    let per_second = runs as f64 / seconds.max(1e-9);
-    console.say(format!("{word}  {runs} runs in {seconds:.1} s ({per_second:.0} a second), {events} events"));
+    if !matches!(tallies, [only] if is_brief(only)) {
+        show_totals(session, tallies, wall, exit);
+    }
     for (_, group) in tallies.iter().flat_map(Tally::failures) {
         session.console.say(format!("replay: {}", group.first.replay()));
     }
 }
 
+fn has_found_its_defect(tally: &Tally) -> bool {
+    tally.is_negative() && tally.outcome().0 == Exit::Passed
+}
+
+/// Prints which oracle caught a planted defect, and what it saw.
+fn show_find(session: &mut Session<'_, '_>, tally: &Tally) {
+    let console = &mut *session.console;
+    let word = console.paint(Tone::Good, format!("{FOUND:<17}"));
+    console.say(format!("{word} {}  {}", tally.path, tally.title.replace(char::is_control, " ")));
+    show_remarks(console, tally);
+    for (signature, group) in tally.failures() {
+        console.say(format!("  {signature}"));
+        for fact in &group.first.facts {
+            console.say(format!("    {fact}"));
+        }
+    }
+}
+
+fn show_totals(session: &mut Session<'_, '_>, tallies: &[Tally], wall: Duration, exit: Exit) {
+    let console = &mut *session.console;
+    let Counts { runs, events, faults, coverage } = Counts::sum(tallies);
+    console.say("");
+    show::counts(console, faults.into_iter(), &coverage);
+    let has_found_all = !tallies.is_empty() && tallies.iter().all(has_found_its_defect);
+    let word = console.paint(show::tone(exit), if has_found_all { FOUND.to_owned() } else { exit.headline() });
+    let seconds = wall.as_secs_f64();
+    let per_second = runs as f64 / seconds.max(1e-9);
+    console.say(format!(
+        "{word}  {} in {seconds:.1} s ({per_second:.0} a second), {}",
+        counted(runs, "run"),
+        counted(events, "event")
+    ));
+}
+
 fn show_tally(session: &mut Session<'_, '_>, tally: &Tally) {
     let console = &mut *session.console;
-    let (exit, why) = tally.outcome();
-    let word = console.paint(show::tone(exit), format!("{:<17}", exit.headline()));
+    let (exit, _) = tally.outcome();
+    let headline = if has_found_its_defect(tally) { FOUND.to_owned() } else { exit.headline() };
+    let word = console.paint(show::tone(exit), format!("{headline:<17}"));
     console.say(format!("{word} {}  {}", tally.path, tally.summary()));
-    for warning in tally.warnings() {
-        console.say_as(Tone::Doubtful, format!("  {warning}"));
-    }
-    for line in why.into_iter().chain(tally.novelties()) {
-        console.say(format!("  {line}"));
-    }
+    show_remarks(console, tally);
     for (signature, group) in tally.failures() {
         console.say_as(if tally.is_negative() { Tone::Faint } else { Tone::Bad }, format!("  {signature}"));
         for line in group.lines() {
             console.say(format!("    {line}"));
         }
+    }
+}
+
+fn show_remarks(console: &mut Console<'_>, tally: &Tally) {
+    let (_, why) = tally.outcome();
+    for warning in tally.warnings() {
+        console.say_as(Tone::Doubtful, format!("  {warning}"));
+    }
+    for line in why.into_iter().chain(tally.novelties()) {
+        console.say(format!("  {line}"));
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Outcome, Pace, Session};
 use clap::Args;
 use contract::time::Duration;
+use scenario::units::counted;
 use scenario::{Exit, parallel, units};
 use search::sweep::journal;
 use search::sweep::queue::serve::{News, Trouble, Worker};
@@ -38,7 +39,7 @@ pub fn worker(session: &mut Session<'_, '_>, args: &WorkerArgs) -> Outcome {
         interrupted: &interrupt.asked,
     };
     let url = session.secrets.hide(&args.queue);
-    session.console.note(format!("waiting for ranges of seeds at {url}, {} threads", worker.jobs));
+    session.console.note(format!("waiting for ranges of seeds at {url}, {}", counted(worker.jobs, "thread")));
     let (mut sums, mut last_note, mut pace) = (Sums::default(), String::new(), Pace::start());
     let console = &mut *session.console;
     let ended = worker.work(&mut |news| match news {
@@ -72,6 +73,6 @@ struct Sums {
 impl std::fmt::Display for Sums {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Sums { ranges, runs, failed } = self;
-        write!(f, "{ranges} ranges, {runs} runs, {failed} failed")
+        write!(f, "{}, {}, {failed} failed", counted(ranges, "range"), counted(runs, "run"))
     }
 }

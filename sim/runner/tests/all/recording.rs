@@ -43,7 +43,7 @@ fn an_unchanged_build_makes_the_recorded_run_again() {
     assert_eq!(printed.exit, Exit::Violated);
     assert!(printed.out.contains("it still fails the same way\nthe fingerprint is equal"), "{}", printed.out);
     assert!(printed.out.contains("the run is the recorded one, event by event"), "{}", printed.out);
-    assert!(printed.out.ends_with(&format!("replay: stormproof replay {recording}\n")), "{}", printed.out);
+    assert!(printed.out.ends_with(" events compared\n"), "{}", printed.out);
     assert_eq!(printed.err, "");
 
     // The recording contains the scenario's text, so the file is not needed.

@@ -37,12 +37,16 @@ fn a_broken_promise_shrinks_to_a_commented_file_that_breaks_it_again() {
     let printed = command(&registry(), &["shrink", &file, "--seed", &seed, "--out", &out]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.err);
     assert!(printed.out.contains("certified 1-minimal"), "{}", printed.out);
-    assert!(printed.err.contains(" runs  ") && printed.err.contains(" -> "), "{}", printed.err);
+    assert!(
+        [" run  ", " runs  "].iter().any(|runs| printed.err.contains(runs)) && printed.err.contains(" -> "),
+        "{}",
+        printed.err
+    );
     let text = std::fs::read_to_string(&out).unwrap();
     assert!(text.starts_with("# Fails: promise/K1: a kept number is gone after a restart\n# number "), "{text}");
     assert!(text.contains("# Certified 1-minimal by ") && text.contains("\n# At "), "{text}");
     let last = printed.out.lines().last().unwrap();
-    assert_eq!(last, format!("replay: stormproof replay {out}"));
+    assert_eq!(last, format!("wrote {out}, a regression test for `explain`, `debug` and `replay`"));
     assert_eq!(command(&registry(), &["check", &out]).exit, Exit::Passed);
     assert_eq!(command(&registry(), &["shrink", &out, "--out", &out, "--effort", "0"]).exit, Exit::Passed);
     let replayed = command(&registry(), &["replay", &out]);

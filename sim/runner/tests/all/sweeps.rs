@@ -73,6 +73,10 @@ fn a_negative_scenario_passes_when_its_oracle_catches_it_first() {
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..1000"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
     assert!(printed.out.contains("defect T01 caught by promise after "), "{}", printed.out);
+    for flags in [&["--all"][..], &[]] {
+        let out = command(&registry(), &[&["sweep", &file, "--seeds", "0..10"], flags].concat()).out;
+        assert!(out.starts_with("FOUND ") && !out.contains("PASSED"), "{out}");
+    }
     let harmless = planted("T01", "caught_by = \"promise\"").replace("power_loss", "pause");
     let file = folder.write("missed.toml", &harmless);
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..20"]);
@@ -88,6 +92,7 @@ fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..30"]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
     assert!(printed.out.contains("fault late_replay never took effect in 30 runs"), "{}", printed.out);
+    assert!(printed.out.contains("\nfaults that never occurred: late_replay\n"), "{}", printed.out);
 }
 
 #[test]
@@ -268,7 +273,7 @@ fn defects_that_are_searched_for_at_once_are_reported_in_order() {
         let printed = command(&known, &["defects", "--ranges", "1", "--strategy", "uniform,pct", "--jobs", jobs]);
         printed.out.lines().filter(|line| !line.contains("processor time")).collect::<Vec<_>>().join("\n")
     });
-    assert_eq!(one.matches("missed in 0 of 1 ranges").count(), 4, "{one}");
+    assert_eq!(one.matches("missed in 0 of 1 range ").count(), 4, "{one}");
     assert_eq!(one, four);
 }
 

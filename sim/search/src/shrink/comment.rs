@@ -7,6 +7,7 @@ use kernel::Decision;
 use scenario::Scenario;
 use scenario::file::write::Comments;
 use scenario::run::Finished;
+use scenario::units::counted;
 
 /// Comments are wrapped at this width.
 const WIDTH: usize = 116;
@@ -42,11 +43,15 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>
     let runs = shrunk.runs;
     lines.extend(wrapped(&if shrunk.minimal {
         format!(
-            "Certified 1-minimal by {runs} runs: no single fault, occurrence, message, request, client or knob can go \
-             without losing the failure, lengthening the run or leaving what the original scenario allows."
+            "Certified 1-minimal by {}: no single fault, occurrence, message, request, client or knob can go \
+             without losing the failure, lengthening the run or leaving what the original scenario allows.",
+            counted(runs, "run")
         )
     } else {
-        format!("Not certified 1-minimal: the search was stopped after {runs} runs. This is the smallest so far.")
+        format!(
+            "Not certified 1-minimal: the search was stopped after {}. This is the smallest so far.",
+            counted(runs, "run")
+        )
     }));
     lines
 }

@@ -9,6 +9,7 @@ use contract::time::Duration;
 use explain::{Report, Twin, page, story};
 use scenario::run::Keep;
 use scenario::token::Token;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, draw, explore};
 use std::collections::BTreeMap;
@@ -148,7 +149,9 @@ impl Finding<'_> {
         lines.extend(facts.iter().cloned());
         lines.extend(not_shrunk.cloned());
         let smallest = report.filter(|_| not_shrunk.is_none());
-        lines.extend(smallest.map(|report| format!("The smallest run has {} events.", report.failing.verdict.events)));
+        lines.extend(
+            smallest.map(|report| format!("The smallest run has {}.", counted(report.failing.verdict.events, "event"))),
+        );
         lines.extend(report.into_iter().flat_map(story::look));
         lines
     }

@@ -5,6 +5,7 @@ use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{FaultCount, FaultKind};
 use scenario::Exit;
+use scenario::units::counted;
 use scenario::verdict::seconds;
 use serde_json::{Value, json};
 use std::fmt::Write;
@@ -138,7 +139,7 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         lines.extend(tally.failures().into_iter().map(|(signature, group)| {
             let (count, seed, replay) = (group.count, group.first.seed, group.first.replay());
             let (signature, fence) = (markdown(signature), fence(&replay, 3));
-            format!("- {signature}: {count} runs, first seed {seed}\n\n{fence}sh\n{replay}\n{fence}")
+            format!("- {signature}: {}, first seed {seed}\n\n{fence}sh\n{replay}\n{fence}", counted(count, "run"))
         }));
     }
     lines.join("\n") + "\n"

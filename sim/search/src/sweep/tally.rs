@@ -12,6 +12,7 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::action::Action;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,7 +114,7 @@ pub struct Group {
 impl Group {
     /// How many there are, and the facts of the first.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        let count = format!("{} runs, first seed {}", self.count, self.first.seed);
+        let count = format!("{}, first seed {}", counted(self.count, "run"), self.first.seed);
         std::iter::once(count).chain(self.first.facts.iter().cloned())
     }
 }
@@ -242,7 +243,8 @@ impl Tally {
 
     /// One line: how much was run, and how much of it under faults.
     pub fn summary(&self) -> String {
-        let (Counts { runs, events, .. }, vacuous) = (&self.counts, self.vacuous);
+        let Counts { runs, events, .. } = &self.counts;
+        let vacuous = if self.vacuous == 0 { String::new() } else { format!(", {} vacuous", self.vacuous) };
         let title = self.title.replace(char::is_control, " ");
         let seconds = self.virtual_time / 1_000_000_000;
         let harshness = match self.asks.is_empty() {
@@ -253,7 +255,11 @@ impl Tally {
                 self.strikes_a_run()
             ),
         };
-        format!("{title}: {runs} runs, {vacuous} vacuous, {events} events, {seconds} s of virtual time{harshness}")
+        format!(
+            "{title}: {}{vacuous}, {}, {seconds} s of virtual time{harshness}",
+            counted(runs, "run"),
+            counted(events, "event")
+        )
     }
 
     /// How much of the virtual time at least one fault was active.
@@ -270,14 +276,19 @@ impl Tally {
         let rarity = self.quiet_below.map(|limit| self.rarity(limit));
         let explored = self.explored.as_ref().map(|it| {
             let (strategy, known, new, runs) = (it.strategy.name(), it.known, it.new.count(), it.runs);
-            format!("{strategy}: {known} states known from {RUNS} lessons, {new} new ones in {runs} runs")
+            format!(
+                "{strategy}: {} known from {RUNS} lessons, {} in {}",
+                counted(known, "state"),
+                counted(new, "new one"),
+                counted(runs, "run")
+            )
         });
         rarity.into_iter().chain(explored).collect()
     }
 
     fn rarity(&self, limit: f64) -> String {
         let (seen, once) = self.novelty.seen_and_once();
-        let counts = format!("{seen} traits, {once} of them seen in one run only");
+        let counts = format!("{}, {once} of them seen in one run only", counted(seen, "trait"));
         let Some(chance) = self.novelty.chance() else {
             return format!("too few runs to estimate the chance of something new: {counts}");
         };
@@ -298,7 +309,11 @@ impl Tally {
     pub fn warnings(&self) -> Vec<String> {
         let runs = self.counts.runs;
         let warned = self.warning.as_ref().map(|(seed, warning)| {
-            format!("{} of {runs} runs passed with a warning, the first with seed {seed}: {warning}", self.warned)
+            format!(
+                "{} of {} passed with a warning, the first with seed {seed}: {warning}",
+                self.warned,
+                counted(runs, "run")
+            )
         });
         warned.into_iter().chain(self.mildness()).chain(self.idleness()).collect()
     }
@@ -323,7 +338,10 @@ impl Tally {
         let passed = self.passed;
         let often = self.idle.iter().filter(|(_, runs)| !self.saved && **runs * 2 > passed && **runs < passed);
         let line = |(oracle, runs): (&Name, &u64)| {
-            format!("oracle {oracle} judged nothing in {runs} of {passed} runs: give them more to do (`requests`)")
+            format!(
+                "oracle {oracle} judged nothing in {runs} of {}: give them more to do (`requests`)",
+                counted(passed, "run")
+            )
         };
         often.map(line).collect()
     }
@@ -366,19 +384,20 @@ impl Tally {
         let demanded = self.demanded.iter().filter(move |mark| !self.brief && is_silent(mark)).map(move |mark| {
             let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
             let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
-            format!("mark {mark} of `expect.reached` was not reached in {runs} runs{hint}")
+            format!("mark {mark} of `expect.reached` was not reached in {}{hint}", counted(runs, "run"))
         });
         let usual =
             self.usual.iter().filter(move |(mark, share)| is_silent(mark) && share.is_missed_in(runs - self.aimed));
         demanded.chain(usual.map(move |(mark, Share { seen, of })| {
             format!(
-                "mark {mark} has fallen silent: in {seen} of {of} runs before, in 0 of {runs} now; --learn accepts that"
+                "mark {mark} has fallen silent: in {seen} of {} before, in 0 of {runs} now; --learn accepts that",
+                counted(of, "run")
             )
         }))
     }
 
     fn interruption(&self) -> String {
-        format!("interrupted after {} runs, in which nothing failed", self.counts.runs)
+        format!("interrupted after {}, in which nothing failed", counted(self.counts.runs, "run"))
     }
 
     fn positive_outcome(&self) -> (Exit, Vec<String>) {
@@ -397,14 +416,22 @@ impl Tally {
         let Counts { runs, faults, .. } = &self.counts;
         let unmet = self.asks.iter().filter(|kind| faults.get(kind).is_none_or(|count| count.fired == 0));
         let unmet = unmet.map(|kind| {
-            format!("fault {} never took effect in {runs} runs: ask for it more often, or run more seeds", kind.name())
+            format!(
+                "fault {} never took effect in {}: ask for it more often, or run more seeds",
+                kind.name(),
+                counted(runs, "run")
+            )
         });
         let undone = self.actions.iter().filter(|action| !self.reached.contains_key(&*action.done()));
         let unmet = unmet.chain(undone.map(|action| {
-            format!("action {} was never done in {runs} runs: ask for it earlier, or run more seeds", action.name())
+            format!(
+                "action {} was never done in {}: ask for it earlier, or run more seeds",
+                action.name(),
+                counted(runs, "run")
+            )
         }));
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
-        let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {runs} runs"));
+        let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {}", counted(runs, "run")));
         let why: Vec<String> = unmet.chain(idle).filter(|_| !self.brief).chain(self.silences()).collect();
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
@@ -414,13 +441,16 @@ impl Negative {
     fn outcome(&self, runs: u64) -> (Exit, Vec<String>) {
         let (defect, catcher) = (self.defect, self.catcher.unwrap_or("any oracle"));
         let Some(found) = &self.found else {
-            return (Exit::Violated, vec![format!("defect {defect} was missed by {catcher} in {runs} seeds")]);
+            return (
+                Exit::Violated,
+                vec![format!("defect {defect} was missed by {catcher} in {}", counted(runs, "seed"))],
+            );
         };
         let by = found.oracle.as_deref().unwrap_or(found.exit.word());
         if self.catcher.is_none_or(|catcher| catcher == by) {
             return (
                 Exit::Passed,
-                vec![format!("defect {defect} caught by {by} after {runs} seeds (seed {})", found.seed)],
+                vec![format!("defect {defect} caught by {by} after {} (seed {})", counted(runs, "seed"), found.seed)],
             );
         }
         let why =

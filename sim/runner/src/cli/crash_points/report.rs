@@ -8,6 +8,7 @@ use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
 use scenario::Exit;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::crash_points::{
     Background, Base, Boundary, Certificate, Count, CrashKind, CrashPoint, Failure, Group, STRIKES, replay,
@@ -25,10 +26,15 @@ pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
     };
     console.row("faults", faults);
     let (verdict, found) = (&base.verdict, &base.boundaries);
-    let run = format!("{} in {}, {} events", verdict.exit.word(), Time(verdict.virtual_time), verdict.events);
+    let run =
+        format!("{} in {}, {}", verdict.exit.word(), Time(verdict.virtual_time), counted(verdict.events, "event"));
     console.row("base run", run);
     let (count, effects, shared) = (found.list.len(), found.effects, found.shared);
-    let places = format!("{count} boundaries, on both sides of {effects} effects; {shared} were shared by two effects");
+    let places = format!(
+        "{}, on both sides of {}; {shared} shared by two effects",
+        counted(count, "boundary"),
+        counted(effects, "effect")
+    );
     console.row("places", places);
     console.say("");
 }
@@ -104,13 +110,13 @@ pub fn certificate(
     table(console, certificate);
     if let Some((verdict, struck)) = failure {
         let word = console.paint(Tone::Bad, "NOT RECOVERED");
-        console.say(format!("{word}  first after {} runs:", certificate.runs));
+        console.say(format!("{word}  first after {}:", counted(certificate.runs, "run")));
         struck.into_iter().for_each(|line| console.say(format!("  {line}")));
         show::end(console, "  ", verdict);
     } else {
         summary(console, base, certificate, variants);
     }
-    console.say(format!("{} runs in {seconds:.1} s", certificate.runs));
+    console.say(format!("{} in {seconds:.1} s", counted(certificate.runs, "run")));
     session.say_command("replay: ", &command);
     exit
 }
@@ -137,15 +143,20 @@ fn summary(console: &mut Console<'_>, base: &Base<'_>, certificate: &Certificate
     let all = base.boundaries.list.len() as u64;
     if certificate.cut_short {
         let word = console.paint(Tone::Doubtful, "CUT SHORT");
-        return console.say(format!("{word}  {struck} of {all} boundaries, {tried} second crashes: no certificate"));
+        return console.say(format!(
+            "{word}  {struck} of {}, {}: no certificate",
+            counted(all, "boundary"),
+            counted(tried, "second crash")
+        ));
     }
     let word = console.paint(Tone::Good, "CERTIFIED");
     let taken_back = if *gone == 0 { String::new() } else { format!(" ({gone} taken back by drawn crashes)") };
-    console.say(format!("{word}  {struck} of {} boundaries recovered{taken_back}", all - gone));
+    console.say(format!("{word}  {struck} of {} recovered{taken_back}", counted(all - gone, "boundary")));
     let how = if tried == total { "all" } else { "sampled" };
     console.say(format!("second crash in the recovery: {how} {tried} of {total}, all recovered"));
     console.say(format!(
-        "power loss: {variants} samples of what survives wherever something was unsynced; 1 in second crashes"
+        "power loss: {} of what survives wherever something was unsynced; 1 in second crashes",
+        counted(variants, "sample")
     ));
 }
 

@@ -5,6 +5,7 @@ use super::{BuildArgs, Outcome, Pace, Session, check_folder};
 use crate::console::Tone;
 use clap::Args;
 use cover::coverage::{Coverage, Gap, Totals};
+use scenario::units::counted;
 use scenario::{Exit, Scenario, units};
 use search::checkout::{self, Changes};
 use search::sweep::tally::{Counts, Tally};
@@ -158,13 +159,17 @@ fn sentence(coverage: &Coverage, is_change: bool) -> String {
     let count = |count: usize, one: &str, many: &str| format!("{count} {}", if count == 1 { one } else { many });
     match (is_change, branches.missed() + lines.missed()) {
         (false, _) => {
-            format!("{runs} runs reached {lines} lines and {branches} branches ({written_branches} without `?`).")
+            format!(
+                "{} reached {lines} lines and {branches} branches ({written_branches} without `?`).",
+                counted(runs, "run")
+            )
         }
         (true, _) if lines.of + branches.of == 0 => "Your change has no instrumented code.".to_owned(),
-        (true, 0) => format!("{runs} runs reached every line and branch of your change."),
+        (true, 0) => format!("{} reached every line and branch of your change.", counted(runs, "run")),
         (true, _) => format!(
-            "Your change has {} that none of {runs} runs took, and {} that none reached.",
+            "Your change has {} that none of {} took, and {} that none reached.",
             count(branches.missed(), "branch", "branches"),
+            counted(runs, "run"),
             count(lines.missed(), "line", "lines")
         ),
     }

@@ -6,6 +6,7 @@ use clap::Args;
 use cover::mutants::trial::{self, NEAR, Trials};
 use cover::mutants::{Journal, Kind, Mutant, Sample, Score};
 use cover::project::Project;
+use scenario::units::counted;
 use scenario::{Exit, Scenario, parallel, units};
 use search::sweep::options::time_or_zero;
 use search::sweep::reach;
@@ -140,7 +141,8 @@ fn report(session: &mut Session<'_, '_>, args: &MutantsArgs, sample: &Sample, ou
         console.say(format!("{name:<12} {mutants:>8} {reached:>8} {found:>8} {named:>11} {wrong:>13}"));
     }
     console.say(format!(
-        "\nDrawn from {} places with seed {}. A line is named if `explain` shows a place within {NEAR} lines.",
-        sample.places, args.seed
+        "\nDrawn from {} with seed {}. A line is named if `explain` shows a place within {NEAR} lines.",
+        counted(sample.places, "place"),
+        args.seed
     ));
 }
