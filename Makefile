@@ -62,12 +62,17 @@ help: ## Lists the targets.
 		/^[a-z-]+:.*## / { printf "  %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 run: ## Finds a planted defect in the book's bank, shrinks it, explains it and replays it. Builds only what that needs.
-	cargo build --locked --profile first -p stormproof-bank
-	$(BANK) sweep $(TWICE)
-	mkdir -p $(TARGET)/demo
-	$(BANK) shrink $(TWICE) --out $(TARGET)/demo/minimal.toml
-	$(BANK) explain $(TARGET)/demo/minimal.toml --out $(TARGET)/demo/report.html; test $$? -eq 1
-	$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
+	@echo 'Building a small bank with a planted bug. The first build takes a minute or two.'
+	@mkdir -p $(TARGET)/demo
+	@$(BANK) check $(TWICE)
+	@printf '\n== 1. Find the bug: sweep\n'
+	@$(BANK) sweep $(TWICE)
+	@printf '\n== 2. Make the failing run small: shrink\n'
+	@$(BANK) shrink $(TWICE) --effort 2 --out $(TARGET)/demo/minimal.toml
+	@printf '\n== 3. Find its cause: explain\n'
+	@$(BANK) explain $(TARGET)/demo/minimal.toml --out $(TARGET)/demo/report.html; test $$? -eq 1
+	@printf '\n== 4. Run it again: replay\n'
+	@$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
 test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects. Lists skipped tests.
 	cargo test --workspace --locked --tests --no-run

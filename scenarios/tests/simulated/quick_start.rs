@@ -62,9 +62,11 @@ impl Shell {
                 self.current = self.current.join(folder).canonicalize().map_err(|error| error.to_string())?;
                 Ok(())
             }
-            // The rest compile for minutes, so only what they refer to is checked. `make installed` runs them.
+            // The rest compile for minutes, so only what they refer to is checked.
             ["make", target] => require("Makefile", &format!("\n{target}:")),
-            ["cargo", "install", "--locked", "--git", "URL", env!("CARGO_PKG_NAME")] => Ok(()),
+            ["cargo", "install", "--locked", "--path", folder] => {
+                require(&format!("{folder}/Cargo.toml"), concat!("name = \"", env!("CARGO_PKG_NAME"), "\""))
+            }
             ["cargo", "test"] => {
                 self.execute(env!("CARGO"), &["metadata", "--no-deps", "--manifest-path", "Cargo.toml"], 0)
             }

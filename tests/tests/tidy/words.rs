@@ -40,6 +40,7 @@ const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumen
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
+const EXAMPLE_TEST: (&str, &str) = ("book/bank/tests/readme.rs", "runs that program");
 const PRODUCTION: (&str, &str) = ("book/tickets/src/main.rs", "is the book's example of a production program");
 const PRODUCTION_TEST: (&str, &str) = ("book/tickets/tests/production.rs", "runs that program");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
@@ -86,6 +87,7 @@ const BANS: [Ban; 7] = [
             FACADE,
             ROOT,
             EXAMPLE,
+            EXAMPLE_TEST,
             PRODUCTION,
             PRODUCTION_TEST,
             TESTS,
