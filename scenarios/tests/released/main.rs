@@ -1,4 +1,4 @@
-//! Compatibility with the last release: its stored data opens and accepts writes, and its names still exist.
+//! Compatibility with every release: its stored data opens and accepts writes, and its names still exist.
 
 #![allow(
     clippy::disallowed_types,
@@ -8,18 +8,21 @@
 )]
 #![cfg(all(feature = "real", feature = "planted"))]
 
+mod files;
 mod http;
+mod libraries;
 mod names;
 mod sandbox;
 mod transcript;
 
-use archive::identities::{Identity, Name, Server, Status};
-use contract::Wall;
 use sandbox::Sandbox;
 use std::process::Command;
 use std::time::Duration;
 
-const RELEASE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/a085d81");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+const FIRST: &str = "a085d81";
+const SECOND: &str = "6e590f6";
+const RELEASES: [&str; 2] = [FIRST, SECOND];
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -32,65 +35,90 @@ fn program(args: &str) -> Command {
     command
 }
 
-fn check(fixture: &str) {
-    transcript::replay(fixture, &mut Sandbox::copy_of(fixture)).unwrap_or_else(|error| panic!("{error}"));
+fn check(release: &str, fixture: &str) {
+    transcript::replay(&mut Sandbox::copy_of(release, fixture)).unwrap_or_else(|error| panic!("{error}"));
 }
 
-#[test]
-fn a_workspace_opens() {
-    check("workspace");
-}
-
-#[test]
-fn an_archive_opens() {
-    check("archive");
-}
-
-#[test]
-fn keys_logs_snapshots_and_edge_records_open() {
-    check("services");
-}
-
-#[test]
-fn territories_open() {
-    check("territories");
-}
-
-#[test]
-fn a_relay_opens() {
-    check("atproto");
-}
-
-#[test]
-fn outbound_evidence_and_budgets_open() {
-    check("outbound");
-}
-
-#[test]
-fn scenarios_tokens_recordings_and_sweeps_open() {
-    check("simulator");
-}
-
-/// No command uses this table, so the test calls the library.
-#[test]
-fn an_identity_table_opens() {
-    let sandbox = Sandbox::copy_of("identities");
-    let mut table = archives::IdentityFiles::open(&sandbox.folder, 8, 0).unwrap();
-    let name = |number: u32| Name::of(&format!("did:web:{number}.test").parse().unwrap());
-    let expires = Wall(60_000_000_000);
-    let identity =
-        |number| Identity { key: None, server: Server::new(number).unwrap(), status: Status::TakenDown, expires };
-    table.put(name(4), &identity(4), Wall(0)).unwrap();
-    table.flush().unwrap();
-    for number in 1..=4 {
-        assert_eq!(table.get(name(number), Wall(0)), Some(identity(number)));
+fn check_all_releases(fixture: &str) {
+    for release in RELEASES {
+        check(release, fixture);
     }
 }
 
 #[test]
+fn a_workspace_opens() {
+    check_all_releases("workspace");
+}
+
+#[test]
+fn an_archive_opens() {
+    check_all_releases("archive");
+}
+
+#[test]
+fn keys_logs_snapshots_and_edge_records_open() {
+    check_all_releases("services");
+}
+
+#[test]
+fn territories_open() {
+    check_all_releases("territories");
+}
+
+#[test]
+fn a_relay_opens() {
+    check_all_releases("atproto");
+}
+
+#[test]
+fn outbound_evidence_and_budgets_open() {
+    check_all_releases("outbound");
+}
+
+#[test]
+fn scenarios_tokens_recordings_and_sweeps_open() {
+    check_all_releases("simulator");
+}
+
+#[test]
+fn a_backup_is_restored() {
+    check(SECOND, "backup");
+}
+
+#[test]
+fn large_writes_of_a_restored_routing_service_open() {
+    check(SECOND, "large");
+}
+
+#[test]
+fn a_restored_node_starts() {
+    check(SECOND, "restored");
+}
+
+#[test]
+fn recordings_of_nodes_open() {
+    check(SECOND, "recordings");
+}
+
+#[test]
+fn placeholders_jobs_and_detailed_evidence_open() {
+    check(SECOND, "gateway");
+}
+
+#[test]
+fn shrunk_files_with_operator_actions_and_host_limits_replay() {
+    check(SECOND, "operator");
+}
+
+#[test]
+fn coverage_results_merge() {
+    check(SECOND, "cover");
+}
+
+#[test]
 fn lost_data_is_reported() {
-    let mut sandbox = Sandbox::copy_of("workspace");
+    let mut sandbox = Sandbox::copy_of(FIRST, "workspace");
     std::fs::remove_file(sandbox.folder.join("w/state/totals.json")).unwrap();
-    let error = transcript::replay("workspace", &mut sandbox).unwrap_err();
+    let error = transcript::replay(&mut sandbox).unwrap_err();
     assert!(error.contains(r#"files was ["totals"] and is []"#), "{error}");
 }

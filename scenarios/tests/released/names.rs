@@ -1,6 +1,6 @@
 //! Every released name still exists: commands, flags, JSON keys, scenario keys, registered names and cargo features.
 
-use crate::{RELEASE, program};
+use super::{FIXTURES, RELEASES, program};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -10,8 +10,16 @@ use std::process::Command;
 struct Names(BTreeMap<String, BTreeSet<String>>);
 
 impl Names {
+    /// The names of all releases together.
     fn released(file: &str) -> Names {
-        Names::parse(&std::fs::read_to_string(format!("{RELEASE}/names/{file}")).unwrap())
+        let mut all = Names::default();
+        for release in RELEASES {
+            let text = std::fs::read_to_string(format!("{FIXTURES}/{release}/names/{file}")).unwrap();
+            for (scope, names) in Names::parse(&text).0 {
+                all.0.entry(scope).or_default().extend(names);
+            }
+        }
+        all
     }
 
     fn parse(text: &str) -> Names {
@@ -115,8 +123,8 @@ fn a_removed_command_or_flag_is_reported() {
 
 #[test]
 fn json_keys_remain() {
-    let commands =
-        "run sweep replay shrink explain debug bisect prove crash-points exhaust defects compare history check list";
+    let commands = "run sweep replay shrink explain cover mutants debug bisect prove crash-points exhaust defects \
+        compare history check list";
     let mut names = Names::default();
     for command in commands.split(' ') {
         names.add_schema("output", command, &json(program("schema").arg(command)));

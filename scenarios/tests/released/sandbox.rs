@@ -1,6 +1,6 @@
 //! A temporary copy of a fixture, with its ports and background processes.
 
-use crate::{RELEASE, http, program};
+use super::{FIXTURES, files, http, program};
 use host::ReservedPort;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,19 +19,25 @@ pub struct Reply {
 }
 
 pub struct Sandbox {
+    /// The fixture's folder in the repository.
+    pub original: PathBuf,
     pub folder: PathBuf,
     ports: BTreeMap<String, ReservedPort>,
     background: Vec<Child>,
 }
 
 impl Sandbox {
-    pub fn copy_of(fixture: &str) -> Sandbox {
+    pub fn copy_of(release: &str, fixture: &str) -> Sandbox {
         static COPIES: AtomicUsize = AtomicUsize::new(0);
         let parent = std::env::var("STORMPROOF_RUN_IN").unwrap_or(env!("CARGO_TARGET_TMPDIR").to_owned());
         let name = format!("released-{}-{}", std::process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
-        let mut sandbox =
-            Sandbox { folder: Path::new(&parent).join(name), ports: BTreeMap::new(), background: Vec::new() };
-        copy(&Path::new(RELEASE).join(fixture), &sandbox.folder);
+        let mut sandbox = Sandbox {
+            original: Path::new(FIXTURES).join(release).join(fixture),
+            folder: Path::new(&parent).join(name),
+            ports: BTreeMap::new(),
+            background: Vec::new(),
+        };
+        files::copy(&sandbox.original, &sandbox.folder);
         for file in ["cluster.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
             if let Ok(text) = fs::read_to_string(&file) {
                 fs::write(file, sandbox.expand(&text)).unwrap();
@@ -48,7 +54,7 @@ impl Sandbox {
 
     fn address(&mut self, name: &str) -> String {
         if name == "model" {
-            return http::mock_model().to_string();
+            return http::mock_model(self.folder.join("replies")).to_string();
         }
         self.ports.entry(name.to_owned()).or_insert_with(|| ReservedPort::on_loopback().unwrap()).address().to_string()
     }
@@ -74,6 +80,7 @@ impl Sandbox {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["cat", file] => Ok(Reply { body: read(file)?, ..Reply::default() }),
             ["GET", address, path] => http::send(address, &format!("GET {path} HTTP/1.0"), ""),
+            ["GET", address, path, header] => http::send(address, &format!("GET {path} HTTP/1.0\r\n{header}"), ""),
             ["POST", address, path, file, header] => {
                 http::send(address, &format!("POST {path} HTTP/1.0\r\n{header}"), &read(file)?)
             }
@@ -93,16 +100,5 @@ impl Drop for Sandbox {
             let _ = child.wait();
         }
         let _ = fs::remove_dir_all(&self.folder);
-    }
-}
-
-fn copy(from: &Path, to: &Path) {
-    if from.is_file() {
-        fs::copy(from, to).unwrap();
-        return;
-    }
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        copy(&entry.path(), &to.join(entry.file_name()));
     }
 }

@@ -1,8 +1,10 @@
 //! Replays a transcript of commands and compares the output with the release's. The README has the syntax.
 
-use crate::sandbox::{Reply, Sandbox};
-use crate::{RELEASE, TIMEOUT};
+use super::TIMEOUT;
+use super::files::FILLER;
+use super::sandbox::{Reply, Sandbox};
 use serde_json::{Deserializer, Value, json};
+use std::fmt::Write;
 use std::time::{Duration, Instant};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -21,11 +23,11 @@ struct Step<'a> {
     fragments: Vec<&'a str>,
 }
 
-pub fn replay(name: &str, sandbox: &mut Sandbox) -> Result<(), String> {
-    let path = format!("{RELEASE}/{name}.txt");
+pub fn replay(sandbox: &mut Sandbox) -> Result<(), String> {
+    let path = sandbox.original.with_extension("txt");
     for step in parse(&std::fs::read_to_string(&path).unwrap()) {
         step.run(sandbox).map_err(|error| {
-            format!("{path}:{}: `{}`: {error}\n{}", step.line, step.command, sandbox.background_log())
+            format!("{}:{}: `{}`: {error}\n{}", path.display(), step.line, step.command, sandbox.background_log())
         })?;
     }
     Ok(())
@@ -78,6 +80,7 @@ impl<'a> Step<'a> {
     }
 
     fn check(&self, Reply { status, body, stderr }: &Reply) -> Result<(), String> {
+        let body = &abbreviated(body);
         if !self.statuses.contains(status) {
             return Err(format!("status {status}, expected {:?}\n{body}{stderr}", self.statuses));
         }
@@ -90,6 +93,19 @@ impl<'a> Step<'a> {
         let values: Result<Value, _> = Deserializer::from_str(body).into_iter::<Value>().collect();
         compare(&json!(self.json), &values.map_err(|error| format!("{error} in\n{body}"))?, "output")
     }
+}
+
+/// Replaces each long run of the filler with its length, so that a transcript can state a large value exactly.
+fn abbreviated(mut text: &str) -> String {
+    let filler = char::from(FILLER);
+    let long_run = filler.to_string().repeat(100);
+    let mut short = String::new();
+    while let Some(start) = text.find(&long_run) {
+        let (before, rest) = text.split_at(start);
+        text = rest.trim_start_matches(filler);
+        write!(short, "{before}<{} {filler}>", rest.len() - text.len()).unwrap();
+    }
+    short + text
 }
 
 /// Accepts new keys, and no other difference.
