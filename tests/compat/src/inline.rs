@@ -11,20 +11,19 @@ use std::rc::Rc;
 /// The libraries of one side of the comparison.
 pub struct Workspace<'a> {
     /// Loads the JSON of a library; `None` for a crate outside the workspace.
-    pub load: &'a dyn Fn(&str) -> Result<Option<Value>>,
+    pub load: &'a dyn Fn(&str) -> Result<Option<Rc<Value>>>,
     /// Libraries that are compared on their own, so that a re-export of their root need not be followed.
     pub released: &'a [String],
 }
 
 impl Workspace<'_> {
     /// Returns `doc` with the items that it re-exports from the workspace as its own, and with nothing hidden.
-    pub fn complete(&self, doc: Value) -> Result<Value> {
-        let mut inliner = Inliner::new(self, doc);
-        let own: Vec<Value> = entries(&inliner.doc["index"]).map(|(_, item)| item.clone()).collect();
-        for item in &own {
+    pub fn complete(&self, doc: &Value) -> Result<Value> {
+        let mut inliner = Inliner::new(self, doc.clone());
+        for (_, item) in entries(&doc["index"]) {
             inliner.follow(item)?;
         }
-        own.iter().for_each(|item| inliner.attach(item));
+        entries(&doc["index"]).for_each(|(_, item)| inliner.attach(item));
         for item in inliner.doc["index"].as_object_mut().into_iter().flat_map(|index| index.values_mut()) {
             if let Some(attributes) = item["attrs"].as_array_mut() {
                 attributes.retain(|attribute| attribute["other"] != "#[doc(hidden)]");
@@ -52,7 +51,7 @@ impl Key {
 /// A library from which items are copied.
 struct Source {
     name: String,
-    doc: Value,
+    doc: Rc<Value>,
     /// The ids of the items that it defines.
     defined: BTreeMap<Key, u64>,
 }

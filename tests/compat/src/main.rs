@@ -1,119 +1,101 @@
 //! Compares the Rust API of every library in the workspace with a release. Exits with 1 on a breaking change.
 //!
-//! On its own, cargo-semver-checks builds the dependencies of each crate separately and skips unpublished crates.
-//! This program builds rustdoc JSON once for each side and passes it the files, after [`inline`] has completed them.
+//! - `check` is the quick form for CI. It documents the libraries from the files that clippy left, and compares them
+//!   with a listing in `released/`. The listings are for x86-64 Linux with all features.
+//! - `thorough` builds the release from git history, makes the same comparison, and also runs cargo-semver-checks.
+//! - `record` writes a listing from git history. Run it for a new release, and after a change of the toolchain or of
+//!   how this program describes items.
+//!
+//! No form compares the rules of macros, or the auto traits of `impl Trait` results and futures.
 
 #![allow(clippy::disallowed_methods, reason = "a development tool that reads and writes files")]
 
+mod artifacts;
+mod checkout;
+mod impls;
 mod inline;
+mod interface;
+mod paths;
+mod render;
 mod rustdoc;
+mod semver;
+mod side;
 mod signatures;
 #[cfg(test)]
 mod tests;
 
-use inline::Workspace;
-use rustdoc::Builder;
+use checkout::Builder;
 use serde_json::Value;
+use side::Side;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Path, absolute};
 use std::process::{Command, ExitCode};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-/// The library in `tests/`, which no user depends on.
-const INTERNAL: &str = "support";
+const USAGE: &str = "usage: stormproof-compat check LISTING.gz CACHE_FOLDER CARGO_MESSAGES.json
+       stormproof-compat thorough RELEASE CACHE_FOLDER [CARGO_FEATURE_FLAG]...
+       stormproof-compat record RELEASE CACHE_FOLDER LISTING.gz";
 
 fn main() -> ExitCode {
-    match compare_workspace() {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::from(2)
-        }
-    }
+    run().unwrap_or_else(|error| {
+        eprintln!("error: {error}");
+        ExitCode::from(2)
+    })
 }
 
-fn compare_workspace() -> Result<bool> {
+fn run() -> Result<ExitCode> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let [release, cache, features @ ..] = &args[..] else {
-        return Err("usage: stormproof-compat RELEASE CACHE_FOLDER [CARGO_FEATURE_FLAG]...".into());
+    let [form, release, cache, rest @ ..] = &args[..] else { return Err(USAGE.into()) };
+    let cache = absolute(cache)?;
+    let breaks = match (form.as_str(), rest) {
+        ("check", [messages]) => {
+            let messages = fs::read_to_string(messages).map_err(|error| format!("cannot read {messages}: {error}"))?;
+            check(Path::new("."), Path::new(release), &cache, &messages)?
+        }
+        ("thorough", features) => thorough(release, &Builder { cache, features })?,
+        ("record", [listing]) => {
+            let baseline = Builder { cache, features: &["--all-features".to_owned()] }.baseline(release)?;
+            record(&baseline, Path::new(listing))?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        _ => return Err(USAGE.into()),
     };
-    output(Command::new("cargo").args(["semver-checks", "--version"]))
-        .map_err(|_| "cargo-semver-checks is missing; run `cargo install --locked cargo-semver-checks`")?;
-    let builder = Builder { cache: std::path::absolute(cache)?, features };
+    if breaks.is_empty() {
+        println!("the Rust API is compatible with {release}");
+        return Ok(ExitCode::SUCCESS);
+    }
+    println!("{}\nincompatible with {release}; keep the released items and add new ones", breaks.join("\n"));
+    Ok(ExitCode::FAILURE)
+}
+
+fn record(baseline: &Path, listing: &Path) -> Result<()> {
+    interface::write(&Side::new(baseline, &rustdoc::libraries(baseline)?).interface()?, listing)
+}
+
+fn check(workspace: &Path, listing: &Path, cache: &Path, messages: &str) -> Result<Vec<String>> {
+    let old = interface::read(listing)?;
+    let libraries: Vec<String> = old.keys().filter(|path| !path.contains("::")).cloned().collect();
+    let folder = cache.join("checked");
+    rustdoc::document(workspace, messages, &folder)?;
+    eprintln!("comparing {} items of {} libraries", old.len(), libraries.len());
+    Ok(interface::breaks(&old, &Side::new(&folder, &libraries).interface()?))
+}
+
+fn thorough(release: &str, builder: &Builder) -> Result<Vec<String>> {
+    semver::demand_installed()?;
     let baseline = builder.baseline(release)?;
     let current = builder.build(Path::new("."))?;
-
-    let mut libraries = rustdoc::libraries(&baseline)?;
-    libraries.retain(|name| name != INTERNAL);
-    let mut broken = Vec::new();
+    let libraries = rustdoc::libraries(&baseline)?;
+    let (old, new) = (Side::new(&baseline, &libraries), Side::new(&current, &libraries));
+    let mut breaks = interface::breaks(&old.interface()?, &new.interface()?);
     for name in &libraries {
-        let complete = |folder| Side { folder, released: &libraries }.complete(name);
-        let report = match complete(&baseline)?.zip(complete(&current)?) {
-            Some((old, new)) => breaking_changes(&old, &new)?,
-            None => vec!["the library was removed or renamed".to_owned()],
-        };
-        if !report.is_empty() {
-            println!("== {name}\n{}\n", report.join("\n"));
-            broken.push(name.as_str());
+        eprintln!("running cargo-semver-checks on {name}");
+        if let Some((old, new)) = old.write_complete(name)?.zip(new.write_complete(name)?) {
+            breaks.extend(semver::failures(&old, &new)?);
         }
     }
-    if broken.is_empty() {
-        println!("all {} libraries are compatible with {release}", libraries.len());
-    } else {
-        println!("incompatible with {release}: {}; keep the released items and add new ones", broken.join(", "));
-    }
-    Ok(broken.is_empty())
-}
-
-/// The release or the current code.
-struct Side<'a> {
-    /// Has the JSON files as rustdoc wrote them.
-    folder: &'a Path,
-    released: &'a [String],
-}
-
-impl Side<'_> {
-    /// Writes the JSON of a library with all that it re-exports, and returns the file; `None` if there is no such library.
-    fn complete(&self, name: &str) -> Result<Option<PathBuf>> {
-        let load = |name: &str| {
-            let file = self.folder.join(format!("{name}.json"));
-            file.exists().then(|| rustdoc::read(&file)).transpose()
-        };
-        let Some(doc) = load(name)? else { return Ok(None) };
-        let doc = Workspace { load: &load, released: self.released }.complete(doc)?;
-        let folder = self.folder.join("complete");
-        let file = folder.join(format!("{name}.json"));
-        fs::create_dir_all(folder)?;
-        fs::write(&file, serde_json::to_vec(&doc)?)?;
-        Ok(Some(file))
-    }
-}
-
-fn breaking_changes(baseline: &Path, current: &Path) -> Result<Vec<String>> {
-    let (old, new) = (rustdoc::load(baseline)?, rustdoc::load(current)?);
-    // cargo-semver-checks is the slow part, so skip it for a crate that has not changed since it last passed.
-    let passed = baseline.with_extension("passed");
-    let mut report = signatures::changes(&old, &new);
-    if old == new || rustdoc::load(&passed).is_ok_and(|passed| passed == new) {
-        return Ok(report);
-    }
-    match semver_checks(baseline, current)? {
-        Some(failures) => report.push(failures),
-        None => drop(fs::copy(current, passed)?),
-    }
-    Ok(report)
-}
-
-/// What cargo-semver-checks printed, if it failed.
-fn semver_checks(baseline: &Path, current: &Path) -> Result<Option<String>> {
-    let mut check = Command::new("cargo");
-    // "minor" allows additions and deprecations only, whatever the version numbers are.
-    check.args(["semver-checks", "--release-type", "minor"]);
-    let checked = check.arg("--baseline-rustdoc").arg(baseline).arg("--current-rustdoc").arg(current).output()?;
-    let printed = String::from_utf8_lossy(&[checked.stdout, checked.stderr].concat()).into_owned();
-    Ok((!checked.status.success()).then_some(printed))
+    Ok(breaks)
 }
 
 /// Runs a command that must succeed, and returns its standard output.

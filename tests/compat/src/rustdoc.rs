@@ -1,79 +1,29 @@
 //! Builds and loads the rustdoc JSON of a whole workspace.
 
-use crate::{Result, output};
+use crate::{Result, artifacts, list, output, text};
 use serde_json::Value;
 use std::fs;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
 /// The flags that cargo-semver-checks uses itself.
 pub const FLAGS: &str =
     "-Z unstable-options --output-format json --document-private-items --document-hidden-items --cap-lints allow";
 
-/// Builds both sides in one target folder, so that they share their dependencies.
-pub struct Builder<'a> {
-    pub cache: PathBuf,
-    /// Cargo's flags that select features.
-    pub features: &'a [String],
-}
-
-impl Builder<'_> {
-    /// Returns the folder with a release's JSON files, which are built once per toolchain and feature set.
-    pub fn baseline(&self, release: &str) -> Result<PathBuf> {
-        let commit = output(Command::new("git").args(["rev-parse", "--verify", &format!("{release}^{{commit}}")]))
-            .map_err(|_| {
-                format!("commit {release} is not in this clone; if it is shallow, run `git fetch --unshallow`")
-            })?;
-        let mut key = DefaultHasher::new();
-        (commit, output(Command::new("rustdoc").arg("--version"))?, self.features).hash(&mut key);
-        let baseline = self.cache.join(format!("baseline-{:016x}", key.finish()));
-        if baseline.exists() {
-            return Ok(baseline);
-        }
-        let source = self.cache.join("release");
-        recreate(&source)?;
-        output(Command::new("git").args(["archive", release, "--output"]).arg(source.join("source.tar")))?;
-        output(Command::new("tar").args(["-xf", "source.tar"]).current_dir(&source))?;
-        fs::rename(self.build(&source)?, &baseline)?;
-        fs::remove_dir_all(source)?;
-        Ok(baseline)
-    }
-
-    /// Returns a folder with one JSON file for each library of a workspace.
-    pub fn build(&self, workspace: &Path) -> Result<PathBuf> {
-        let workspace = workspace.canonicalize()?;
-        let name = workspace.display().to_string();
-        eprintln!("building rustdoc JSON in {name}");
-        // Cargo compares only relative paths and modification times, so it would mistake one checkout for the other.
-        let last_built = self.cache.join("last-built");
-        if fs::read_to_string(&last_built).is_ok_and(|last| last != name) {
-            output(self.cargo(&workspace).args(["clean", "--workspace", "--locked"]))?;
-        }
-        fs::write(last_built, name)?;
-        // A stale file would hide the removal of a library.
-        let folder = self.cache.join("build/doc");
-        if folder.exists() {
-            fs::remove_dir_all(&folder)?;
-        }
-        output(
-            self.cargo(&workspace).args(["doc", "--workspace", "--lib", "--no-deps", "--locked"]).args(self.features),
-        )?;
-        Ok(folder)
-    }
-
-    fn cargo(&self, workspace: &Path) -> Command {
-        let mut cargo = Command::new("cargo");
-        cargo.current_dir(workspace).env("CARGO_TARGET_DIR", self.cache.join("build"));
+/// Fills `folder` with the JSON and the features of each library. `messages` is the output of cargo's check of `workspace`.
+pub fn document(workspace: &Path, messages: &str, folder: &Path) -> Result<()> {
+    let libraries = artifacts::libraries(workspace, messages)?;
+    // A stale file would hide the removal of a library.
+    recreate(folder)?;
+    for mut library in libraries {
         // JSON output is unstable, and the toolchain is a stable one.
-        cargo.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", FLAGS);
-        // Build scripts compile C libraries that never run here.
-        cargo.env("CARGO_PROFILE_DEV_OPT_LEVEL", "0");
-        cargo
+        output(library.rustdoc.env("RUSTC_BOOTSTRAP", "1").args(FLAGS.split(' ')).arg("-o").arg(folder))?;
+        fs::write(folder.join(format!("{}.features", library.name)), library.features.to_string())?;
     }
+    Ok(())
 }
 
-fn recreate(folder: &Path) -> Result<()> {
+/// Leaves an empty folder.
+pub fn recreate(folder: &Path) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(folder)?;
     }
@@ -108,4 +58,23 @@ pub fn load(file: &Path) -> Result<Value> {
         item["span"].take();
     }
     Ok(doc)
+}
+
+/// The kind of an item, such as `struct`, and the data of that kind.
+pub fn kind(item: &Value) -> (&str, &Value) {
+    let only = item["inner"].as_object().and_then(|inner| inner.iter().next());
+    only.map_or(("", &Value::Null), |(kind, inner)| (kind, inner))
+}
+
+/// Variants, their fields, impls and the items of traits have "default" visibility.
+pub fn is_public(item: &Value) -> bool {
+    matches!(text(&item["visibility"]), "public" | "default")
+}
+
+/// The ids of the fields in the data of a struct, union or variant.
+pub fn fields(inner: &Value) -> impl Iterator<Item = &Value> {
+    let shape = &inner["kind"];
+    [&inner["fields"], &shape["tuple"], &shape["plain"]["fields"], &shape["struct"]["fields"]]
+        .into_iter()
+        .flat_map(list)
 }

@@ -2,10 +2,15 @@
 
 #![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
 
-use crate::{Side, output, rustdoc, signatures};
+mod breaks;
+mod workspace;
+
+use crate::interface::{self, Interface};
+use crate::{Side, output, paths, rustdoc};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 const RELEASED: &str = "
@@ -26,17 +31,15 @@ const RELEASED: &str = "
 
 /// The library `a` of a workspace, ready for comparison.
 struct Library {
-    folder: PathBuf,
+    _scratch: Scratch,
     file: PathBuf,
 }
 
 impl Library {
     /// Documents the sources as the libraries `a`, `b` and `c`. Each may use the later ones.
     fn of(sources: &[&str]) -> Library {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("stormproof-compat-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        let folder = std::env::temp_dir().join(name);
-        fs::create_dir_all(&folder).unwrap();
+        let scratch = Scratch::new();
+        let folder = &scratch.0;
         let mut shared = "--edition 2024 --crate-type lib -L .".to_owned();
         for (name, source) in ["a", "b", "c"].iter().zip(sources).rev() {
             fs::write(folder.join(format!("{name}.rs")), source).unwrap();
@@ -45,12 +48,12 @@ impl Library {
                 let (program, flags) = line.split_once(' ').unwrap();
                 let mut command = Command::new(program);
                 command.args(flags.split(' ')).args(shared.split(' ')).arg(folder.join(format!("{name}.rs")));
-                output(command.env("RUSTC_BOOTSTRAP", "1").current_dir(&folder)).unwrap();
+                output(command.env("RUSTC_BOOTSTRAP", "1").current_dir(folder)).unwrap();
             }
             shared += &format!(" --extern {name}");
         }
-        let file = Side { folder: &folder, released: &["a".to_owned()] }.complete("a").unwrap().unwrap();
-        Library { folder, file }
+        let file = Side::new(folder, &["a".to_owned()]).write_complete("a").unwrap().unwrap();
+        Library { _scratch: scratch, file }
     }
 
     /// Everything has moved two crates down, behind each kind of re-export.
@@ -60,16 +63,31 @@ impl Library {
     }
 
     fn signature_changes(&self) -> Vec<String> {
-        signatures::changes(
-            &rustdoc::load(&Library::of(&[RELEASED]).file).unwrap(),
-            &rustdoc::load(&self.file).unwrap(),
-        )
+        static OLD: LazyLock<Interface> = LazyLock::new(|| Library::of(&[RELEASED]).interface());
+        interface::breaks(&OLD, &self.interface())
+    }
+
+    fn interface(&self) -> Interface {
+        paths::interface(&rustdoc::read(&self.file).unwrap())
     }
 }
 
-impl Drop for Library {
+/// A temporary folder.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new() -> Scratch {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        let name = format!("stormproof-compat-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        let folder = std::env::temp_dir().join(name);
+        fs::create_dir_all(&folder).unwrap();
+        Scratch(folder)
+    }
+}
+
+impl Drop for Scratch {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
+        let _ = fs::remove_dir_all(&self.0);
     }
 }
 
@@ -90,7 +108,12 @@ fn changed_types_are_reported_wherever_the_item_is() {
 #[test]
 fn what_a_moved_or_hidden_item_lost_is_reported() {
     let new = RELEASED.replace("pub fn open", "fn open").replace("pub x", "x").replace("pub use origin;", "");
-    let expected = ["a::Log::open() was removed", "a::plane::Point::x was removed", "a::plane::origin! was removed"];
+    let expected = [
+        "a::Log::open() was removed",
+        "a::plane::Point is no longer exhaustive with {x}",
+        "a::plane::Point::x was removed",
+        "a::plane::origin! was removed",
+    ];
     assert_eq!(Library::moved(&new).signature_changes(), expected);
 }
 
@@ -112,25 +135,25 @@ fn additions_private_changes_and_forwarded_moves_are_accepted() {
 #[test]
 fn an_impl_may_stay_behind_its_type() {
     let stays = "pub trait Named { type Name; } impl Named for Log { type Name = u8; }";
-    let load = |sources: &[&str]| rustdoc::load(&Library::of(sources).file).unwrap();
+    let load = |sources: &[&str]| Library::of(sources).interface();
     let old = load(&[&format!("pub struct Log; {stays}")]);
     let new = load(&[&format!("pub use b::Log; {stays}"), "pub struct Log;"]);
-    assert_eq!(signatures::changes(&old, &new), [""; 0]);
+    assert_eq!(interface::breaks(&old, &new), [""; 0]);
 }
 
 #[test]
 fn an_alias_counts_as_its_type() {
-    let load = |alias: &str| rustdoc::load(&Library::of(&[&format!("{alias} pub struct A(pub Id);")]).file).unwrap();
+    let load = |alias: &str| Library::of(&[&format!("{alias} pub struct A(pub Id);")]).interface();
     let old = load("type Id = u8;");
-    assert_eq!(signatures::changes(&old, &load("pub type Id = u8;")), [""; 0]);
-    assert_eq!(signatures::changes(&old, &load("pub type Id = u16;")), ["a::A::0 changed from `u8` to `u16`"]);
+    assert_eq!(interface::breaks(&old, &load("pub type Id = u8;")), [""; 0]);
+    assert_eq!(interface::breaks(&old, &load("pub type Id = u16;")), ["a::A::0 changed from `u8` to `u16`"]);
 }
 
 #[test]
 #[cfg(feature = "semver-checks")]
 fn cargo_semver_checks_sees_moved_and_hidden_items() {
     let released = Library::of(&[RELEASED]);
-    let check = |source: &str| crate::semver_checks(&released.file, &Library::moved(source).file).unwrap();
+    let check = |source: &str| crate::semver::failures(&released.file, &Library::moved(source).file).unwrap();
     assert_eq!(check(RELEASED), None);
     let new = RELEASED.replace("x: f32", "x: f32, pub y: f32").replace("Full(u16)", "Full(u16), Empty");
     let new =
