@@ -2,6 +2,7 @@
 //!
 //! A type is written without its module, so it may move. Lifetimes other than `'static` are left out.
 
+use crate::rustdoc::kind;
 use crate::{list, text};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -49,10 +50,7 @@ impl Renderer<'_> {
             "slice" => format!("[{}]", self.render(part)),
             "array" => format!("[{}; {}]", self.render(&part["type"]), self.render(&part["len"])),
             "tuple" => format!("({})", self.render(part)),
-            "qualified_path" => {
-                let arguments = self.render(&part["args"]);
-                format!("{}::{}<{arguments}>", self.render(&part["self_type"]), text(&part["name"])).replace("<>", "")
-            }
+            "qualified_path" => self.projection(part),
             "impl_trait" => format!("impl {}", self.sum(list(part))),
             "dyn_trait" => format!("dyn {}", self.sum(list(&part["traits"]))),
             "trait_bound" if part["modifier"] == "maybe" => format!("?{}", self.render(&part["trait"])),
@@ -62,6 +60,25 @@ impl Renderer<'_> {
             | "constraints" | "type" | "trait" | "lifetime" | "outlives" => self.render(part),
             _ => format!("{key}({})", self.render(part)),
         }
+    }
+
+    /// Writes `<Type as Trait>::Name` as the type that it stands for, if the library has that impl.
+    fn projection(&self, path: &Value) -> String {
+        let item = |id: &Value| &self.doc["index"][id.to_string()];
+        let self_type = self.render(&path["self_type"]);
+        let (_, declared) = kind(item(&path["self_type"]["resolved_path"]["id"]));
+        for id in list(&declared["impls"]) {
+            let block = &item(id)["inner"]["impl"];
+            if list(&block["generics"]["params"]).is_empty()
+                && path["args"].is_null()
+                && self.render(&block["for"]) == self_type
+                && self.render(&block["trait"]) == self.render(&path["trait"])
+                && let Some(member) = list(&block["items"]).iter().map(item).find(|it| it["name"] == path["name"])
+            {
+                return Renderer { doc: self.doc, self_type }.render(&member["inner"]["assoc_type"]["type"]);
+            }
+        }
+        format!("{self_type}::{}<{}>", text(&path["name"]), self.render(&path["args"])).replace("<>", "")
     }
 
     /// Bounds in alphabetical order.

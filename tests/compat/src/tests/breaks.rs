@@ -173,3 +173,12 @@ fn harmless_changes_are_accepted() {
         &[],
     );
 }
+
+#[test]
+fn a_projection_counts_as_its_type() {
+    assert_breaks(
+        "pub trait T { type A; } pub struct S; impl T for S { type A = u8; }
+         pub type Same = «u8|<S as T>::A»; pub type Other = «u16|<S as T>::A»;",
+        &["a::Other changed from `u16` to `u8`"],
+    );
+}
