@@ -27,12 +27,13 @@ impl Builder<'_> {
                 format!("commit {release} is not in this clone; if it is shallow, run `git fetch --unshallow`")
             })?;
         let mut key = DefaultHasher::new();
-        (commit, output(Command::new("rustdoc").arg("--version"))?, self.features, PROFILE).hash(&mut key);
+        (&commit, output(Command::new("rustdoc").arg("--version"))?, self.features, PROFILE).hash(&mut key);
         let baseline = self.cache.join(format!("baseline-{:016x}", key.finish()));
         if baseline.exists() {
             return Ok(baseline);
         }
-        let source = self.cache.join("release");
+        // `build` tells checkouts apart by their paths.
+        let source = self.cache.join(format!("release-{}", commit.trim()));
         recreate(&source)?;
         output(Command::new("git").args(["archive", release, "--output"]).arg(source.join("source.tar")))?;
         output(Command::new("tar").args(["-xf", "source.tar"]).current_dir(&source))?;

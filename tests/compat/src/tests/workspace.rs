@@ -28,16 +28,34 @@ fn cargo(workspace: &Path, arguments: &str) -> String {
     output(cargo.args(arguments.split(' ')).current_dir(workspace).env("CARGO_TARGET_DIR", "target")).unwrap()
 }
 
-#[test]
-fn a_removed_function_or_feature_fails_the_check() {
-    let scratch = Scratch::new();
-    let (workspace, cache) = (scratch.0.join("workspace"), scratch.0.join("cache"));
+fn create(workspace: &Path) {
     for (path, text) in FILES {
         let file = workspace.join(path);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();
     }
-    cargo(&workspace, "generate-lockfile --offline");
+    cargo(workspace, "generate-lockfile --offline");
+}
+
+#[test]
+fn a_checkout_with_older_files_is_checked_again() {
+    let scratch = Scratch::new();
+    let (first, second) = (scratch.0.join("first"), scratch.0.join("second"));
+    create(&first);
+    create(&second);
+    fs::write(second.join("b/src/lib.rs"), "pub struct OnlyHere;").unwrap();
+    fs::write(second.join("src/lib.rs"), "pub use renamed::OnlyHere;").unwrap();
+    let builder = Builder { cache: scratch.0.join("cache"), features: &[] };
+    builder.build(&first).unwrap();
+    let documented = builder.build(&second).unwrap();
+    assert!(fs::read_to_string(documented.join("a.json")).unwrap().contains("OnlyHere"));
+}
+
+#[test]
+fn a_removed_function_or_feature_fails_the_check() {
+    let scratch = Scratch::new();
+    let (workspace, cache) = (scratch.0.join("workspace"), scratch.0.join("cache"));
+    create(&workspace);
     let listing = scratch.0.join("listing.gz");
     record(&Builder { cache: cache.clone(), features: &[] }.build(&workspace).unwrap(), &listing).unwrap();
     let breaks = || {
