@@ -121,7 +121,7 @@ impl Serving {
     fn is_needed(&self, member: MemberId, now: Time) -> bool {
         let core = &self.core;
         let mut rest = core.configuration().clone();
-        let answers = |voter: &&MemberId| **voter == core.me() || core.hears_slot(voter.slot, now);
+        let answers = |voter: &&MemberId| **voter == core.me() || core.hears(**voter, now);
         core.leads() && rest.voters.remove(&member) && rest.voters.iter().filter(answers).count() < rest.majority()
     }
 

@@ -224,7 +224,14 @@ impl Raft {
         }
     }
 
-    /// Whether this member leads, and the member in `slot` has answered within an election timeout.
+    /// Whether this member leads, and `member` has answered it within an election timeout.
+    pub(crate) fn hears(&self, member: MemberId, now: Time) -> bool {
+        let Role::Leader(leadership) = &self.role else { return false };
+        let Some(progress) = leadership.progress.get(&member) else { return false };
+        progress.round > 0 && progress.is_there(now, self.tuning.longest_election())
+    }
+
+    /// Like [`Self::hears`] for the member in `slot`, but also true while it has had no time to answer.
     pub(crate) fn hears_slot(&self, slot: u32, now: Time) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
         let patience = self.tuning.longest_election();
