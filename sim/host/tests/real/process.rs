@@ -271,8 +271,8 @@ fn a_process_knows_itself_its_neighbours_and_its_own_randomness() {
 }
 
 mod gateway {
-    use super::common::{Answer, Ask, Scratch, Setup, addr, eventually, in_system};
     use super::{ExitStatus, TickerInbox};
+    use crate::common::{Answer, Ask, Scratch, Setup, addr, eventually, in_system};
     use contract::cell::blueprint;
     use contract::{Actor, Context, Halt, ProcessId};
     use host::gateway::Requests;
