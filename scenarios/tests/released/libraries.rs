@@ -120,3 +120,14 @@ fn the_setting_of_an_intake_opens() {
         .unwrap();
     assert_eq!(subgraphs, [4]);
 }
+
+/// `mutants` reads its journal only after it has built a project.
+#[test]
+fn the_outcomes_of_mutants_open() {
+    let file = format!("{}/{SECOND}/cover/mutants.jsonl", super::FIXTURES).into();
+    let outcomes = cover::mutants::Journal { file, basis: "50ad22818d79c69c".to_owned() }.read().unwrap();
+    assert_eq!(outcomes.len(), 3);
+    assert_eq!(outcomes["823d30368d56"].found.as_deref(), Some("money/M3: money appeared or vanished"));
+    assert_eq!(outcomes["9778ca8c0e13"].found, None);
+    assert_eq!(outcomes["a286cc0ad81a"].line, 154);
+}
