@@ -187,9 +187,17 @@ fn expected_panics_of_children_stay_silent_when_a_stall_is_explained() {
 
 #[test]
 fn what_once_failed_passes() {
+    let registry = scenarios::registry();
     for file in files("regress") {
         // All faults must take effect. A scenario with a fault that does not would no longer prove anything.
-        check(&["run", &file], 0);
+        let text = check(&["run", &file], 0);
+        // Nor would one that no longer gets to the situation of its bug.
+        let marks = text.lines().find(|line| line.starts_with("marks ")).unwrap();
+        let scenario = runner::Scenario::load(root().join(&file).to_str().unwrap(), &registry).unwrap();
+        assert!(!scenario.expect.reached.is_empty(), "{file} needs `expect.reached`");
+        for mark in &scenario.expect.reached {
+            assert!(marks.contains(&format!(" {mark} ")), "{file} no longer reaches {mark}");
+        }
     }
 }
 
@@ -210,7 +218,34 @@ fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
 
 #[test]
 fn a_run_is_explained_in_which_a_later_copy_of_a_lost_message_meets_another_fault() {
-    check_either(&["explain", "scenarios/fast/edge_custody.toml", "--seed", "8", "--text"]);
+    let folder = Folder::new("copies");
+    let out = folder.0.join("page.html");
+    check_either(&[
+        "explain",
+        "scenarios/fast/edge_custody.toml",
+        "--seed",
+        "8",
+        "--text",
+        "--out",
+        out.to_str().unwrap(),
+    ]);
+    let page = std::fs::read_to_string(out).unwrap();
+    let data = page.split_once(r#"id="data">"#).unwrap().1.split_once("</script>").unwrap().0;
+    let run = &serde_json::from_str::<Value>(data).unwrap()["failing"];
+    let mut lost = BTreeMap::new();
+    let mut occurs = false;
+    for (index, event) in (0_u64..).zip(run["events"].as_array().unwrap()) {
+        // Copies share cause, receiver, kind and time of sending. `h` lists the faults that an event met.
+        let message = ["c", "p", "k", "s"].map(|key| event[key].to_string());
+        for window in event["h"].as_array().into_iter().flatten() {
+            let began = run["windows"][window.as_u64().unwrap() as usize]["event"].as_u64().unwrap();
+            occurs |= lost.get(&message).is_some_and(|first| *first < began);
+        }
+        if event["w"] == "drop" {
+            lost.entry(message).or_insert(index);
+        }
+    }
+    assert!(occurs, "no copy of a lost message meets a later fault: choose another seed");
 }
 
 #[test]
