@@ -1,4 +1,5 @@
-# `make` lists the targets. Those that need more than Rust say so.
+# `make` lists these targets, and `make help ALL=1` all. Those that need more than Rust say so.
+COMMON := help run test quick fmt lint tools compat fingerprints doc book sweep hosted chaos bench
 STORMPROOF := cargo run --quiet --release --locked --
 # The same commands for the book's example.
 BANK := cargo run --quiet --locked --profile first -p stormproof-bank --
@@ -49,17 +50,21 @@ ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territ
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests hosted madsim outside peers
-# They are only checked here, so nothing is optimised, and they share a folder.
-SIDE_CLIPPY = env -u RUSTFLAGS $(ALONE) clippy --workspace --all-targets --locked --keep-going --target-dir $(abspath $(TARGET))/side \
-	--config profile.dev.opt-level=0 --config profile.dev.debug=false -- -D warnings
+SIDE_CARGO = env -u RUSTFLAGS $(ALONE)
+# Their lints and unit tests need no optimisation, and share a folder.
+SIDE_FLAGS := --locked --target-dir $(abspath $(TARGET))/side --config profile.dev.opt-level=0 --config profile.dev.debug=false
+HAS_PROTOC = "$${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto 2>/dev/null
 # What did not run in `make test`, and why; tests/skip writes it.
 SKIPS := $(abspath $(TARGET))/skipped.txt
+LIST_SKIPS = if test -s $(SKIPS); then echo 'These tests were skipped, and all others passed:'; sort -u -k 1,2 $(SKIPS); \
+	else echo 'All tests passed, and none was skipped.'; fi
 
 ##@ Getting started
 
-help: ## Lists the targets.
-	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
-		/^[a-z-]+:.*## / { printf "  %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+help: ## Lists the common targets; `make help ALL=1` lists all.
+	@awk -F ':.*## ' -v all='$(ALL)' '/^##@ / && all { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z-]+:.*## / && (all || index(" $(COMMON) ", " " $$1 " ")) { printf "  %-$(if $(ALL),22,13)s %s\n", $$1, $$2 }' \
+		$(firstword $(MAKEFILE_LIST))
 
 run: ## Finds a planted defect in the book's bank, shrinks it, explains it and replays it. Builds only what that needs.
 	@echo 'Building a small bank with a planted bug. The first build takes a minute or two.'
@@ -74,30 +79,42 @@ run: ## Finds a planted defect in the book's bank, shrinks it, explains it and r
 	@printf '\n== 4. Run it again: replay\n'
 	@$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-test: lint ## Runs what every change must pass: format, lints, tests, and the build without planted defects. Lists skipped tests.
-	cargo test --workspace --locked --tests --no-run
-	STORMPROOF_SKIPS=$(SKIPS) $(MAKE) --no-print-directory -j2 computing-tests waiting-tests
-	@if test -s $(SKIPS); then echo 'Skipped, which is an error when CI is set:'; sort -u $(SKIPS); else echo 'Nothing was skipped.'; fi
+test: ## Builds and runs all tests. Lists those that lack a program or data.
+	cargo build --workspace --locked --tests
+	@rm -f $(SKIPS)
+	@STORMPROOF_SKIPS=$(SKIPS) $(MAKE) --no-print-directory -j2 computing-tests waiting-tests
+	@$(LIST_SKIPS)
+
+quick: ## Formats, lints and tests the crates that changed, or CRATES='edge kernel'.
+	@tests/scripts/quick.sh $(CRATES)
 
 ##@ Development
 
 fmt: ## Formats the sources.
 	cargo fmt --all
 
-lint: lint-scripts lint-features lint-side ## Checks format and lints; a warning is an error.
+lint: lint-scripts lint-features lint-side ## Runs every lint; needs what `make tools` installs.
 
-tools: ## Installs protoc, tmux and Chromium from Debian's packages where they are missing; without root, says how to.
+tools: ## Installs the Debian packages and fetches the public data for lints and tests.
 	tests/install-tools.sh
+	tests/scripts/fetch-data.sh
 
-lint-features: tools ## Checks the format, and runs clippy with every feature.
+lint-features: ## Checks the format, and runs clippy with every feature and without planted defects.
 	cargo fmt --all --check
-	@mkdir -p $(TARGET) && rm -f $(SKIPS)
-	@"$${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto || \
-		{ echo 'clippy with every feature: protoc or its standard imports are missing' | tee $(SKIPS); test -z "$$CI"; }
-	cargo clippy --workspace --all-targets --locked $$(test -s $(SKIPS) || echo --all-features) -- -D warnings
+	@mkdir -p $(TARGET)
+	@$(HAS_PROTOC) || { echo 'Clippy skips the optional features: protoc or its imports are missing; run `make tools`.'; test -z "$$CI"; }
+	cargo clippy --workspace --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) \
+		--message-format=json-render-diagnostics -- -D warnings >$(TARGET)/clippy.json
+	cargo clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
-lint-side: tools ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,peers}.
-	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CLIPPY)) || exit 1; done
+lint-api: lint-features ## Checks the Rust API against that of 6e590f6, from the files that clippy left; needs protoc.
+	cargo run --quiet --locked -p stormproof-compat -- check tests/compat/released/6e590f6.tsv.gz $(TARGET)/compat $(TARGET)/clippy.json
+
+lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,peers}.
+	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- -D warnings) || exit 1; done
+
+side-tests: ## Runs the unit tests of the separate workspaces tests/{madsim,peers}.
+	for side in madsim peers; do (cd tests/$$side && $(SIDE_CARGO) test $(SIDE_FLAGS) --quiet) || exit 1; done
 
 locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
 	for folder in . $(addprefix tests/,$(SIDE)); do (cd $$folder && cargo update --workspace) || exit 1; done
@@ -105,7 +122,7 @@ locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the l
 lint-scripts: $(LINTERS)/installed ## Checks scripts with ruff, mypy, shellcheck and eslint, which it installs; needs Python 3.11.
 	tests/lint/scripts.sh $(LINTERS)
 
-$(LINTERS)/installed: tests/lint/requirements.txt | tools
+$(LINTERS)/installed: tests/lint/requirements.txt
 	python3 -m venv --clear $(LINTERS)
 	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
@@ -113,17 +130,16 @@ $(LINTERS)/installed: tests/lint/requirements.txt | tools
 # Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
 # Cargo would complain that it cannot reach the job server of `make -j`.
 ALONE := env -u MAKEFLAGS -u MFLAGS cargo
-LANE = $(ALONE) test --quiet --workspace --locked --tests --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
+LANE = $(ALONE) test --quiet --workspace --locked --tests --no-fail-fast --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
 computing-tests: ## Runs the CPU-bound tests.
-	nice $(LANE)
-waiting-tests: ## Runs the other tests and the doc tests, and checks the build without planted defects.
-	$(LANE)
-	nice $(ALONE) test --workspace --locked --doc
-	nice $(ALONE) clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
+	@nice $(LANE)
+waiting-tests: ## Runs the other tests and the doc tests.
+	@$(LANE)
+	@nice $(ALONE) test --quiet --workspace --locked --doc
 
 compat: ## Checks the Rust API of all libraries for breaking changes since RELEASE; needs `cargo install --locked cargo-semver-checks`.
 	cargo test --quiet --locked -p stormproof-compat --features semver-checks
-	cargo run --quiet --locked -p stormproof-compat -- $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
+	cargo run --quiet --locked -p stormproof-compat -- thorough $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test all determinism::
@@ -175,7 +191,7 @@ guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and re
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
 hosted: ## Sweeps programs on axum, tonic and actix over HOSTED_SEEDS (0..1000), finds and shrinks three bugs, tries an older tokio, and sweeps our own gateway and front.
-	tests/hosted/check.sh $(HOSTED_SEEDS)
+	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
 	cargo run --quiet --release --locked -p stormproof-tests --bin faults

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that `make test` needs and this machine lacks, or says how to if it may not.
+# Installs the Debian packages that lints and some tests need and this machine lacks, or says how to if it may not.
 # A package that stays missing is no error here: what needs it reports a skip or fails.
 set -u
 
@@ -9,7 +9,8 @@ missing=()
 protoc -o /dev/null google/protobuf/descriptor.proto 2>/dev/null || missing+=(protobuf-compiler libprotobuf-dev)
 has tmux || missing+=(tmux)
 has chromium || has chromium-browser || has google-chrome || missing+=(chromium)
-type -P kill >/dev/null || missing+=(procps)
+has git || missing+=(git)
+has script || missing+=(bsdutils)
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 ((${#missing[@]} > 0)) || exit 0
 

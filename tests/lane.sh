@@ -5,9 +5,8 @@ lane=$1
 shift
 name=${1##*/}
 name=${name%-*}
-# The waiting lane has time left for the long tests of `tests/`, which it runs last.
 case $name in
-    all | crash_points | folder) its=computing-tests ;;
+    all | simulated) its=computing-tests ;;
     *) its=waiting-tests ;;
 esac
 [ "$its" = "$lane" ] || exit 0

@@ -42,7 +42,7 @@ impl Running {
     }
 
     fn terminate(&mut self) {
-        assert!(Command::new("kill").arg(self.0.id().to_string()).status().unwrap().success());
+        assert!(Command::new("sh").args(["-c", &format!("kill {}", self.0.id())]).status().unwrap().success());
     }
 
     /// Waits for the process to exit and returns its exit code.

@@ -60,6 +60,9 @@ impl Drop for Project {
 
 #[test]
 fn bisect_builds_little_and_blames_only_what_it_has_seen() {
+    if skip::lacks("git") {
+        return;
+    }
     let project = Project::new("bisect");
     project.program(None, "good");
     project.check("bisect red.toml", 2, &["HEAD passes"]);
@@ -82,6 +85,9 @@ fn bisect_builds_little_and_blames_only_what_it_has_seen() {
 
 #[test]
 fn prove_demands_evidence() {
+    if skip::lacks("git") {
+        return;
+    }
     let (project, prove) = (Project::new("prove"), "prove red.toml --runs 30 --second 10");
     project.program(None, "never failed");
     project.check(prove, 6, &["no fresh seed fails this way at HEAD"]);
@@ -98,6 +104,9 @@ fn prove_demands_evidence() {
 
 #[test]
 fn prove_is_not_fooled_by_a_seed_that_passes() {
+    if skip::lacks("git") {
+        return;
+    }
     let project = Project::new("lucky");
     project.program(None, "any");
     let planted =

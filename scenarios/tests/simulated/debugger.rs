@@ -17,7 +17,7 @@ impl Terminal {
     /// Opens a terminal of that size and runs `command` in a shell. Without tmux, reports a skip and returns `None`.
     fn open(test: &str, (width, height): (u16, u16), command: &str) -> Option<Terminal> {
         if Command::new("tmux").arg("-V").output().is_err() {
-            skip::because("tmux is not installed");
+            skip::because("tmux is not installed; run `make tools`");
             return None;
         }
         let terminal = Terminal { socket: format!("stormproof-{test}-{}", std::process::id()) };

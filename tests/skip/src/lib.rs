@@ -34,6 +34,17 @@ pub fn because(reason: impl Display) {
     written.expect("the skip is reported");
 }
 
+/// Whether a program is missing from the `PATH`. If so, reports a skip.
+#[track_caller]
+pub fn lacks(program: &str) -> bool {
+    let path = var_os("PATH").unwrap_or_default();
+    let is_missing = !std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
+    if is_missing {
+        because(format_args!("{program} is not installed; run `make tools`"));
+    }
+    is_missing
+}
+
 /// The path of a file or folder of the public test data. If it is missing, reports a skip and returns `None`.
 ///
 /// The data is in `STORMPROOF_SHARED`, or else in `../shared`. Relative paths start at the top of the checkout.
@@ -42,7 +53,7 @@ pub fn public_data(name: &str) -> Option<PathBuf> {
     let top = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in tests/skip");
     let path = top.join(var_os("STORMPROOF_SHARED").unwrap_or_else(|| "../shared".into())).join(name);
     if !path.exists() {
-        because(format_args!("{} is missing; see book/src/testing.md", path.display()));
+        because(format_args!("{} is missing; run `tests/scripts/fetch-data.sh`", path.display()));
         return None;
     }
     Some(path)

@@ -18,6 +18,7 @@ fn run(shared: &Path, variables: &[(&str, &str)]) -> Output {
 fn missing_data_is_reported_and_fails_in_ci() {
     if std::env::var_os(CHILD).is_some() {
         assert!(skip::public_data("vectors").is_none_or(|path| path.is_file()));
+        assert_eq!(skip::lacks("sh"), std::env::var_os("PATH").unwrap().is_empty());
         return;
     }
     let shared = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("skip-{}", std::process::id()));
@@ -39,5 +40,8 @@ fn missing_data_is_reported_and_fails_in_ci() {
     std::fs::write(shared.join("vectors"), "").unwrap();
     let found = run(&shared, &[("CI", "true")]);
     assert!(found.status.success() && found.stderr.is_empty(), "{found:?}");
+
+    let bare = run(&shared, &[("PATH", "")]);
+    assert!(bare.status.success() && String::from_utf8_lossy(&bare.stderr).contains("sh is not installed"), "{bare:?}");
     std::fs::remove_dir_all(shared).unwrap();
 }

@@ -28,7 +28,7 @@ fn python_and_we_append_to_one_ledger_at_the_same_time() {
     let scratch = Scratch::new();
     let workspace = Workspace::init(&scratch.workspace()).unwrap();
     let Some(first) = python(&scratch, "one") else {
-        return skip::because("python3 is not installed");
+        return skip::because("python3 is not installed; run `make tools`");
     };
     let mut scripts = [first, python(&scratch, "two").unwrap()];
     let mut acked: BTreeMap<u64, String> = BTreeMap::new();
@@ -67,7 +67,7 @@ fn a_lock_that_python_holds_names_its_process_and_one_that_it_died_with_is_taken
                 workspace = Workspace(sys.argv[2]); workspace.lock('report'); print('held', flush=True); sys.stdin.read()";
     command.args(["-c", code, SCRIPT]).arg(scratch.workspace()).stdin(Stdio::piped()).stdout(Stdio::piped());
     let Ok(mut holder) = command.spawn() else {
-        return skip::because("python3 is not installed");
+        return skip::because("python3 is not installed; run `make tools`");
     };
     let mut held = String::new();
     std::io::BufRead::read_line(&mut std::io::BufReader::new(holder.stdout.take().unwrap()), &mut held).unwrap();

@@ -140,6 +140,9 @@ fn background_processes_keep_the_lock_unless_they_are_left_behind() {
 
 #[test]
 fn a_command_reads_from_the_terminal() {
+    if skip::lacks("script") {
+        return;
+    }
     let setup = start("lock-terminal");
     for lock in locks("prompt") {
         let line = format!("\"$PROGRAM\" {lock} -- sh -c 'test -t 0 && read code </dev/tty && exit $code'");

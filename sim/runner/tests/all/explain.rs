@@ -375,7 +375,7 @@ fn number(root: &str, name: &str) -> f64 {
 #[test]
 fn a_browser_opens_the_page_at_twenty_and_at_twenty_thousand_events_without_complaint() {
     let Some(browser) = browser() else {
-        return skip::because("no chromium, chromium-browser or google-chrome is in the path");
+        return skip::because("no chromium, chromium-browser or google-chrome is in the path; run `make tools`");
     };
     let views = ["", "view=failing&scope=0&theme=dark", "view=failing&scope=0&scale=time"];
     let sizes = [("explain-small", TINY.to_owned(), 15, &views[..]), ("explain-large", large(), 20_000, &views[..2])];

@@ -91,7 +91,7 @@ fn ctrl_c_ends_a_sweep_with_its_sums_and_how_to_go_on() {
     let interrupted = [&sweep[..], &["--out", &parts]].concat();
     let mut child = child(&interrupted);
     assert!(wait_for(&mut child, &format!("{parts}/results.jsonl"), 1), "it ended before it was interrupted");
-    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+    assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success());
     child.wait().unwrap();
     let printed = read(&format!("{calm}.printed"));
     assert!(printed.starts_with("Vacuous\n") && printed.contains("interrupted after "), "{printed}");
