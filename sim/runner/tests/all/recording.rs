@@ -117,7 +117,7 @@ fn a_sweep_and_a_search_for_the_smallest_record_as_well() {
     let swept = command(&registry(), &["sweep", &file, "--seeds", "0..200", "--record", &first]);
     assert_eq!(swept.exit, Exit::Passed, "{}", swept.err);
     let seed = Recording::decode(&std::fs::read(&first).unwrap()).unwrap().seed;
-    assert!(swept.out.contains(&format!("first seed {seed}\n")), "{}", swept.out);
+    assert!(swept.out.contains(&format!("(seed {seed})\n")), "{}", swept.out);
     let out = folder.path("small.toml");
     let shrink = ["shrink", &file, "--seed", &seed.to_string(), "--out", &out, "--record", &small];
     assert_eq!(command(&registry(), &shrink).exit, Exit::Passed);
