@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks that programs on unmodified libraries run in the simulator, repeat their runs, and have their bugs found.
 # Usage: check.sh [SEEDS [STEP]...]; by default 0..1000 and all steps. After `build`, the others may run at once.
+# `locked` is the part of `build` that all steps but `older` need.
 # With STORMPROOF_REWRITE=1, the newly shrunk files replace those in found/.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -33,11 +34,15 @@ compile() {
     echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|axum|reqwest|tokio|tonic) ' | xargs)"
 }
 
+build_locked() {
+    compile locked
+    cargo test --locked --quiet
+}
+
 # Cargo allows one version of a semver range in a lock, so the older versions need a copy of the workspace. It lies as
 # deep as the original, which keeps the relative paths valid and shares the target folder.
 build() {
-    compile locked
-    cargo test --locked --quiet
+    build_locked
     local copy=../../target/hosted-older
     rm -rf "$copy"
     mkdir -p "$copy"
@@ -100,6 +105,7 @@ finds() {
 for step in "${steps[@]}"; do
     case $step in
         build) build ;;
+        locked) build_locked ;;
         axum | tonic | actix) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
@@ -109,6 +115,6 @@ for step in "${steps[@]}"; do
             cp -f ../../target/hosted/debug/ours "$out/ours/programs"
             for scenario in gateway front; do repeats ours $scenario "$seeds"; done
             ;;
-        *) fail "there is no step $step: name build, axum, tonic, actix, bugs, older or ours" ;;
+        *) fail "there is no step $step: name build, locked, axum, tonic, actix, bugs, older or ours" ;;
     esac
 done
