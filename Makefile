@@ -66,7 +66,7 @@ help: ## Lists the common targets; `make help ALL=1` lists all.
 		/^[a-z-]+:.*## / && (all || index(" $(COMMON) ", " " $$1 " ")) { printf "  %-$(if $(ALL),22,13)s %s\n", $$1, $$2 }' \
 		$(firstword $(MAKEFILE_LIST))
 
-run: ## Finds a planted defect in the book's bank, shrinks it, explains it and replays it. Builds only what that needs.
+run: ## Finds a planted bug in a small bank, then shrinks, explains and replays it.
 	@echo 'Building a small bank with a planted bug. The first build takes a minute or two.'
 	@mkdir -p $(TARGET)/demo
 	@$(BANK) check $(TWICE)
@@ -137,7 +137,7 @@ waiting-tests: ## Runs the other tests and the doc tests.
 	@$(LANE)
 	@nice $(ALONE) test --quiet --workspace --locked --doc
 
-compat: ## Checks the Rust API of all libraries for breaking changes since RELEASE; needs `cargo install --locked cargo-semver-checks`.
+compat: ## Compares the Rust API with that of RELEASE; needs cargo-semver-checks.
 	cargo test --quiet --locked -p stormproof-compat --features semver-checks
 	cargo run --quiet --locked -p stormproof-compat -- thorough $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
@@ -176,7 +176,7 @@ picture: run ## Takes the README's screenshot of a report; needs Chromium.
 
 ##@ Long simulations and other checks
 
-sweep: ## Checks fingerprints, regressions and crash points, then sweeps scenarios/fast over SEEDS (0..10000) into target/sweep.
+sweep: ## Checks regressions and crash points, and sweeps scenarios/fast over SEEDS (0..10000).
 	cargo test --release --locked -p stormproof-tests --test all determinism::
 	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
 	$(STORMPROOF) sweep scenarios/regress
@@ -190,7 +190,7 @@ nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); take
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
-hosted: ## Sweeps programs on axum, tonic and actix over HOSTED_SEEDS (0..1000), finds and shrinks three bugs, tries an older tokio, and sweeps our own gateway and front.
+hosted: ## Sweeps tokio programs, ours among them, over HOSTED_SEEDS (0..1000).
 	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
 faults: ## Shows for each fault how often it was requested, fired and observed by a probe.
@@ -216,7 +216,7 @@ fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo in
 
 ##@ Fault tests on real processes
 
-chaos: ## Runs all systems for an hour on real processes under faults, and the same hour simulated; writes pages to target/chaos.
+chaos: ## Runs all systems under faults for an hour, real and simulated, into target/chaos.
 	cargo build --release --locked
 	tests/chaos.sh $(TARGET)/release/stormproof $(TARGET)/chaos
 

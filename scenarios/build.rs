@@ -16,6 +16,10 @@ type Files = BTreeMap<String, String>;
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     println!("cargo::rustc-env=STORMPROOF_COMMIT={}", commit().as_deref().unwrap_or("unknown commit"));
+    if env::var("PROFILE")? == "release" && env::var("TARGET")?.ends_with("-linux-gnu") {
+        // Uncompressed, the line tables would be half of the program.
+        println!("cargo::rustc-link-arg-bins=-Wl,--compress-debug-sections=zlib");
+    }
     let negative = read("negative", "scenarios/negative")?;
     fs::write(out.join("provoked.rs"), provoked(&negative)?)?;
     if env::var_os("CARGO_FEATURE_EXAMPLES").is_some() {
