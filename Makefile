@@ -1,5 +1,7 @@
 # `make` lists these targets, and `make help ALL=1` all. Those that need more than Rust say so.
 COMMON := help run test quick fmt lint tools compat fingerprints doc book sweep hosted chaos bench
+# Long sweeps and benchmarks repay the longer build.
+export CARGO_PROFILE_RELEASE_OPT_LEVEL ?= 3
 STORMPROOF := cargo run --quiet --release --locked --
 # The same commands for the book's example.
 BANK := cargo run --quiet --locked --profile first -p stormproof-bank --
