@@ -260,9 +260,10 @@ fn reads_fail_after_a_restore_until_the_program_starts_over() {
 mod full {
     use component::{Ask, Ctx, Service};
     use contract::Halt;
-    use rls::message::{BookieReply, BookieRequest};
+    use rls::message::{BookieReply, BookieRequest, Sealed};
+    use rls::producers::Producers;
 
-    /// Replies to greetings like a bookie without space.
+    /// An empty bookie without space.
     #[derive(Clone, Debug)]
     struct Bookie;
 
@@ -276,7 +277,12 @@ mod full {
         }
 
         fn hear(&mut self, ask: Ask<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-            ask.call.answer(BookieReply::Lacks(Some(1)), ctx);
+            let empty =
+                Sealed { confirmed: 0, tail: Vec::new(), producers: Producers::default(), sure: true, more: false };
+            match ask.question {
+                BookieRequest::Seal { .. } => ask.call.answer(BookieReply::Sealed(empty), ctx),
+                _ => ask.call.answer(BookieReply::Lacks(Some(1)), ctx),
+            }
             Ok(())
         }
     }
@@ -291,7 +297,7 @@ fn an_append_that_times_out_names_the_full_bookies() {
         let rig = Rig::start(&roles, &[("rcs", 1), ("bookie", 2), ("rls", 1)], &[]);
         let log = Log::new(&rig.cluster(), 0).unwrap();
         log.status().await.unwrap();
-        let owner = log.with_deadline(Duration::from_secs(1)).open().await.unwrap();
+        let owner = log.with_deadline(Duration::from_secs(2)).open().await.unwrap();
         let error = owner.append("no room").await.unwrap_err();
         assert!(error.to_string().contains("the disk is full on bookie-0, bookie-1"), "{error}");
     });

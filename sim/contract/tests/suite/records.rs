@@ -79,6 +79,7 @@ proptest! {
     fn arbitrary_bytes_at_any_offset_are_no_record(bytes in prop::collection::vec(any::<u8>(), 0..300), offset in 0_usize..400) {
         let expected = if offset >= bytes.len() { RecordAt::End } else { RecordAt::Damaged { resumes_at: None } };
         prop_assert_eq!(read_record(&bytes, offset), expected);
+        prop_assert_eq!(contract::codec::record_size_at(offset as u64, &bytes), None);
     }
 }
 
