@@ -183,14 +183,31 @@ fn a_quiet_cluster_does_its_work_and_stops_when_asked() {
 #[test]
 fn killed_processes_come_back_and_lose_nothing() {
     let dir = Scratch::new();
-    let mut cluster = start(config(&dir), "plain");
-    let planned = [150, 300, 450, 600].map(|at| crash_at(at, LEDGER));
-    drive_to(&mut cluster, planned.to_vec(), 400);
-    assert!(cluster.incarnation(LEDGER) > 1);
+    let mut cluster = start(config(&dir), "endless");
+    let (mut known, mut planned) = (0, Vec::new());
+    // Each incarnation is killed in the middle of its work, however long it takes to boot.
+    for incarnation in 1..=5 {
+        let mut stored = 0;
+        let has_worked = cluster.drive(&mut planned, LIMIT, &mut known, |seen| {
+            stored += of_kind(seen, "test.stored").iter().filter(|it| it.incarnation == incarnation).count();
+            stored >= 80
+        });
+        assert_eq!(has_worked, Ok(true), "incarnation {incarnation}");
+        planned.push(crash_at(0, LEDGER));
+    }
+    // This includes the requests that the kills interrupted.
+    let sent = of_kind(&cluster.marks_after(0), "test.stored").len();
+    let mut answered = 0;
+    let is_complete = cluster.drive(&mut Vec::new(), LIMIT, &mut 0, |seen| {
+        answered +=
+            of_kind(seen, "test.answered").iter().filter(|it| it.mark.number("id") <= Some(sent as u64)).count();
+        answered == sent
+    });
+    assert_eq!(is_complete, Ok(true), "{answered} of {sent} answers");
     let log = cluster.finish().unwrap();
     judge(&log);
     let (asked, fired) = tally(&log, "process_crash");
-    assert!(asked >= 1 && asked == fired, "{asked} asked, {fired} fired");
+    assert_eq!((asked, fired), (4, 4));
     let killed = log.exits.iter().filter(|exit| exit.how == How::Signal(9));
     assert_eq!(killed.count() as u64, fired);
     assert_eq!(exits(&log, LEDGER).len() as u64, fired);
