@@ -112,6 +112,15 @@ fn a_restore_goes_back_to_the_backup_durably_and_says_so() {
 }
 
 #[test]
+fn a_new_disk_learns_of_the_restore_from_its_peers() {
+    let run = Run::passing(
+        r#"operator = [{ action = "restore", at = "1s" }, { action = "replace_disk", scope = "all", at = "2s" }]"#,
+    );
+    assert_eq!(run.values("starts"), [0, 1, 0]);
+    assert_eq!(run.values("restored"), [0, 1, 1]);
+}
+
+#[test]
 fn a_setting_stays_unless_it_is_refused() {
     let run = Run::passing(
         r#"operator = [{ action = "reconfigure", at = "1s", set = { shards = 3 } },

@@ -30,6 +30,11 @@ impl Backup {
 }
 
 impl Operator {
+    /// What a real node writes to a new disk before its actors boot: the restore that its peers report.
+    pub(super) fn files_from_peers(&self, node: NodeId) -> Files {
+        Files::from_iter(self.restored.get(&node).map(|at| (RESTORED.to_owned(), Some(restore_record(*at)))))
+    }
+
     pub(super) fn back_up(&self, job: &Job, world: &mut World) -> Arc<Backup> {
         job.report_each(world, &job.task.nodes, &mark!("operator.backed_up"));
         Backup::of(&job.task.nodes, world, &self.identities)
@@ -43,6 +48,9 @@ impl Operator {
         let now = true_date(world);
         for node in nodes {
             must_fit(world.replace_disk(*node, &backup.restored_disk(*node, now)));
+            if nodes.len() > 1 {
+                self.restored.insert(*node, now);
+            }
         }
         self.identities.restore(nodes, &backup.identities, now);
         world.disconnect(nodes);

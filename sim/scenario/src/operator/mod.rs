@@ -13,13 +13,13 @@ use crate::file::Scenario;
 use crate::file::procedure::Procedure;
 use backup::Backup;
 use contract::plan::Plan;
-use contract::{Mark, NodeId, ProcessId, mark};
+use contract::{Mark, NodeId, ProcessId, Wall, mark};
 use identities::Identities;
 use kernel::World;
 use kernel::operator::Task;
 use monitor::Monitor;
 use settings::Configuration;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use step::{Step, Wait};
 
@@ -36,6 +36,7 @@ pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
             configuration: Configuration::new(drawn),
             previous: None,
             backup: Arc::default(),
+            restored: BTreeMap::new(),
             identities: if mixes_up_disks { Identities::new(scenario) } else { Identities::default() },
             other_cluster: None,
         }));
@@ -53,6 +54,8 @@ struct Operator {
     /// What to go back to if the current job's settings are refused.
     previous: Option<Configuration>,
     backup: Arc<Backup>,
+    /// When each node was last restored together with peers.
+    restored: BTreeMap<NodeId, Wall>,
     identities: Identities,
     /// The source of foreign volumes, once one was needed.
     other_cluster: Option<Arc<Backup>>,

@@ -8,7 +8,6 @@ use contract::admission::Mismatch;
 use contract::plan::Plan;
 use contract::{NodeId, Time, mark};
 use kernel::World;
-use kernel::operator::Files;
 use std::collections::VecDeque;
 
 #[derive(Clone, Debug)]
@@ -111,7 +110,7 @@ impl Operator {
             Step::RestUntil(_) => {}
             Step::Start(nodes) => return self.start(nodes, job, world),
             Step::ReplaceDisk(node) => {
-                must_fit(world.replace_disk(*node, &Files::new()));
+                must_fit(world.replace_disk(*node, &self.files_from_peers(*node)));
                 self.identities.replace(*node, true_date(world));
                 job.report_each(world, &[*node], &mark!("operator.disk_replaced"));
             }

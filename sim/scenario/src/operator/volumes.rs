@@ -11,7 +11,6 @@ use contract::{NodeId, mark};
 use kernel::operator::Files;
 use kernel::{Settings, World};
 use oracles::admission::{Defect, Planted};
-use oracles::{RESTORED, restore_record};
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,10 +58,7 @@ impl Operator {
         let own = self.identities.cookie(node);
         if own.iter().chain(&cookie).all(|it| it.stamp.is_none()) {
             job.unstamped.push(node);
-            // Its peers tell a real node of the latest restore.
-            if let Some(at) = own.and_then(|it| it.roster.restored_at()) {
-                files.insert(RESTORED.to_owned(), Some(restore_record(at)));
-            }
+            files.extend(self.files_from_peers(node));
         }
         must_fit(world.mount_other_disk(node, &files));
         job.report_each(world, &[node], &mark!("operator.volume_swapped", holds = holds));
