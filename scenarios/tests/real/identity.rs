@@ -4,7 +4,7 @@ use crate::running::Running;
 use host::disk_fill::SmallDisk;
 use std::fs;
 use std::process::Command;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 /// Each of them is ready without the other.
 const NODES: [&str; 2] = ["rcs-0", "primary-0"];
@@ -129,12 +129,65 @@ fn machines_must_restore_the_same_backup_together() {
     site.refused("up b.toml primary-0", "was not restored together with rcs-0");
     site.cluster(&format!("down a.toml; restore b-monday b.toml primary-0 --at {at}; up a.toml rcs-0"));
     site.refused("up b.toml primary-0", "was not restored from the same backup as rcs-0");
+    site.refused("status a.toml rcs-0", "awaits=primary-0");
+    assert!(site.0.check(&["rcs", "put", "early", "write", "--deadline", "1"], 3).contains("no node could be asked"));
+    let at = at + 1;
+    site.cluster(&format!("down a.toml; restore a-monday a.toml rcs-0 --at {at} --without primary-0"));
+    site.cluster("up a.toml rcs-0; status a.toml rcs-0");
     let at = at + 1;
     site.cluster(&format!("down a.toml; restore a-monday a.toml rcs-0 --at {at}"));
     site.cluster(&format!("restore b-monday b.toml primary-0 --at {at}; up a.toml rcs-0; up b.toml primary-0"));
+    site.0.check(&["rcs", "put", "confirmed", "write", "--deadline", "60"], 0);
+    site.cluster("down a.toml; kill b.toml primary-0; up b.toml primary-0; status b.toml primary-0");
     // A new disk learns of the restore, also if it starts first.
     site.cluster("down a.toml; down b.toml; replace b.toml primary-0; up b.toml primary-0; up a.toml rcs-0");
     site.shell("timeout 60 sh -c 'until cmp -s a/rcs-0/disk/RESTORED b/primary-0/disk/RESTORED; do sleep 0.1; done'");
+}
+
+#[test]
+fn epochs_do_not_repeat_if_a_log_node_is_wiped_after_a_restore() {
+    let site = Site::new("wiped", &["rcs-0", "rls-0", "bookie-0", "bookie-1", "bookie-2"]);
+    let append = |record| site.0.check(&["log", "append", record, "--deadline", "60"], 0);
+    site.cluster("up");
+    append("kept");
+    site.cluster("down; backup monday; up");
+    append("lost");
+    let status = site.0.check(&["log", "status", "--deadline", "60"], 0);
+    let epoch = status.lines().nth(1).unwrap().split_whitespace().nth(2).unwrap();
+    site.cluster("down; restore monday");
+    site.shell("rm -r data/rls-0");
+    site.cluster("up");
+    append("new");
+    site.0.check(&["log", "read", "--from", "2", "--epoch", epoch, "--deadline", "60"], 5);
+}
+
+#[test]
+fn an_old_copy_is_refused_after_many_restarts_without_a_witness() {
+    let site = Site::new("restarts", &NODES);
+    site.start_primary("b.toml", "b");
+    site.cluster("up a.toml rcs-0; down b.toml");
+    site.shell("cp -a b copy");
+    site.cluster("up b.toml primary-0; down a.toml; down b.toml");
+    site.shell("rm -r b b.roster; mv copy b");
+    for _ in 0..10 {
+        site.cluster("up b.toml primary-0; down b.toml");
+    }
+    site.cluster("up a.toml rcs-0");
+    site.refused("up b.toml primary-0", "is an old copy");
+}
+
+#[test]
+fn a_client_sends_nothing_to_a_later_cluster_at_the_same_address() {
+    let site = Site::new("client", &["rcs-0"]);
+    let cluster = rcs::Cluster::read(site.0.folder.join("cluster.toml")).unwrap();
+    let client = rcs::blocking::Client::new(&cluster, Duration::from_secs(2)).unwrap();
+    let is_served = || (0..30).any(|_| client.put("key", "value").is_ok());
+    site.cluster("up a.toml");
+    assert!(is_served());
+    site.cluster("down a.toml; up b.toml");
+    assert!((0..30).any(|_| client.put("key", "value").unwrap_err().to_string().contains("first met")));
+    site.cluster("down b.toml; up a.toml");
+    assert!(is_served());
 }
 
 #[test]

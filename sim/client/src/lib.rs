@@ -49,6 +49,7 @@ pub use error::{AskError, Tried};
 pub use net::tls::Credentials;
 
 use component::Question;
+use contract::admission::Roster;
 use contract::calls::Retry;
 use contract::{Duration, ProcessId};
 use link::Link;
@@ -69,6 +70,8 @@ const SILENCE: Duration = Duration::from_millis(1_100);
 ///
 /// It connects when the first question is asked, and stays connected to the node that answered last. All methods must
 /// be called in a tokio runtime; [`blocking::Client`] brings its own.
+///
+/// It stays with the cluster that it met first, and sends nothing to a later one with the same name and addresses.
 #[derive(Clone, Debug)]
 pub struct Client(Arc<Shared>);
 
@@ -80,6 +83,8 @@ struct Shared {
     first: AtomicUsize,
     links: Mutex<Links>,
     open: Arc<Open>,
+    /// Identifies the cluster that it has met.
+    known: Arc<Mutex<Roster>>,
     places: Arc<Semaphore>,
     random: (RandomState, AtomicU64),
 }
@@ -103,6 +108,7 @@ impl Client {
             first: AtomicUsize::new(first),
             links: Mutex::default(),
             open: Arc::default(),
+            known: Arc::default(),
             places: Arc::new(Semaphore::new(QUESTIONS_MAX)),
             random,
         }))
@@ -183,7 +189,7 @@ impl Shared {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         links.all.resize_with(self.cluster.nodes().len(), Weak::new);
         let link = links.all[node].upgrade().filter(|link| !link.has_ended()).unwrap_or_else(|| {
-            let link = Link::open(&self.cluster, self.random() as u32, self.limits, node, &self.open);
+            let link = Link::open(self, node);
             Arc::new(link)
         });
         links.all[node] = Arc::downgrade(&link);

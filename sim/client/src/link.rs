@@ -1,10 +1,11 @@
 //! One connection to one node, from the first attempt to connect until it ends.
 
-use crate::Cluster;
-use crate::open::Open;
+use crate::Shared;
+use contract::admission::{Cookie, Roster};
+use contract::codec;
 use net::stats::End;
-use net::{Caller, Limits, Outbox};
-use std::sync::Arc;
+use net::{Caller, Outbox};
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -25,20 +26,24 @@ pub(crate) enum Stage {
 }
 
 impl Link {
-    /// Starts to connect to a node of `cluster`. Answers go to `open`.
-    pub(crate) fn open(cluster: &Cluster, random: u32, limits: Limits, node: usize, open: &Arc<Open>) -> Link {
+    /// Starts to connect to a node of the client's cluster.
+    pub(crate) fn open(client: &Shared, node: usize) -> Link {
         let (stages, stage) = watch::channel(Stage::Connecting);
-        let open = Arc::clone(open);
+        let (open, known) = (Arc::clone(&client.open), Arc::clone(&client.known));
+        let (cluster, random, limits) = (&client.cluster, client.random() as u32, client.limits);
         let (to, credentials, cluster) = (cluster.nodes()[node].clone(), cluster.credentials.clone(), cluster.number());
         let task = tokio::spawn(async move {
             let tls = credentials.as_ref().map(|credentials| (credentials, &*to.name));
             let why = match Caller::connect_as(tls, to.address, cluster, random, limits).await {
-                Ok(caller) => {
-                    stages.send_replace(Stage::Open(caller.outbox().clone()));
-                    lost(caller.run(|protocol, body| open.hear(node, protocol, &body)).await)
-                }
+                Ok(mut caller) => match recognise(&mut caller, &known).await {
+                    Err(why) => why,
+                    Ok(()) => {
+                        stages.send_replace(Stage::Open(caller.outbox().clone()));
+                        lost(caller.run(|protocol, body| open.hear(node, protocol, &body)).await)
+                    }
+                },
                 Err(End::Closed) if tls.is_some() => {
-                    "it refused the connection: this certificate may not ask its role, or it is full"
+                    "it refused the connection: this certificate may not ask its role, or it is full or awaits its peers"
                 }
                 Err(end) => unreachable(end),
             };
@@ -63,6 +68,14 @@ impl Drop for Link {
     }
 }
 
+/// Checks that the node belongs to the cluster that the client knows.
+async fn recognise(caller: &mut Caller, known: &Mutex<Roster>) -> Result<(), &'static str> {
+    // Nodes of earlier releases present no cookie.
+    let Ok(cookie) = codec::decode::<Cookie>(&caller.cookie().await.map_err(lost)?) else { return Ok(()) };
+    let recognised = known.lock().unwrap_or_else(PoisonError::into_inner).recognise(&cookie);
+    recognised.map_err(|_| "it is not the cluster that this client first met: check its volumes, or restart the client")
+}
+
 /// The current stage.
 pub(crate) fn look(stages: &mut watch::Receiver<Stage>) -> Stage {
     let task_is_gone = stages.has_changed().is_err();
@@ -79,7 +92,9 @@ fn unreachable(end: End) -> &'static str {
     match end {
         End::System => "nothing listens there, or it cannot be reached",
         End::HandshakeTimeout => "it did not answer the connection in time",
-        End::Closed | End::Cluster => "it refused the connection: it is of another cluster, or has too many clients",
+        End::Closed | End::Cluster => {
+            "it refused the connection: it is of another cluster, has too many clients, or awaits its peers"
+        }
         End::Tls => "TLS failed: it has none, or its certificate or ours is not valid for this cluster",
         End::Version => "it runs another version of the program",
         _ => "what listens there is not a node of this cluster, or needs `tls` in the cluster file",

@@ -8,7 +8,7 @@ use contract::{DiskError, Halt, Mark, Protocol, Wall};
 use std::sync::Arc;
 
 /// The file that a restore leaves on the disk of every node. It stays until the next restore.
-pub const RESTORED: &str = "RESTORED";
+pub const RESTORED: &str = contract::admission::RESTORED;
 
 /// The contents of [`RESTORED`] for a restore at that time. The time stands twice, once inverted, so that damage shows.
 pub fn restore_record(at: Wall) -> Vec<u8> {

@@ -8,7 +8,8 @@
 //! | before a node's processes start | [`Cookie::admit`], then [`Cookie::renew`] if the disk holds data |
 //! | before two nodes exchange messages | [`Cookie::meet`] on both |
 //! | the operator replaces a disk | [`Stamp::replacement`], with an empty roster |
-//! | the operator restores a backup | [`Cookie::restore`] |
+//! | the operator restores a backup | [`Cookie::restore`], and starts no process while [`Roster::awaited`] names a node |
+//! | a client connects | [`Roster::recognise`] on [`Cookie::for_clients`] |
 
 use crate::Wall;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many renewals a stamp remembers. They must fit in one sector.
 const RENEWALS_MAX: usize = 16;
+/// How many gaps a roster keeps while a peer is out of reach. They must fit in a frame.
+const GAPS_MAX: usize = 1024;
+
+/// The file that a restore leaves on the disk of every node.
+pub const RESTORED: &str = "RESTORED";
+
+/// Whether a file on a node's disk needs a stamp. Caches and [`RESTORED`] do not, because peers supply them again.
+pub fn is_data(path: &str) -> bool {
+    let is_exempt = |name: &str| matches!(name.rsplit_once('.').map_or(name, |(stem, _)| stem), "cache" | RESTORED);
+    !path.split('/').any(is_exempt)
+}
 
 /// The identity of a disk, which is stored with its data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,10 +54,16 @@ pub struct Roster {
     disks: BTreeMap<String, Version>,
     fixed: BTreeMap<String, u64>,
     restore: Option<Restore>,
+    /// The versions that peers presented themselves. A third node may have accepted an old copy, and report it as newer.
+    #[serde(default)]
+    met: BTreeMap<String, Version>,
+    /// Maps renewals of this node's own stamp to their successors. A renewal in between was made by another copy.
+    #[serde(default)]
+    gaps: BTreeMap<u64, u64>,
 }
 
 /// The cluster's latest restore.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Restore {
     at: i64,
     backup: Option<u64>,
@@ -55,6 +73,9 @@ struct Restore {
     saved: BTreeMap<String, Option<Version>>,
     /// The latest versions that any part of the backup had heard of.
     seen: BTreeMap<String, Version>,
+    /// The nodes that the operator does not want to wait for.
+    #[serde(default)]
+    absent: BTreeSet<String>,
 }
 
 /// What a node presents to its peers.
@@ -112,16 +133,59 @@ impl Stamp {
     fn version(&self) -> Version {
         Version { generation: self.generation, renewed: self.renewals.last().copied().unwrap_or(0), id: self.id }
     }
-
-    fn descends_from(&self, renewed: u64) -> bool {
-        self.renewals.contains(&renewed) || self.renewals.first().is_some_and(|oldest| renewed < *oldest)
-    }
 }
 
 impl Roster {
     /// When the cluster was last restored.
     pub fn restored_at(&self) -> Option<Wall> {
         self.restore.as_ref().map(|restore| Wall(restore.at))
+    }
+
+    /// The nodes with data that have yet to confirm that they got the same backup in the latest restore.
+    ///
+    /// A majority would not do: if it had the wrong backup, the next restore would discard its writes.
+    pub fn awaited(&self) -> Vec<&str> {
+        let mut nodes = Vec::new();
+        let Some(restore) = &self.restore else { return nodes };
+        for node in &restore.nodes {
+            let seen = restore.seen.get(node);
+            // A backup of an earlier release does not say which nodes have data.
+            let has_data = seen.is_some() || restore.seen.is_empty();
+            let generation = |version: Option<&Version>| version.map_or(0, |version| version.generation);
+            let is_replaced = generation(self.disks.get(node)) > generation(seen);
+            if has_data && !is_replaced && !restore.saved.contains_key(node) && !restore.absent.contains(node) {
+                nodes.push(node.as_str());
+            }
+        }
+        nodes
+    }
+
+    /// Lets the latest restore go on without `node`, which is still checked if it returns.
+    pub fn go_on_without(&mut self, node: &str) {
+        if let Some(restore) = &mut self.restore {
+            restore.absent.insert(node.to_owned());
+        }
+    }
+
+    /// Checks that a node belongs to the cluster that a client has met so far, and learns from it.
+    ///
+    /// # Errors
+    /// If it belongs to another one, or has lost its disk. The roster is then unchanged.
+    pub fn recognise(&mut self, node: &Cookie) -> Result<(), Mismatch> {
+        let theirs = &node.roster;
+        if theirs.restored_at() > self.restored_at() {
+            // The backup may be older than some stamps, and those disks get new ones.
+            self.clone_from(theirs);
+        }
+        let shares_a_disk = self.first_disks.iter().any(|(name, id)| theirs.first_disks.get(name) == Some(id));
+        if !shares_a_disk && !self.disputed(theirs).is_empty() {
+            return Err(Mismatch::OtherCluster);
+        }
+        if node.stamp.is_none() && self.first_disks.contains_key(&node.node) {
+            return Err(Mismatch::Missing);
+        }
+        keep_greatest(&mut self.first_disks, &theirs.first_disks);
+        Ok(())
     }
 
     /// The nodes whose first disks differ between the two rosters. Within one cluster there are none.
@@ -171,6 +235,7 @@ impl Roster {
             ours.backup = ours.backup.or(theirs.backup);
             keep_greatest(&mut ours.saved, &theirs.saved);
             keep_greatest(&mut ours.seen, &theirs.seen);
+            ours.absent.extend(theirs.absent.iter().cloned());
         }
     }
 }
@@ -208,7 +273,21 @@ impl Cookie {
     /// `backup` is the id of a backup that holds all of them.
     pub fn restore(&mut self, at: Wall, backup: Option<u64>, nodes: BTreeSet<String>) {
         let saved = BTreeMap::from([(self.node.clone(), self.stamp.as_ref().map(Stamp::version))]);
-        self.roster.restore = Some(Restore { at: at.0, backup, nodes, saved, seen: self.roster.disks.clone() });
+        let seen = self.roster.disks.clone();
+        self.roster.restore = Some(Restore { at: at.0, backup, nodes, saved, seen, absent: BTreeSet::new() });
+    }
+
+    /// Shortens the cookie. Call it when all other nodes have accepted this disk, so that none knows another copy.
+    pub fn confirm(&mut self) {
+        self.roster.gaps.clear();
+    }
+
+    /// The part that [`Roster::recognise`] needs.
+    #[must_use]
+    pub fn for_clients(&self) -> Cookie {
+        let restore = self.roster.restored_at().map(|at| Restore { at: at.0, ..Restore::default() });
+        let roster = Roster { first_disks: self.roster.first_disks.clone(), restore, ..Roster::default() };
+        Cookie { node: self.node.clone(), stamp: self.stamp.clone(), roster }
     }
 
     /// Checks a peer, and learns what it knows.
@@ -221,6 +300,9 @@ impl Cookie {
             return Err(mismatch);
         }
         self.roster.merge(&peer.roster);
+        if let Some(stamp) = &peer.stamp {
+            self.roster.met.insert(peer.node.clone(), stamp.version());
+        }
         Ok(())
     }
 
@@ -270,7 +352,19 @@ impl Cookie {
     pub fn is_behind(&self, roster: &Roster) -> bool {
         let (Some(stamp), Some(known)) = (&self.stamp, roster.disks.get(&self.node)) else { return false };
         let (ours, theirs) = (self.roster.restored_at(), roster.restored_at());
-        stamp.id == known.id && (ours < theirs || (ours == theirs && !stamp.descends_from(known.renewed)))
+        stamp.id == known.id && (ours < theirs || (ours == theirs && self.is_outdated(stamp, roster)))
+    }
+
+    fn is_outdated(&self, stamp: &Stamp, roster: &Roster) -> bool {
+        let mut known = roster.disks.get(&self.node).into_iter().chain(roster.met.get(&self.node));
+        known.any(|known| known.id == stamp.id && !self.descends_from(stamp, known.renewed))
+    }
+
+    fn descends_from(&self, stamp: &Stamp, renewed: u64) -> bool {
+        if stamp.renewals.first().is_none_or(|oldest| renewed >= *oldest) {
+            return stamp.renewals.contains(&renewed);
+        }
+        self.roster.gaps.range(..renewed).next_back().is_none_or(|(_, next)| *next <= renewed)
     }
 
     fn disk_mismatch(&self, roster: &Roster) -> Option<Mismatch> {
@@ -279,7 +373,7 @@ impl Cookie {
             None => Some(Mismatch::Missing),
             Some(stamp) if stamp.generation > known.generation => None,
             Some(stamp) if stamp.id != known.id => Some(Mismatch::OtherDisk),
-            Some(stamp) => (!stamp.descends_from(known.renewed)).then_some(Mismatch::Outdated),
+            Some(stamp) => self.is_outdated(stamp, roster).then_some(Mismatch::Outdated),
         }
     }
 
@@ -317,6 +411,16 @@ impl Cookie {
         self.roster.disks.insert(self.node.clone(), stamp.version());
         if stamp.generation == 0 {
             self.roster.first_disks.insert(self.node.clone(), stamp.id);
+        }
+        let gaps = &mut self.roster.gaps;
+        for pair in stamp.renewals.windows(2) {
+            gaps.insert(pair[0], pair[1]);
+        }
+        // The gap of an old copy is as long as the copy is old, so restarts do not displace it. Of equal gaps the latest goes.
+        while gaps.len() > GAPS_MAX
+            && let Some((&shortest, _)) = gaps.iter().rev().min_by_key(|(from, to)| to.saturating_sub(**from))
+        {
+            gaps.remove(&shortest);
         }
     }
 }

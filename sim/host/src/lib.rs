@@ -74,7 +74,7 @@ pub use local::Local;
 pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
-pub use net::{Limits, LinkFault, gate, stats, tls};
+pub use net::{Limits, LinkFault, Network, gate, stats, tls};
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};
 #[cfg(feature = "cluster")]

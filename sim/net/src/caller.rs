@@ -4,6 +4,7 @@
 //! id, and its messages go to whichever process of the node accepts them.
 
 use crate::clients;
+use crate::gate::read_cookie;
 use crate::limits::Limits;
 use crate::link;
 use crate::network::Context;
@@ -78,6 +79,14 @@ impl Caller {
         let queue = Arc::new(OutQueue::new(limits.queue_frames, limits.queue_bytes));
         let context = Context { cluster, limits, ..Context::default() };
         Ok(Caller { outbox: Outbox { id, queue }, reader, writer, context })
+    }
+
+    /// Reads what the node's [gate](crate::gate) presents, which is empty if it has none. Once, before [`Caller::run`].
+    ///
+    /// # Errors
+    /// Why the connection has ended.
+    pub async fn cookie(&mut self) -> Result<Vec<u8>, End> {
+        read_cookie(&mut self.reader, ANYONE, &self.context.limits).await
     }
 
     /// Sends messages over this connection.

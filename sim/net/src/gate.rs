@@ -16,6 +16,8 @@ use tokio::io::AsyncWriteExt;
 pub trait Gate: Debug + Send + Sync {
     /// What this node presents to its peers.
     fn cookie(&self) -> Vec<u8>;
+    /// What it presents to clients.
+    fn cookie_for_clients(&self) -> Vec<u8>;
     /// Checks the cookie of a new connection. It is empty if the peer has no gate.
     fn admit(&self, peer: ProcessId, cookie: &[u8]) -> bool;
     /// Whether the peer's latest cookie was rejected, which also ends its earlier connections.

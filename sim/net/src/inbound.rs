@@ -105,6 +105,9 @@ impl Acceptor {
             if local != ANYONE {
                 return Err(End::Receiver);
             }
+            if !self.router.is_open() {
+                return Err(End::Closed);
+            }
             0
         } else {
             if !self.peers.contains(&peer) {
@@ -115,8 +118,9 @@ impl Acceptor {
         let seat = self.seats.try_acquire().map_err(|_| End::Crowded)?;
         let answer = Greeting { cluster: self.context.cluster, incarnation };
         wire::write(&mut writer, &wire::greeting(local, peer, answer), limits.write_timeout).await?;
-        if let Some(gate) = self.gate_for(peer) {
-            wire::write(&mut writer, &wire::cookie(local, peer, gate.cookie()), limits.write_timeout).await?;
+        if let Some(gate) = self.context.gate.get() {
+            let cookie = if clients::is_client(peer) { gate.cookie_for_clients() } else { gate.cookie() };
+            wire::write(&mut writer, &wire::cookie(local, peer, cookie), limits.write_timeout).await?;
         }
         Ok((Connection { peer, local, reader, writer }, seat))
     }

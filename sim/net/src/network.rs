@@ -94,6 +94,13 @@ impl Network {
         self.tasks.extend(self.links.drain(..).map(|link| tokio::spawn(link.run())));
     }
 
+    /// Only exchanges cookies with the peers that connect, for a node whose processes must not run yet.
+    /// Once, in the place of [`Network::open`] and [`Network::serve`].
+    pub fn serve_cookies(&mut self, listener: TcpListener) {
+        self.links.clear();
+        self.serve(listener);
+    }
+
     /// Closes all connections and waits until the address is free.
     pub async fn close(&mut self) {
         for task in self.tasks.drain(..) {

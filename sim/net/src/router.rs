@@ -105,6 +105,10 @@ impl Router {
         assert!(self.locals.set(locals).is_ok(), "a router is opened once");
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        self.locals.get().is_some()
+    }
+
     /// The mailbox of a process on this node.
     pub(crate) fn local(&self, process: ProcessId) -> Option<&Arc<dyn Mailbox>> {
         self.locals.get().and_then(|locals| locals.get(&process))

@@ -10,6 +10,9 @@ use host::{MarkSink, Node, Syncs};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime};
 
+/// Begins the status of a node that waits for peers to confirm a restore.
+pub(crate) const AWAITS: &str = "awaits=";
+
 /// Collects what the processes of one node report. Shared by them, the supervisor and the metrics endpoint.
 pub struct Monitor {
     /// The node's name.
@@ -29,6 +32,8 @@ struct State {
     announced: bool,
     /// Running peers whose disks do not fit this node's.
     refused: Vec<String>,
+    /// Peers that have yet to confirm a restore.
+    awaited: Vec<String>,
 }
 
 /// The state of the host, taken several times a second.
@@ -62,6 +67,7 @@ impl Monitor {
             engines: Vec::new(),
             announced: false,
             refused: Vec::new(),
+            awaited: Vec::new(),
         };
         Monitor { node: node.to_owned(), since, state: Mutex::new(state) }
     }
@@ -82,6 +88,10 @@ impl Monitor {
 
     pub(crate) fn set_refused(&self, peers: Vec<String>) {
         self.lock().refused = peers;
+    }
+
+    pub(crate) fn set_awaited(&self, peers: Vec<String>) {
+        self.lock().awaited = peers;
     }
 
     /// The gateways that start now.
@@ -125,12 +135,17 @@ impl Monitor {
             _ => None,
         });
         let refused = state.refused.iter().map(|peer| format!("refuses={peer}"));
+        let says = if state.awaited.is_empty() {
+            gauges.chain(refused).chain(state.trouble()).collect::<Vec<_>>().join(" ")
+        } else {
+            format!("{AWAITS}{}", state.awaited.join(","))
+        };
         Status {
             pid: std::process::id(),
             since: self.since,
             incarnation: state.incarnation,
             ready: state.is_ready(),
-            says: gauges.chain(refused).chain(state.trouble()).collect::<Vec<_>>().join(" "),
+            says,
         }
     }
 

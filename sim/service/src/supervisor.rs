@@ -4,7 +4,7 @@
 
 use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
-use crate::identity::{Interruption, Keeper};
+use crate::identity::{AWAIT_HELP, Interruption, Keeper};
 use crate::monitor::{Monitor, Witness};
 use crate::trouble::Throttle;
 use crate::{Catalog, StartError, endpoint, otlp, recordings};
@@ -32,6 +32,11 @@ const FAILURES_MAX: u32 = 10;
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 /// How often the status file is written, if only numbers have changed.
 const STATUS_EVERY: Duration = Duration::from_secs(1);
+
+/// How often a restored node asks the peers that it awaits.
+const CONFIRM_EVERY: Duration = Duration::from_millis(500);
+/// How long they may take. Together with the pause, this must not make the status file look stale.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Runs one node of a cluster until `stop` is true, in the current actix system. `monitor` shows its state.
 ///
@@ -151,6 +156,9 @@ impl Supervisor<'_> {
     async fn supervise(mut self) -> Result<ExitStatus, StartError> {
         let mut failures = 0;
         loop {
+            if !self.confirm_restore().await? {
+                return Ok(ExitStatus::Stopped);
+            }
             let started = Instant::now();
             let status = match self.run_once().await {
                 Err(error) if failures == 0 && !is_out_of_space(&error) => return Err(error),
@@ -173,6 +181,38 @@ impl Supervisor<'_> {
                 _ = self.stop.wait_for(|stop| *stop) => return Ok(ExitStatus::Stopped),
             }
         }
+    }
+
+    /// Waits until the other nodes have shown that they got the same backup. Returns false if it is asked to stop.
+    async fn confirm_restore(&mut self) -> Result<bool, StartError> {
+        if self.keeper.awaited().is_empty() {
+            return Ok(true);
+        }
+        let mut network = self.keeper.serve_cookie().await?;
+        let mut logged = Vec::new();
+        let confirmed = loop {
+            let awaited = self.keeper.awaited();
+            self.monitor.set_awaited(awaited.clone());
+            self.show(self.monitor.status());
+            if awaited.is_empty() {
+                break Ok(true);
+            }
+            if awaited != logged {
+                let (node, awaits) = (&self.monitor.node, awaited.join(","));
+                tracing::warn!(node, awaits, "the restore is not confirmed yet: {AWAIT_HELP}");
+                logged = awaited;
+            }
+            let asking = async {
+                sleep(CONFIRM_EVERY).await;
+                self.keeper.ask_peers(&self.monitor, CONFIRM_TIMEOUT).await
+            };
+            tokio::select! {
+                asked = asking => if let Err(error) = asked { break Err(error) },
+                _ = self.stop.wait_for(|stop| *stop) => break Ok(false),
+            }
+        };
+        network.close().await;
+        confirmed
     }
 
     /// Starts the node's processes and waits until one ends or all are asked to.

@@ -75,7 +75,7 @@ fn an_old_copy_does_not_catch_up_by_restarting() {
     let mut cluster = founded(1);
     let mut copy = cluster[0].clone();
     run(&mut cluster, 2);
-    for time in 3..10 {
+    for time in 3..1_100 {
         assert_rejected(copy.clone(), &cluster, Mismatch::Outdated);
         assert!(copy.is_behind(&cluster[1].roster) && !copy.is_behind(&founded(time)[1].roster));
         copy.renew(0, second(time));
@@ -121,4 +121,46 @@ fn all_nodes_must_come_from_one_restore_of_one_backup() {
     }
     let unstamped = |id| restored(NODES.map(blank).to_vec(), 5, Some(id));
     assert_eq!(unstamped(1)[0].meet(&unstamped(2)[1]), Err(Mismatch::OtherBackup));
+}
+
+#[test]
+fn a_peer_that_missed_the_last_run_cannot_vouch_for_an_old_copy() {
+    let mut cluster = founded(1);
+    let (mut copy, mut unaware) = (cluster[0].clone(), blank("e"));
+    run(&mut cluster, 2);
+    copy.renew(0, second(3));
+    unaware.meet(&copy).unwrap();
+    cluster[1].meet(&unaware).unwrap();
+    assert_eq!(cluster[1].meet(&copy), Err(Mismatch::Outdated));
+}
+
+#[test]
+fn a_restore_awaits_every_disk_that_is_not_given_up() {
+    let mut cluster = restored(founded(1), 5, None);
+    let mut first = cluster.remove(0);
+    assert_eq!(first.roster.awaited(), ["b", "c", "d"]);
+    assert!(first.meet(&founded(1)[1]).is_err());
+    cluster[1].roster.go_on_without("d");
+    first.meet(&cluster[1]).unwrap();
+    assert_eq!(first.roster.awaited(), ["b"]);
+    first.meet(&Cookie::new("b", Some(Stamp::replacement("b", 9, second(6), &[])), Roster::default())).unwrap();
+    assert!(first.roster.awaited().is_empty());
+    let mut few_disks = vec![blank("a"), blank("b")];
+    assert_eq!(restored(few_disks.clone(), 5, None)[0].roster.awaited(), ["b", "c", "d"]);
+    run(&mut few_disks, 1);
+    assert_eq!(restored(few_disks, 5, None)[0].roster.awaited(), ["b"]);
+}
+
+#[test]
+fn a_client_follows_its_cluster_through_replacements_and_restores_only() {
+    let mut known = Roster::default();
+    let mut recognise = |node: &Cookie| known.recognise(&node.for_clients());
+    recognise(&founded(1)[0]).unwrap();
+    assert_eq!(recognise(&founded(2)[1]), Err(Mismatch::OtherCluster));
+    assert_eq!(recognise(&blank("b")), Err(Mismatch::Missing));
+    recognise(&Cookie::new("b", Some(Stamp::replacement("b", 9, second(3), &[])), Roster::default())).unwrap();
+    let mut from_unstamped_backup = restored(NODES.map(blank).to_vec(), 5, None);
+    run(&mut from_unstamped_backup, 6);
+    recognise(&from_unstamped_backup[2]).unwrap();
+    assert_eq!(recognise(&founded(7)[2]), Err(Mismatch::OtherCluster));
 }

@@ -2,6 +2,7 @@
 
 use super::change::{Change, Pending};
 use super::{Body, Doer, FileSystem, Ino, Inode, ROOT};
+use contract::admission::is_data;
 use contract::disk::Stat;
 use contract::{DiskError, Open};
 use std::collections::BTreeMap;
@@ -9,12 +10,6 @@ use std::collections::BTreeMap;
 /// Number of unlinks between two searches for unreachable inodes.
 const COLLECT_EVERY: u32 = 32;
 const ENOTEMPTY: i32 = 39;
-
-/// Caches and the record of a restore are not data: a node gets both back from its peers.
-fn is_data(path: &str) -> bool {
-    let is_exempt = |name: &str| matches!(name.rsplit_once('.').map_or(name, |(stem, _)| stem), "cache" | "RESTORED");
-    !path.split('/').any(is_exempt)
-}
 
 impl FileSystem {
     /// The inode at a path.

@@ -13,7 +13,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use restore::restore;
+pub(crate) use restore::{last_restore, restore};
 
 use crate::cluster::{Cluster, Node};
 use crate::folder;

@@ -22,6 +22,7 @@ pub(super) fn restored_cookies(
     source: &Path,
     checksums: Option<&Listing>,
     at: Wall,
+    without: &[String],
 ) -> Result<Vec<Cookie>, String> {
     let unusable = |why| format!("{why}: use another backup");
     let mut cookies = read(nodes, source).map_err(unusable)?;
@@ -30,6 +31,17 @@ pub(super) fn restored_cookies(
     let id = checksums.and_then(|checksums| backup_id(checksums, &names));
     for cookie in &mut cookies {
         cookie.restore(at, id, names.clone());
+        for name in without {
+            cookie.roster.go_on_without(name);
+        }
+    }
+    // Nodes that are restored together need not wait for each other.
+    for peer in cookies.clone() {
+        for cookie in cookies.iter_mut().filter(|cookie| cookie.node != peer.node) {
+            if cookie.meet(&peer).is_err() {
+                return Err(unusable(format!("{} and {} are not from the same moment", cookie.node, peer.node)));
+            }
+        }
     }
     Ok(cookies)
 }

@@ -32,13 +32,14 @@ pub(crate) struct Restored {
 }
 
 /// Puts the backup in `source` in the place of the data of `nodes`, and records the time `at` on their disks.
-/// `force` skips the checks that a deliberate restore can fail.
+/// `force` skips the checks that a deliberate restore can fail. The nodes will not wait for those in `without`.
 pub(crate) fn restore(
     cluster: &Cluster,
     nodes: &[&Node],
     source: &Path,
     at: Wall,
     force: bool,
+    without: &[String],
 ) -> Result<Restored, String> {
     check_apart(cluster, source)?;
     let checksums = read_checksums(cluster, source)?;
@@ -50,7 +51,7 @@ pub(crate) fn restore(
             parts::check_stopped_cleanly(nodes, source)?;
         }
     }
-    let cookies = parts::restored_cookies(cluster, nodes, source, checksums.as_ref(), at)?;
+    let cookies = parts::restored_cookies(cluster, nodes, source, checksums.as_ref(), at, without)?;
     let folders: Vec<PathBuf> = nodes.iter().map(|node| cluster.folder(node)).collect();
     let resumed = folders.iter().any(|folder| folder.join(RESTORING).exists());
     let restore = Restore { cluster, source, checksums, at, resumed };
@@ -147,7 +148,7 @@ impl Restore<'_> {
 }
 
 /// When the node in `folder` was last restored, if its disk still says so.
-pub(super) fn last_restore(folder: &Path) -> Option<Wall> {
+pub(crate) fn last_restore(folder: &Path) -> Option<Wall> {
     let disk = Some(folder.join("disk")).filter(|disk| disk.exists())?;
     restored_at(&mut Disk::new(&mut DirStorage::open_dir(&disk, 1).ok()?)).ok()?
 }

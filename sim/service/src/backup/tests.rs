@@ -1,6 +1,5 @@
 //! Backups and restores of two small node folders, with damage and interruptions.
 
-use super::restore::last_restore;
 use super::*;
 use crate::folder::{Folder, FolderError, RESTORING};
 use contract::Wall;
@@ -48,7 +47,7 @@ impl Fixture {
     }
 
     fn restore(&self, at: i64) -> Result<restore::Restored, String> {
-        restore(&self.cluster, &Vec::from_iter(&self.cluster.nodes), &self.root.join("backup"), Wall(at), false)
+        restore(&self.cluster, &Vec::from_iter(&self.cluster.nodes), &self.root.join("backup"), Wall(at), false, &[])
     }
 
     fn contents(&self, disk: &str) -> [String; 2] {

@@ -28,6 +28,9 @@ pub(super) struct RestoreArgs {
     /// Accepts a copy of nodes that had not stopped cleanly, or replaces another cluster of the same name.
     #[arg(long)]
     force: bool,
+    /// Lets the cluster start without these nodes of a lost or unreachable machine.
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    without: Vec<String>,
 }
 
 pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<(), String> {
@@ -51,7 +54,13 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
         let remedy = "name no nodes, or run this on each machine with the same --at";
         return Err(format!("all nodes must be restored together: {remedy}"));
     }
-    let restored = backup::restore(cluster, nodes, &args.folder, time(args)?, args.force)?;
+    for name in &args.without {
+        let absent = &cluster.nodes[cluster.index_of(name).map_err(|error| error.to_string())?];
+        if nodes.contains(&absent) {
+            return Err(format!("{name} would be restored here, but --without names it: name the nodes to restore"));
+        }
+    }
+    let restored = backup::restore(cluster, nodes, &args.folder, time(args)?, args.force, &args.without)?;
     if !restored.verified {
         eprintln!("warning: {} is a plain copy, so its files could not be verified", args.folder.display());
     }

@@ -254,13 +254,21 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
         started.push((node, one));
     }
     let mut wrong = Vec::new();
+    let mut is_waiting = false;
     for (node, mut one) in started {
         match machine::wait_ready(cluster, node, &mut one) {
-            Ok(()) => {
+            Ok(machine::Progress::Awaits(peers)) => {
+                output::say(format_args!("{} waits for {peers} to confirm the restore", node.name));
+                is_waiting = true;
+            }
+            Ok(machine::Progress::Ready) => {
                 output::say(format_args!("{} is ready at {}, process {}", node.name, node.address, one.child.id()));
             }
             Err(why) => wrong.push(why),
         }
+    }
+    if is_waiting {
+        eprintln!("help: {}", identity::AWAIT_HELP);
     }
     last_run::record(cluster);
     if wrong.is_empty() { Ok(()) } else { Err(wrong.join("\n")) }

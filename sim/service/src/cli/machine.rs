@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, Node};
 use crate::folder::{self, Status};
+use crate::monitor::AWAITS;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::OpenOptions;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -107,12 +108,19 @@ pub(super) fn becomes_ready(cluster: &Cluster, node: &Node) -> bool {
     }
 }
 
-/// Waits until a started node is ready.
+/// How far a started node has come.
+pub(super) enum Progress {
+    Ready,
+    /// These nodes have yet to confirm a restore.
+    Awaits(String),
+}
+
+/// Waits until a started node is ready, or awaits other machines, which the operator may only start afterwards.
 pub(super) fn wait_ready(
     cluster: &Cluster,
     node: &Node,
     Started { child, at, log_start }: &mut Started,
-) -> Result<(), String> {
+) -> Result<Progress, String> {
     loop {
         if let Some(status) = child.try_wait().map_err(|error| error.to_string())? {
             let log = log_file(cluster, node);
@@ -125,7 +133,13 @@ pub(super) fn wait_ready(
         }
         let state = look(cluster, node);
         if state.is_ready() && matches!(state, State::Up(pid, _) if pid == child.id()) {
-            return Ok(());
+            return Ok(Progress::Ready);
+        }
+        if let State::Up(_, status) = &state
+            && let Some(awaited) = status.says.strip_prefix(AWAITS)
+            && awaited.split(',').any(|name| folder::holder(&cluster.data.join(name)).is_none())
+        {
+            return Ok(Progress::Awaits(awaited.replace(',', ", ")));
         }
         if at.elapsed() > PATIENCE {
             let says = if let State::Up(_, status) = state { status.says } else { String::new() };

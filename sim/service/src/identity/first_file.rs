@@ -2,9 +2,8 @@
 //!
 //! Otherwise a node that crashed just after its first write could return without its volume, unnoticed.
 
-use super::stored;
+use contract::admission::is_data;
 use host::storage::CreateHook;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -36,7 +35,7 @@ impl FirstFile {
 impl CreateHook for FirstFile {
     fn before_create(&self, path: &str) {
         let allowed = self.allowed.lock().unwrap_or_else(PoisonError::into_inner);
-        if *allowed || path.split('/').any(|name| stored::is_exempt(Path::new(name))) {
+        if *allowed || !is_data(path) {
             return;
         }
         self.requested.store(true, Ordering::Release);

@@ -4,7 +4,7 @@ use super::first_file::FirstFile;
 use super::stored::{self, StampFile};
 use crate::Cluster;
 use contract::admission::{Cookie, Mismatch, Roster};
-use contract::{ProcessId, Wall};
+use contract::{ProcessId, Wall, codec};
 use host::gate::Gate;
 use std::io;
 use std::path::PathBuf;
@@ -30,6 +30,8 @@ pub(super) struct State {
     pub(super) booted_after: Option<Wall>,
     /// A peer was rejected, so this node must check whether its own disk is the wrong one.
     pub(super) disputed: bool,
+    /// A peer that knows a later state of this node. It may be able to connect although it cannot be asked.
+    pub(super) witness: Option<Cookie>,
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +48,12 @@ struct Peer {
 }
 
 impl State {
+    /// What is wrong with this node's disk, if the word of `peer` alone proves it.
+    pub(super) fn proven_by(&self, peer: &Cookie) -> Option<Mismatch> {
+        let mismatch = self.cookie.mismatch(&peer.roster);
+        mismatch.filter(|it| matches!(it, Mismatch::Missing | Mismatch::OtherDisk | Mismatch::Outdated))
+    }
+
     pub(super) fn missed_restore(&self) -> bool {
         self.cookie.roster.restored_at() != self.booted_after
     }
@@ -61,7 +69,7 @@ impl NodeGate {
         NodeGate {
             folder,
             first_file,
-            state: Mutex::new(State { cookie, booted_after: None, disputed: false }),
+            state: Mutex::new(State { cookie, booted_after: None, disputed: false, witness: None }),
             stored: Mutex::default(),
             peers: peers.collect(),
             peer_of: cluster.plan.processes.iter().map(|process| process.node.0 as usize).collect(),
@@ -152,6 +160,10 @@ impl NodeGate {
             return true;
         };
         self.state().disputed = true;
+        if self.state().proven_by(cookie).is_some() {
+            self.state().witness = Some(cookie.clone());
+            self.first_file.request.notify_one();
+        }
         // News of a renewal can overtake an earlier cookie. If the disk is really wrong, its node stops by itself.
         let may_be_late = matches!(mismatch, Mismatch::Missing | Mismatch::Outdated);
         if !may_be_late && !peer.rejected.swap(true, Ordering::Relaxed) {
@@ -172,6 +184,10 @@ impl NodeGate {
 impl Gate for NodeGate {
     fn cookie(&self) -> Vec<u8> {
         stored::encode(&self.state().cookie)
+    }
+
+    fn cookie_for_clients(&self) -> Vec<u8> {
+        codec::encode(&self.state().cookie.for_clients()).unwrap_or_default()
     }
 
     fn admit(&self, peer: ProcessId, cookie: &[u8]) -> bool {

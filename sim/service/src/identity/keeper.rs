@@ -3,16 +3,19 @@
 use super::first_file::FirstFile;
 use super::gate::NodeGate;
 use super::{explain, last_run, peers, stored};
-use crate::{Cluster, Monitor, StartError, folder};
+use crate::{Cluster, Monitor, StartError, backup, folder};
 use component::operator::{RESTORED, restore_record};
-use contract::Duration;
 use contract::admission::{Cookie, Mismatch};
+use contract::{Duration, NodeId};
 use host::gate::Gate;
+use host::node::cannot_listen;
 use host::storage::CreateHook;
 use host::tls::Trust;
+use host::{Limits, Network};
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
+use tokio::net::TcpListener;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -78,6 +81,31 @@ impl<'a> Keeper<'a> {
         Arc::<FirstFile>::clone(&self.gate.first_file)
     }
 
+    /// The nodes that must confirm the latest restore before this node's actors run.
+    pub(crate) fn awaited(&self) -> Vec<String> {
+        let state = self.gate.state();
+        let listed = state.cookie.roster.awaited().into_iter().filter(|name| self.cluster.index_of(name).is_ok());
+        listed.map(str::to_owned).collect()
+    }
+
+    /// Presents this node's cookie at its address, while no actor runs.
+    pub(crate) async fn serve_cookie(&self) -> Result<Network, StartError> {
+        let (cluster, address) = (self.cluster, self.cluster.nodes[self.node].address);
+        let listener = TcpListener::bind(address).await;
+        let listener = listener.map_err(|it| StartError::of_listener(it.kind(), cannot_listen(address, &it)))?;
+        let processes = cluster.plan.on_node(NodeId(self.node as u32)).map(|process| (process, 0));
+        let mut network = Network::new(cluster.number(), processes, cluster.addresses(), Limits::default());
+        if let Some(trust) = self.trust.clone() {
+            network.secure(trust);
+        }
+        // Without actors, none can have missed the restore.
+        let mut state = self.gate.state();
+        state.booted_after = state.cookie.roster.restored_at();
+        network.guard(self.gate());
+        network.serve_cookies(listener);
+        Ok(network)
+    }
+
     /// Checks the disk again, and tells the actors that are about to boot of the latest restore.
     pub(crate) fn before_boot(&self) -> Result<(), StartError> {
         let disk = self.gate.folder.join("disk");
@@ -87,7 +115,7 @@ impl<'a> Keeper<'a> {
             return Err(explain::rejection(self.cluster, node, mismatch, std::slice::from_ref(&node.name)));
         }
         let restored = self.gate.state().cookie.roster.restored_at();
-        if let Some(at) = restored.filter(|_| !disk.join(RESTORED).exists()) {
+        if let Some(at) = restored.filter(|_| backup::last_restore(&self.gate.folder) < restored) {
             std::fs::create_dir_all(&disk).map_err(failed)?;
             folder::replace(&disk.join(RESTORED), &restore_record(at), true).map_err(failed)?;
         }
@@ -101,6 +129,9 @@ impl<'a> Keeper<'a> {
         let is_due = |last: Option<Instant>, every| last.is_none_or(|last| last.elapsed() > every);
         let mut warned = false;
         loop {
+            if let Err(error) = self.check_witness() {
+                return Interruption::Rejected(error);
+            }
             let requested = self.gate.first_file.is_requested();
             let mut renewed = Ok(false);
             if is_due(renewed_at, RENEW_EVERY) {
@@ -111,7 +142,7 @@ impl<'a> Keeper<'a> {
             }
             let disputed = self.gate.state().disputed;
             if asked_at.is_none() || (disputed && is_due(asked_at, DISPUTE_EVERY)) {
-                if let Err(error) = self.ask_peers(monitor).await {
+                if let Err(error) = self.ask_peers(monitor, peers::TIMEOUT).await {
                     return Interruption::Rejected(error);
                 }
                 asked_at = Some(Instant::now());
@@ -137,17 +168,32 @@ impl<'a> Keeper<'a> {
         let _ = timeout(CLOSE_TIMEOUT, self.on_disk(NodeGate::close)).await;
     }
 
-    async fn ask_peers(&self, monitor: &Monitor) -> Result<(), StartError> {
+    /// The proof is checked again, because a peer on this machine can read a renewal before it is complete.
+    fn check_witness(&self) -> Result<(), StartError> {
+        let Some(witness) = self.gate.state().witness.take() else { return Ok(()) };
+        let Some(mismatch) = self.gate.state().proven_by(&witness) else { return Ok(()) };
+        Err(explain::rejection(self.cluster, &self.cluster.nodes[self.node], mismatch, &[witness.node]))
+    }
+
+    /// Exchanges cookies with the peers that answer within `patience`.
+    pub(crate) async fn ask_peers(&self, monitor: &Monitor, patience: Duration) -> Result<(), StartError> {
         self.gate.state().disputed = false;
-        let peers = peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie())).await;
+        let peers =
+            peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie()), patience).await;
         let admitted = self.gate.state().cookie.admit(&peers);
         let node = &self.cluster.nodes[self.node];
         admitted.map_err(|it| explain::rejection(self.cluster, node, it.mismatch, &it.witnesses))?;
         let mut refused = Vec::new();
+        let mut accepted = 0;
         for peer in peers {
-            if !self.gate.meet(&peer) && self.gate.has_rejected(&peer.node) {
+            if self.gate.meet(&peer) {
+                accepted += 1;
+            } else if self.gate.has_rejected(&peer.node) {
                 refused.push(peer.node);
             }
+        }
+        if accepted + 1 == self.cluster.nodes.len() {
+            self.gate.state().cookie.confirm();
         }
         monitor.set_refused(refused);
         Ok(())

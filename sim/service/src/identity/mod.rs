@@ -12,6 +12,7 @@ pub(crate) mod stored;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use explain::AWAIT_HELP;
 pub(crate) use keeper::{Interruption, Keeper};
 pub(crate) use replace::replace;
 

@@ -10,7 +10,9 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// A peer that takes longer is checked when it connects.
-const TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a starting node waits for slow peers, if no other machine has answered.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The cookies of the running peers of `node`. They check `ours` in turn, if it is given.
 pub(super) async fn running(
@@ -18,6 +20,7 @@ pub(super) async fn running(
     node: usize,
     trust: Option<Trust>,
     ours: Option<Vec<u8>>,
+    patience: Duration,
 ) -> Vec<Cookie> {
     let first_process = |node: usize| cluster.plan.on_node(NodeId(node as u32)).next();
     let Some(from) = first_process(node) else { return Vec::new() };
@@ -27,7 +30,7 @@ pub(super) async fn running(
         let Some(to) = first_process(index).filter(|_| index != node) else { continue };
         let (prober, peer, ours) = (prober.clone(), peer.clone(), ours.clone());
         probes.spawn(async move {
-            let bytes = timeout(TIMEOUT, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
+            let bytes = timeout(patience, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
             stored::decode::<Cookie>(&bytes).filter(|cookie| cookie.node == peer.name)
         });
     }
@@ -50,7 +53,12 @@ pub(super) fn local(cluster: &Cluster) -> Vec<Cookie> {
 
 /// The cookies of all peers of `node` that run or have a folder here.
 pub(super) async fn all(cluster: &Cluster, node: usize, trust: Option<Trust>) -> Vec<Cookie> {
-    let mut cookies = running(cluster, node, trust, None).await;
+    let mut cookies = running(cluster, node, trust.clone(), None, TIMEOUT).await;
+    // The nodes of this machine may share the wrong volume.
+    let is_remote = |name: &str| !cluster.data.join(name).exists();
+    if cluster.nodes.iter().any(|it| is_remote(&it.name)) && !cookies.iter().any(|it| is_remote(&it.node)) {
+        cookies = running(cluster, node, trust, None, SLOW_TIMEOUT).await;
+    }
     for cookie in local(cluster) {
         if cookie.node != cluster.nodes[node].name && cookies.iter().all(|known| known.node != cookie.node) {
             cookies.push(cookie);

@@ -1,8 +1,7 @@
 //! The files that hold a node's cookie. Each is one line: the format, a checksum, and JSON. Peers get the same encoding.
 
 use crate::folder;
-use component::operator::RESTORED;
-use contract::admission::{Cookie, Roster, Stamp};
+use contract::admission::{Cookie, Roster, Stamp, is_data};
 use host::storage::STAMP;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -12,8 +11,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The roster is outside `disk/`, so it remains when that volume is missing.
 pub(crate) const ROSTER: &str = "roster";
-/// Actors keep what they can do without under this name.
-const CACHE: &str = "cache";
 const FORMAT: &str = "identity/1";
 
 /// The content of the file [`STAMP`].
@@ -74,17 +71,13 @@ pub(crate) fn write_roster(folder: &Path, roster: &Roster) -> io::Result<()> {
     folder::replace(&folder.join(ROSTER), &encode(roster), true)
 }
 
-/// Whether a file or directory does not count as data.
-pub(super) fn is_exempt(path: &Path) -> bool {
-    path.file_stem().is_some_and(|name| name == STAMP || name == RESTORED || name == CACHE)
-}
-
 /// Whether an actor has stored a file below `directory`.
 pub(super) fn holds_data(directory: &Path) -> bool {
     for entry in directory.read_dir().into_iter().flatten().flatten() {
         let path = entry.path();
         let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
-        if !is_exempt(&path) && (!is_directory || holds_data(&path)) {
+        let is_stamp = path.file_stem().is_some_and(|name| name == STAMP);
+        if !is_stamp && is_data(&entry.file_name().to_string_lossy()) && (!is_directory || holds_data(&path)) {
             return true;
         }
     }
