@@ -163,11 +163,15 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
             opened.files.into_iter().for_each(|file| file.close(disk));
             return Err(failure);
         }
-        for name in found.iter().filter(|name| opened.files.iter().all(|file| file.name() != *name)) {
+        opened.remove_replaced(&found, disk);
+        Ok(opened)
+    }
+
+    fn remove_replaced(&self, found: &[Name], disk: &mut Disk<'_>) {
+        for name in found.iter().filter(|name| self.files.iter().all(|file| file.name() != *name)) {
             // If the removal fails, the next recovery repeats it.
             let _ = disk.unlink(&name.to_string());
         }
-        Ok(opened)
     }
 
     fn take_files(
@@ -236,13 +240,21 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let confirmed = old.confirm_name(&mut self.names, disk);
         self.files.push(old);
         confirmed?;
-        self.begin((self.start, first), disk, |draft| {
+        let fill = |draft: &mut Draft<'_, '_>| {
             if doubtful.is_empty() {
                 return Ok(());
             }
             draft.add(doubtful)?;
             draft.add::<T>(&[])
-        })
+        };
+        let begun = self.begin((self.start, first), disk, fill);
+        if begun != Err(Failure::Refused(DiskError::NoSpace)) {
+            return begun;
+        }
+        // A power loss can bring removed files back. They may go now, because the newest name is durable.
+        let found = self.names.find(self.log, disk).map_err(Failure::Refused)?;
+        self.remove_replaced(&found, disk);
+        self.begin((self.start, first), disk, fill)
     }
 
     fn trust(&mut self, old: Segment, _: &Contents<T>, disk: &mut Disk<'_>) -> Result<(), Failure> {
