@@ -64,9 +64,14 @@ pub struct Member {
     pub disk: u64,
 }
 
-/// Whether `disk` is the disk `former` after it has cut off doubtful appends. Each such cut raises the random id by one.
-pub(crate) fn succeeds(disk: u64, former: u64) -> bool {
-    (1..1 << 20).contains(&disk.wrapping_sub(former))
+/// The id of a disk after it has cut off a doubtful append. The step is random, because the cut may have undone the last one.
+pub(crate) fn successor(disk: u64, random: u64) -> u64 {
+    disk.wrapping_add(1 + random % (1 << 22)).max(1)
+}
+
+/// Whether both ids belong to one disk, before and after a [`successor`]. The random ids of other disks are far apart.
+pub(crate) fn are_related(disk: u64, former: u64) -> bool {
+    (1..1 << 32).contains(&disk.abs_diff(former))
 }
 
 /// A range of LSNs in one ledger.

@@ -13,7 +13,7 @@ mod notes;
 pub(crate) mod refill;
 pub mod store;
 
-use crate::chain::{Stretch, succeeds};
+use crate::chain::{Stretch, are_related};
 use crate::judges::copies::Fact;
 use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
@@ -348,7 +348,7 @@ impl Bookie {
         epoch: u64,
         ctx: &mut Ctx<'_, impl Runs>,
     ) -> Result<(), Halt> {
-        let is_in_doubt = succeeds(self.store.disk(), disk);
+        let is_in_doubt = are_related(self.store.disk(), disk);
         if is_in_doubt && ctx.now().since(*self.abstains_since.entry(ledger).or_insert(ctx.now())) < ABSTAINS_FOR {
             ctx.mark(mark!("rls.abstained", log = ledger.log));
             return Ok(());

@@ -1,6 +1,6 @@
 //! Which bookies can be used: what a log knows of their disks and health.
 
-use crate::chain::{Member, succeeds};
+use crate::chain::{Member, are_related};
 use contract::{Duration, Time};
 
 /// The bookies, by slot.
@@ -73,7 +73,7 @@ impl Bookies {
     /// Whether the member is up and can vouch for its ledgers, if only after abstaining for a while.
     pub fn can_seal(&self, member: Member) -> bool {
         let Some(&Peer { disk: Some(disk), up: true, .. }) = self.0.get(member.slot as usize) else { return false };
-        disk == member.disk || succeeds(disk, member.disk)
+        disk == member.disk || are_related(disk, member.disk)
     }
 
     /// Whether the member has lost its disk, or has been silent for longer than `after`.

@@ -272,7 +272,7 @@ fn a_damaged_last_append_raises_the_id_and_an_incomplete_one_does_not() {
             damaged.fuel = Some((at - start) as u32);
             let _ = Store::open(400, 800, &mut Disk::new(&mut damaged));
             for random in [900, 901] {
-                assert!((6..=8).contains(&restart(random, &mut damaged).0.disk()), "byte {at}, {free} free");
+                assert!((806..4_000).contains(&restart(random, &mut damaged).0.disk()), "byte {at}, {free} free");
             }
         }
     }

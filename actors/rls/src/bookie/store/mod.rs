@@ -8,7 +8,7 @@
 //! | an empty disk | draws a new id |
 //! | a complete journal | keeps its id: what is not there never was |
 //! | a file that ends inside its last append | cuts that off and keeps its id: it was never acknowledged |
-//! | any other invalid last append | cuts it off, and raises its id by one; for the old one, what is not there is in doubt |
+//! | any other invalid last append | cuts it off, and raises its id a little; for the old one, what is not there is in doubt |
 //! | a damaged journal | keeps what can be read, and draws a new id; for the old one, what is not there is unknown |
 //!
 //! If the power fails right after an append, damage to it cannot be told from an append that was never finished. That
@@ -17,7 +17,7 @@
 mod compaction;
 
 use super::notes::Notes;
-use crate::chain::{Stretch, succeeds};
+use crate::chain::{Stretch, are_related, successor};
 use crate::limits::OVERHEAD;
 use crate::message::{LedgerId, Record, Sealed};
 use crate::producers::{Last, PRODUCERS_MAX, Producers};
@@ -181,7 +181,7 @@ impl Store {
         if store.index.disk == 0 {
             store.write(&[Item::Disk(fresh)], disk)?;
         } else if is_in_doubt && !lost {
-            store.index.disk = store.index.disk.wrapping_add(1).max(1);
+            store.index.disk = successor(store.index.disk, random);
             store.save_state(disk)?;
         }
         if is_in_doubt {
@@ -206,13 +206,13 @@ impl Store {
         }
         // A note only stands in for an id that compaction has cut off. It cannot vouch for a journal that is gone.
         let oldest = ids.first().copied().unwrap_or_default();
-        if index.disk == 0 && log.start() > 1 && ids.iter().skip(1).all(|id| succeeds(*id, oldest)) {
+        if index.disk == 0 && log.start() > 1 && ids.iter().skip(1).all(|id| are_related(*id, oldest)) {
             index.disk = oldest;
         }
         // The id may have been raised on a full disk.
         for id in ids {
-            if index.disk != 0 && succeeds(id, index.disk) {
-                index.disk = id;
+            if index.disk != 0 && are_related(id, index.disk) {
+                index.disk = index.disk.max(id);
             }
         }
         Ok(Store { dirty_until: log.next(), log, index, notes })
