@@ -49,6 +49,11 @@ impl Bookies {
         self.0.get(member.slot as usize).is_some_and(|peer| (peer.up || peer.full) && peer.disk == Some(member.disk))
     }
 
+    /// Whether the bookie replies, under any disk id. After damage it still has most records of its former id.
+    pub fn replies(&self, slot: u32) -> bool {
+        self.0.get(slot as usize).is_some_and(|peer| peer.up || peer.full)
+    }
+
     /// Whether some bookie has no room for records.
     pub fn any_full(&self) -> bool {
         self.0.iter().any(|peer| peer.full)

@@ -58,7 +58,7 @@ impl TerritoryLog {
     /// Asks the next bookie; those that are silent come last. Gives up when all were asked. Perhaps another process has the
     /// log, and the bookies have dropped what this one knows.
     pub(super) fn fetch(&mut self, mut fetch: Fetch, ctx: &mut Ctx<'_, impl Runs>) {
-        fetch.sources.sort_by_key(|member| self.bookies.is_readable(*member));
+        fetch.sources.sort_by_key(|member| (self.bookies.is_readable(*member), self.bookies.replies(member.slot)));
         let Some(source) = fetch.sources.pop() else {
             if let Target::Reader(call) = fetch.target {
                 call.answer(Reply::NotOpen, ctx);
