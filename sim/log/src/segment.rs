@@ -291,7 +291,7 @@ impl Segment {
         self.health = Health::Sealed;
     }
 
-    /// Syncs the file and keeps it as it is. Only for [`crate::Log::recover_trusting`].
+    /// Syncs the file and keeps it as it is. That does not repair an earlier failed sync.
     pub(crate) fn synced(mut self, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
         disk.close(self.file);
         self.file = disk.open(&self.name.to_string(), Open::Write).map_err(Failure::Refused)?;
@@ -299,6 +299,15 @@ impl Segment {
         cut.and_then(|()| disk.sync_dir(self.name.folder())).map_err(Failure::Refused)?;
         self.health = Health::Sound;
         Ok(self)
+    }
+
+    /// Cuts the torn tail off an opened file, and allows appends to it. Its last append may not be durable, so the caller
+    /// must append that again, and its recovery must accept damage before the copy.
+    ///
+    /// # Errors
+    /// When the disk refuses.
+    pub fn resume(self, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
+        self.synced(disk)
     }
 
     /// Moves the file to another log. The new name is durable only after a sync of the directory.

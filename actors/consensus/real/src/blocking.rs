@@ -25,6 +25,16 @@ impl Client {
         Ok(Client { runtime, client: client.with_deadline(deadline) })
     }
 
+    /// Like [`Client::new`], but [it may change any key](crate::Client::unguarded).
+    ///
+    /// # Errors
+    /// Same as [`Client::new`].
+    pub fn unguarded(cluster: &Cluster, deadline: Duration) -> Result<Client, Error> {
+        let mut blocking = Client::new(cluster, deadline)?;
+        blocking.client.guard = None;
+        Ok(blocking)
+    }
+
     /// See [`Client::get`](crate::Client::get).
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! use rcs::{Client, Cluster, Keys};
 //!
-//! let rcs = Client::guarded(&Cluster::read("cluster.toml")?)?;
+//! let rcs = Client::new(&Cluster::read("cluster.toml")?)?;
 //! let revision = rcs.put("config/colour", "blue").await?;
 //! let mut changes = rcs.watch(Keys::Prefix("config/".as_bytes().into()), revision + 1);
 //! println!("{:?}", changes.next().await?);
@@ -33,6 +33,7 @@ pub mod engine;
 pub mod error;
 #[cfg(feature = "grpc")]
 pub mod etcd;
+mod guard;
 pub mod lease;
 pub mod lock;
 mod owners;
@@ -52,7 +53,7 @@ use consensus::rcs::bulk::{Reply, Request, TOO_LARGE};
 use consensus::rcs::message::{Answer, Ask, Done, Operation, Read, Refusal};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, Wall};
-use owners::Owners;
+use guard::Guard;
 use sessions::Sessions;
 use std::sync::Arc;
 
@@ -70,7 +71,7 @@ pub struct Client {
     sessions: Arc<Sessions>,
     deadline: Duration,
     /// Whose keys it refuses to change.
-    guard: Option<Arc<Owners>>,
+    guard: Option<Arc<Guard>>,
 }
 
 /// The result of [`Client::transact`].
@@ -87,19 +88,22 @@ pub struct Transacted {
 impl Client {
     /// A client of the service's members in `cluster`. Must be called in a tokio runtime, like everything async here.
     ///
-    /// # Errors
-    /// If the cluster has no node of role [`ROLE`].
-    pub fn new(cluster: &Cluster) -> Result<Client, ClusterError> {
-        let asks = client::Client::new(&cluster.role(ROLE)?);
-        Ok(Client { asks, sessions: Arc::default(), deadline: DEADLINE, guard: None })
-    }
-
-    /// Like [`Client::new`], but a write to the keys of a component in that cluster fails with [`Error::Invalid`].
+    /// A write to the keys of a shipped component that runs in that cluster fails with [`Error::Invalid`], unless the
+    /// nodes have `etcd_guard = false`.
     ///
     /// # Errors
     /// If the cluster has no node of role [`ROLE`].
-    pub fn guarded(cluster: &Cluster) -> Result<Client, ClusterError> {
-        Ok(Client { guard: Some(Arc::new(Owners::of(cluster))), ..Client::new(cluster)? })
+    pub fn new(cluster: &Cluster) -> Result<Client, ClusterError> {
+        Ok(Client { guard: Some(Arc::new(Guard::of(cluster))), ..Client::unguarded(cluster)? })
+    }
+
+    /// Like [`Client::new`], but it may change any key. For the components themselves, and for repairs.
+    ///
+    /// # Errors
+    /// If the cluster has no node of role [`ROLE`].
+    pub fn unguarded(cluster: &Cluster) -> Result<Client, ClusterError> {
+        let asks = client::Client::new(&cluster.role(ROLE)?);
+        Ok(Client { asks, sessions: Arc::default(), deadline: DEADLINE, guard: None })
     }
 
     /// The same client, whose requests are given up after `deadline`.

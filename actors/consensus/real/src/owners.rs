@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 /// How long the members are asked for their roles. An engine never answers.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Keys that are in use if the cluster has one of these roles.
 struct Reserved {
@@ -55,7 +55,9 @@ static RESERVED: [Reserved; 5] = [
 /// What a client knows of the components in its cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Owners {
-    roles: BTreeSet<String>,
+    pub(crate) roles: BTreeSet<String>,
+    /// Whether any role may have named actors, and not only the shipped one.
+    has_own_names: bool,
     /// Whether these are all roles. A client's cluster file may list only the nodes that it talks to.
     pub(crate) is_complete: bool,
 }
@@ -63,7 +65,17 @@ pub(crate) struct Owners {
 impl Owners {
     pub(crate) fn of(cluster: &Cluster) -> Owners {
         let roles = cluster.nodes().iter().filter_map(|node| node.name.rsplit_once('-'));
-        Owners { roles: roles.map(|(role, _)| role.to_owned()).collect(), is_complete: false }
+        Owners { roles: roles.map(|(role, _)| role.to_owned()).collect(), has_own_names: true, is_complete: false }
+    }
+
+    /// Only the shipped components among all `roles` of a cluster.
+    pub(crate) fn shipped(mut roles: BTreeSet<String>) -> Owners {
+        // A graph has both roles. One alone is an application's own.
+        let graph = ["manager", "territory"];
+        if !graph.iter().all(|role| roles.contains(*role)) {
+            roles.retain(|role| !graph.contains(&role.as_str()));
+        }
+        Owners { roles, has_own_names: false, is_complete: true }
     }
 
     /// Whether anything but the routing service may run in the cluster.
@@ -95,11 +107,7 @@ impl Owners {
         transaction: &Transaction,
     ) -> Result<Option<String>, Error> {
         for step in transaction.then.iter().chain(&transaction.otherwise) {
-            let keys = match step {
-                Step::Put { key, .. } => Keys::One(key.clone()),
-                Step::Delete(keys) => keys.clone(),
-                Step::Range { .. } => continue,
-            };
+            let Some(keys) = changed_by(step) else { continue };
             if let Some(objection) = self.objection(client, &keys).await? {
                 return Ok(Some(objection));
             }
@@ -110,7 +118,7 @@ impl Owners {
     /// `reported` keeps the members' roles, once they were asked.
     async fn is_in_use(&self, reserved: &Reserved, client: &Client, reported: &mut Option<Vec<String>>) -> bool {
         if reserved.roles.is_empty() {
-            return self.may_exist();
+            return if self.has_own_names { self.may_exist() } else { self.roles.contains("team") };
         }
         let uses = |role: &String| reserved.roles.contains(&role.as_str());
         if reported.is_none() && !self.is_complete && !self.roles.iter().any(uses) {
@@ -131,6 +139,24 @@ impl Reserved {
             range => Box::pin(client.list(range)).await?.rows.into_iter().map(|row| row.key).find(matches),
         })
     }
+}
+
+fn changed_by(step: &Step) -> Option<Keys> {
+    match step {
+        Step::Put { key, .. } => Some(Keys::One(key.clone())),
+        Step::Delete(keys) => Some(keys.clone()),
+        Step::Range { .. } => None,
+    }
+}
+
+/// Whether the transaction may change a key with the prefix of any component.
+pub(crate) fn may_be_reserved(transaction: &Transaction) -> bool {
+    for keys in transaction.then.iter().chain(&transaction.otherwise).filter_map(changed_by) {
+        if RESERVED.iter().flat_map(|reserved| reserved.prefixes).any(|prefix| below(&keys, prefix).is_some()) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Those of `keys` that have this prefix, if there can be any.

@@ -35,10 +35,8 @@ impl Drop for Taken<'_> {
 impl Client {
     /// Does `operation` at most once.
     pub(crate) async fn write(&self, operation: Operation, deadline: Duration) -> Result<Written, Error> {
-        if let (Some(owners), Operation::Transact(transaction)) = (&self.guard, &operation)
-            && let Some(objection) = Box::pin(owners.objection_to(self, transaction)).await?
-        {
-            return Err(Error::Invalid(format!("{objection}: use another key, or `Client::new` for a repair")));
+        if let (Some(guard), Operation::Transact(transaction)) = (&self.guard, &operation) {
+            Box::pin(guard.check(self, transaction)).await?;
         }
         self.write_as(|id| Request::Plain(Ask::Do { id, operation: operation.clone() }), deadline).await
     }

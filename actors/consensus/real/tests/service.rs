@@ -318,13 +318,32 @@ fn a_delete_may_exceed_the_limit_of_a_transaction() {
     });
 }
 
+/// One member, and a node whose role has this name.
+fn beside(name: &'static str, is_guarded: bool) -> Rig {
+    let mut roles = consensus::roles();
+    roles.iter_mut().find(|role| role.name == "rcs_resource").unwrap().name = name;
+    Rig::start(&roles, &[("rcs", 1), (name, 1)], &[("etcd_guard", is_guarded.into())])
+}
+
 #[test]
-fn a_guarded_client_learns_of_components_that_its_file_omits() {
+fn own_roles_and_clusters_that_allow_it_are_not_guarded() {
     in_system(async {
-        let mut roles = consensus::roles();
-        roles.iter_mut().find(|role| role.name == "rcs_resource").unwrap().name = "dss_store";
-        let rig = Rig::start(&roles, &[("rcs", 1), ("dss_store", 1)], &[]);
-        let client = Client::guarded(&rig.cluster().role("rcs").unwrap()).unwrap();
+        for rig in [beside("manager", true), beside("dss_store", false)] {
+            let client = Client::new(&rig.cluster()).unwrap();
+            for key in ["latest/a", "posts/1", "elections/manager", "names/a/b/state"] {
+                client.put(key, "").await.unwrap();
+            }
+            assert_eq!(client.delete(Keys::Prefix(blob(""))).await, Ok(4));
+        }
+    });
+}
+
+#[test]
+fn a_client_guards_components_that_its_file_omits() {
+    in_system(async {
+        let rig = beside("dss_store", true);
+        Client::unguarded(&rig.cluster()).unwrap().put("latest/a", "").await.unwrap();
+        let client = Client::new(&rig.cluster().role("rcs").unwrap()).unwrap();
         for key in ["snapshots", "posts/1", "logs/1", "names/a"] {
             client.put(key, "").await.unwrap();
         }
@@ -373,5 +392,25 @@ fn a_watch_notices_that_the_store_went_back() {
         std::fs::remove_dir_all(dir).unwrap();
         rig.start_node(0);
         assert_eq!(watch.next().await, Err(Error::Compacted(1)));
+    });
+}
+
+#[test]
+fn a_revision_beyond_one_message_is_watched_whole() {
+    in_system(async {
+        let rig = Rig::start(&consensus::roles(), &[("rcs", 1)], &[]);
+        let client = Client::new(&rig.cluster()).unwrap();
+        let keys: Vec<Blob> = (0..1_500).map(|n| blob(&format!("old/{n:01000}"))).collect();
+        let mut revision = 0;
+        for batch in keys.chunks(100) {
+            let then = batch.iter().map(|key| Step::Put { key: key.clone(), value: blob(""), lease: 0 }).collect();
+            revision = client.transact(Transaction { then, ..Transaction::default() }).await.unwrap().revision + 1;
+        }
+        client.delete(Keys::Prefix(blob("old/"))).await.unwrap();
+        client.put("old/next", "").await.unwrap();
+        let mut watch = client.watch(Keys::Prefix(blob("old/")), revision);
+        let deleted: Vec<Change> = keys.into_iter().map(|key| Change::Deleted { key, revision }).collect();
+        assert!(watch.next().await.unwrap() == deleted);
+        assert_eq!(watch.next().await.unwrap().len(), 1);
     });
 }

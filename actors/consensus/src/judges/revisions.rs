@@ -2,7 +2,7 @@
 //!
 //! Revisions never go back, and lease ids never repeat. A read returns the last acknowledged write or a later one, and
 //! never a refused one. A restore may lose only what was acknowledged after its backup. All backups and restores of a
-//! run must include the routing service.
+//! run must include the routing service. No revision stands for two writes, even if one of them was lost.
 
 use component::Judge;
 use component::oracle::Violation;
@@ -43,6 +43,8 @@ pub(crate) struct Revisions {
     backup: BTreeMap<u64, Version>,
     open: BTreeMap<ProcessId, Request>,
     leases: BTreeSet<u64>,
+    /// The value that each revision wrote, in any history.
+    written: BTreeMap<u64, u64>,
     /// Whether each value was read (true) or refused.
     stored: BTreeMap<u64, bool>,
 }
@@ -90,6 +92,11 @@ impl Revisions {
                 "acknowledged write lost",
                 format!("key {key} has {version:?} after {known:?}"),
             ));
+        }
+        let Version { modified, value } = version;
+        if let Some(other) = self.written.insert(modified, value).filter(|other| *other != value) {
+            let why = format!("revision {modified} wrote both {other} and {value}");
+            return Err(Self::broken("C4", "revision stands for two writes", why));
         }
         if !spans_restore {
             let newest = self.keys.entry(key).or_default();

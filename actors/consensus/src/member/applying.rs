@@ -8,10 +8,10 @@ use super::{MemberV2, Timer};
 use crate::raft::{Entry, Payload, Position};
 use crate::rcs::message::Answer;
 use crate::rcs::store::{Applied, LeaseEvent, SLICE, digest};
-use crate::rcs::{Command, Limits};
+use crate::rcs::{Command, Limits, Store};
 use crate::restore::is_jump;
 use component::Ctx;
-use contract::{Halt, mark};
+use contract::{Halt, Mark, mark};
 use std::fmt::{Display, Write};
 
 impl Serving {
@@ -111,7 +111,7 @@ impl Serving {
             && !applied.repeated
         {
             for (key, version) in &applied.points {
-                ctx.mark(mark!("apply", op = id.traced, key = text(key), version = *version));
+                ctx.mark(point(id.traced, key, *version, &self.store));
             }
         }
         // The jump compacts these changes before any watcher can see them.
@@ -181,6 +181,12 @@ fn summary(entry: &Entry) -> u64 {
         Payload::Command(bytes) => digest(entry.at.term, bytes),
         Payload::Configure(configuration) => digest(entry.at.term, format!("{configuration:?}").as_bytes()),
     }
+}
+
+/// An operation's linearization point. A compaction forgets which revision deleted a key, so the oracle looks that up.
+pub(super) fn point(op: u64, key: &[u8], version: u64, store: &Store) -> Mark {
+    let mark = mark!("apply", op = op, key = text(key), version = version);
+    if version == 0 && store.compacted() > 0 { mark.with("absent_at", store.revision()) } else { mark }
 }
 
 /// A key as text, for oracles and people.

@@ -14,6 +14,8 @@ use std::sync::Arc;
 pub(super) struct Extras {
     /// The names of the cluster's roles.
     pub(super) roles: Arc<[String]>,
+    /// The setting `etcd_guard`.
+    pub(super) is_guarded: bool,
     pub(super) planted: Planted,
 }
 
@@ -24,16 +26,17 @@ pub(crate) struct Deployment {
 
 impl Settings for Deployment {
     fn knobs() -> Vec<Knob> {
-        // The node's etcd server reads it.
+        // The node's etcd server reads it too.
         let guard =
-            Knob::flag("etcd_guard", "whether etcd clients are refused changes to the keys of components", true);
+            Knob::flag("etcd_guard", "whether etcd clients and `rcs::Client` protect the keys of components", true);
         [Config::knobs(), vec![guard]].concat()
     }
 
     fn read(place: &Place<'_>) -> Result<Self, PlanError> {
         let roles: BTreeSet<&str> = place.site.directory.entries().iter().map(|entry| entry.role).collect();
         let roles = roles.into_iter().map(str::to_owned).collect();
-        let extras = Extras { roles, planted: Planted::among(place.site.defects)? };
+        let is_guarded = place.site.knobs.flag("etcd_guard");
+        let extras = Extras { roles, is_guarded, planted: Planted::among(place.site.defects)? };
         Ok(Deployment { config: Settings::read(place)?, extras })
     }
 }

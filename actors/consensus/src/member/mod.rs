@@ -19,6 +19,7 @@ mod backlog;
 mod deployed;
 mod disk;
 mod logged;
+mod outgoing;
 mod refusals;
 mod serving;
 mod snapshots;

@@ -1,13 +1,15 @@
 //! The member's side of [`crate::rcs::bulk`], and how an answer reaches a caller of either protocol.
 
+use super::outgoing::Outgoing;
 use super::serving::Serving;
 use super::{MemberV2, payload_max};
+use crate::rcs::Store;
 use crate::rcs::bulk::{Part, Progress, Reply, Request, Step, TOO_LARGE};
 use crate::rcs::limits::WIDE_REQUEST_BYTES;
 use crate::rcs::members::HEADER_BYTES;
-use crate::rcs::message::{Answer, Ask, Done, Refusal, StepDone};
+use crate::rcs::message::{Answer, Ask, Done, Refusal, StepDone, Watch};
 use component::{Call, Ctx};
-use contract::{Blob, Duration, Halt, ProcessId, Time, codec, mark};
+use contract::{Duration, Halt, ProcessId, Time, codec, mark};
 use std::collections::BTreeMap;
 
 /// A transfer is forgotten after so long without a step.
@@ -44,7 +46,7 @@ impl Caller {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transfers {
     requests: BTreeMap<u64, Kept<Vec<u8>>>,
-    replies: BTreeMap<u64, Kept<Blob>>,
+    replies: BTreeMap<u64, Kept<Outgoing>>,
 }
 
 #[derive(Clone, Debug)]
@@ -77,31 +79,58 @@ impl Transfers {
             }
             (Caller::Bulk { call, request }, reply) => {
                 self.requests.remove(&request);
-                call.answer(self.begin_reply(&reply, ctx), ctx);
+                call.answer(self.begin_reply(Outgoing::of(&reply), ctx), ctx);
             }
         }
     }
 
-    fn begin_reply(&mut self, reply: &Reply, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
-        let Ok(bytes) = codec::encode_large(reply) else { unreachable!("every reply can be encoded") };
-        let (reply, part) = (ctx.random(), Part::of(&bytes, 0, payload_max(ctx)));
+    /// Answers a watch whose first changes are in a `revision` that fits into no message.
+    pub(super) fn answer_in_slices(
+        &mut self,
+        caller: Caller,
+        watch: Watch,
+        revision: u64,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) {
+        match caller {
+            Caller::Plain(call) => {
+                ctx.mark(mark!("member.answer_too_large"));
+                call.answer(Answer::Refused(Refusal::Invalid(TOO_LARGE.to_owned())), ctx);
+            }
+            Caller::Bulk { call, request } => {
+                ctx.mark(mark!("member.revision_in_slices"));
+                self.requests.remove(&request);
+                call.answer(self.begin_reply(Outgoing::of_revision(watch, revision), ctx), ctx);
+            }
+        }
+    }
+
+    fn begin_reply(&mut self, bytes: Outgoing, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+        let (reply, part) = (ctx.random(), bytes.part(0, payload_max(ctx)));
         if !part.is_last() {
             if is_full(&self.replies) {
                 ctx.mark(mark!("member.transfers_full"));
                 return Progress::Retry { leader: None };
             }
             ctx.mark(mark!("member.reply_in_parts"));
-            self.replies.insert(reply, Kept { total: bytes.len(), bytes: bytes.into(), until: ctx.now() + PATIENCE });
+            self.replies.insert(reply, Kept { total: bytes.size(), bytes, until: ctx.now() + PATIENCE });
         }
         Progress::Reply { reply, part }
     }
 
-    fn fetch(&mut self, reply: u64, offset: u64, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
-        let Some(kept) = self.replies.get_mut(&reply) else {
+    fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+        // Replies grow after they were admitted. Only the largest may go beyond the limit; the others start over.
+        if is_full(&self.replies) {
+            let largest = self.replies.iter().max_by_key(|(_, kept)| kept.total).map(|(number, _)| *number);
+            self.replies.retain(|number, kept| kept.bytes.is_finished() || Some(*number) == largest);
+        }
+        let Some(kept) = self.replies.get_mut(&reply).filter(|kept| !kept.bytes.is_lost(store)) else {
             ctx.mark(mark!("member.reply_forgotten"));
             return Progress::Received(0);
         };
-        let part = Part::of(&kept.bytes, usize::try_from(offset).unwrap_or(usize::MAX), payload_max(ctx));
+        kept.bytes.advance(store, payload_max(ctx));
+        kept.total = kept.bytes.size();
+        let part = kept.bytes.part(usize::try_from(offset).unwrap_or(usize::MAX), payload_max(ctx));
         kept.until = ctx.now() + PATIENCE;
         if part.is_last() {
             self.replies.remove(&reply);
@@ -129,7 +158,7 @@ impl Serving {
         let (request, part) = match step {
             Step::Send { request, part } => (request, part),
             Step::Fetch { reply, offset } => {
-                call.answer(self.transfers.fetch(reply, offset, ctx), ctx);
+                call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
                 return Ok(());
             }
         };

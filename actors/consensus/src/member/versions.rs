@@ -2,10 +2,14 @@
 //!
 //! Only newer members answer [`crate::rcs::bulk`], so one of its steps serves as a probe. A log that already has such an
 //! entry needs none. A file keeps the result, so that a member that is down after a restart holds nothing back.
+//!
+//! An old member would also apply a restored log without [the jump](crate::restore), and so disagree on all revisions.
+//! It is therefore left out of Raft after a restore. Its disk stays as it is, and it catches up once it is upgraded.
 
 use super::MemberV2;
 use super::serving::Serving;
 use crate::rcs::bulk::Step;
+use crate::restore::is_jump;
 use component::{Asked, Ctx};
 use contract::plan::Directory;
 use contract::{Open, mark};
@@ -69,14 +73,27 @@ impl Serving {
         } else {
             self.versions.rounds = self.versions.rounds.saturating_add(u32::from(self.core.leads()));
             for slot in self.doubtful_slots() {
-                let Some(peer) = self.config.peers.get(slot as usize) else { continue };
-                let (reply_to, question) = (
-                    Directory::known(self.config.peers[self.config.me as usize].process()),
-                    Step::Fetch { reply: 0, offset: 0 },
-                );
-                ctx.send(Directory::known(peer.process()), Asked { id: slot.into(), reply_to, question });
+                self.probe(slot, ctx);
             }
         }
+    }
+
+    /// Whether Raft messages may pass to and from the member in `slot`. Probes it if not.
+    pub(super) fn admits_peer(&self, slot: u32, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+        let was_restored = is_jump(0, self.core.term());
+        if self.versions.are_new || !was_restored || self.versions.answered.contains(&u64::from(slot)) {
+            return true;
+        }
+        ctx.mark(mark!("member.peer_held_back", slot = slot));
+        self.probe(slot, ctx);
+        false
+    }
+
+    fn probe(&self, slot: u32, ctx: &mut Ctx<'_, MemberV2>) {
+        let Some(peer) = self.config.peers.get(slot as usize) else { return };
+        let reply_to = Directory::known(self.config.peers[self.config.me as usize].process());
+        let question = Step::Fetch { reply: 0, offset: 0 };
+        ctx.send(Directory::known(peer.process()), Asked { id: slot.into(), reply_to, question });
     }
 
     pub(super) fn on_probed(&mut self, slot: u64, ctx: &mut Ctx<'_, MemberV2>) {

@@ -3,7 +3,7 @@
 //! A watch that has waited long enough is told up to which revision nothing has changed. That is confirmed like a read,
 //! so a replica that is cut off rejects the watch instead of reporting that nothing has changed.
 
-use super::applying::text;
+use super::applying::point;
 use super::serving::Serving;
 use super::transfers::Caller;
 use super::{MemberV2, Timer};
@@ -42,11 +42,11 @@ fn is_news(answer: &Answer) -> bool {
 fn reply(request: &Request, store: &Store) -> Reply {
     match request {
         Request::Plain(Ask::Read(read)) => Reply::Plain(store.read(read)),
-        Request::Plain(Ask::Watch(watch)) => Reply::Plain(store.changes(watch)),
+        Request::Plain(Ask::Watch(_)) => unreachable!("its answer may take several slices"),
         Request::Keys(read) => Reply::Plain(store.read_keys(read)),
         Request::Count(read) => store.count(read).map_or_else(|why| Reply::Plain(Answer::Refused(why)), Reply::Count),
         Request::Leased(lease) => Reply::Leased(store.lease(*lease).iter().flat_map(|it| &it.keys).cloned().collect()),
-        Request::Roles => unreachable!("it is answered at once"),
+        Request::Roles | Request::GuardedRoles => unreachable!("it is answered at once"),
         Request::Plain(Ask::Do { .. }) | Request::Wide { .. } => unreachable!("operations wait for their entries"),
     }
 }
@@ -68,7 +68,10 @@ impl Serving {
     }
 
     pub(super) fn on_watch(&mut self, caller: Caller, watch: Watch, ctx: &mut Ctx<'_, MemberV2>) {
-        let answer = self.store.changes(&watch);
+        let answer = match self.store.changes_within(&watch, ctx.message_bytes_max()) {
+            Ok(answer) => answer,
+            Err(revision) => return self.transfers.answer_in_slices(caller, watch, revision, ctx),
+        };
         let quiet = || self.waits.values().filter(|wait| wait.stage == Stage::Quiet);
         if is_news(&answer) {
             self.transfers.answer(caller, answer, ctx);
@@ -123,13 +126,23 @@ impl Serving {
                 Stage::Asked => false,
                 Stage::Applied(index) => index <= applied,
             };
-            let Some(reply) = ready.then(|| reply(request, store)) else { return true };
+            let reply = match &*request {
+                _ if !ready => return true,
+                Request::Plain(Ask::Watch(watch)) => match store.changes_within(watch, ctx.message_bytes_max()) {
+                    Ok(answer) => Reply::Plain(answer),
+                    Err(revision) => {
+                        transfers.answer_in_slices(*caller, watch.clone(), revision, ctx);
+                        return false;
+                    }
+                },
+                request => reply(request, store),
+            };
             match (request, &reply) {
                 (_, Reply::Plain(answer)) if *stage == Stage::Quiet && !is_news(answer) => return true,
                 (
                     Request::Plain(Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. })),
                     Reply::Plain(Answer::Range(_)),
-                ) => ctx.mark(mark!("apply", op = *op, key = text(key), version = store.stamp(key))),
+                ) => ctx.mark(point(*op, key, store.stamp(key), store)),
                 _ => {}
             }
             transfers.reply(*caller, reply, ctx);

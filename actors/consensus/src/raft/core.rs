@@ -5,6 +5,7 @@ use super::effect::{Effect, Io, Tuning};
 use super::leading::Leadership;
 use super::log::Log;
 use super::planted::OldAnswers;
+use super::survey::Survey;
 use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
 use crate::planted::Planted;
 use contract::{Blob, Duration, Time, mark};
@@ -31,6 +32,7 @@ pub struct Raft {
     /// When to stand for election if no leader is heard before.
     pub(super) election_at: Time,
     pub(super) following: Following,
+    pub(super) survey: Survey,
     /// Only for a planted defect.
     pub(super) old_answers: OldAnswers,
 }
@@ -115,6 +117,7 @@ impl Raft {
             heard: io.now,
             election_at: Time::MAX,
             following: Following::default(),
+            survey: Survey::default(),
             old_answers: OldAnswers::default(),
         };
         if !core.log.snapshot.pages.is_empty() {

@@ -75,6 +75,7 @@ impl Raft {
     }
 
     pub(super) fn on_pre_vote(&mut self, from: MemberId, term: u64, last: Position, io: &mut Io<'_>) {
+        self.note_log_end(from, term, last);
         let granted = term > self.hard.term && last >= self.claimed() && !self.hears_leader(io.now);
         let said = if granted { term } else { self.hard.term };
         self.say(from, said, Body::PreVoteReply { granted }, io);
@@ -92,7 +93,7 @@ impl Raft {
     }
 
     fn count_pre_votes(&mut self, io: &mut Io<'_>) {
-        if self.has_majority() {
+        if self.has_majority() && !self.awaits_survey(io.now) {
             self.stand(false, false, io);
         }
     }
@@ -144,6 +145,7 @@ impl Raft {
     fn take_office(&mut self, io: &mut Io<'_>) {
         assert!(self.hard_is_durable() && self.hard.vote == Some(self.me), "a leader has voted for itself, durably");
         assert!(self.hard.claim.is_none(), "who has lost entries does not lead");
+        self.drop_doubtful_entries(io);
         let start = self.log.last().index + 1;
         let others = self.configuration().all().filter(|&member| member != self.me);
         let leadership = Leadership::new(others, start, self.hard.term, io.now, self.tuning.round_interval());

@@ -22,6 +22,7 @@ mod log;
 mod membership;
 mod planted;
 mod reads;
+mod survey;
 mod tail;
 mod types;
 

@@ -43,6 +43,8 @@ pub enum Request {
     Leased(u64),
     /// The roles in the member's cluster file. Members before 0.1.1 refuse or ignore it.
     Roles,
+    /// Like [`Request::Roles`], but none if that file lets clients change the keys of components.
+    GuardedRoles,
 }
 
 /// A reply.
@@ -63,6 +65,7 @@ pub enum Reply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub(crate) offset: u64,
+    /// `u64::MAX` in the empty parts of a reply that is still being encoded.
     pub(crate) total: u64,
     pub(crate) bytes: Blob,
 }

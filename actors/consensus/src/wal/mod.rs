@@ -6,6 +6,7 @@
 //! | `snapshot-<n>-…` | the pages of a snapshot, durable before a log file names it |
 //! | `<name>-damaged` | a file that has lost data |
 //! | `<name>-cut` | the torn tail of a log file |
+//! | `cache.spare` | filler, which a start on a full disk removes |
 //!
 //! A write is one append and one sync, and is confirmed after that. A write with a snapshot, or to a file that has
 //! grown long, creates a new log file with everything that is still needed. The kept entries are also in memory and are
@@ -25,13 +26,14 @@ pub mod record;
 pub mod recovery;
 mod segment;
 mod session;
+mod spare;
 
 use crate::raft::fitting;
 use crate::restore::raise_term;
 use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
-use contract::{Blob, Disk, Duration, Halt, mark};
+use contract::{Blob, Disk, DiskError, Duration, Halt, mark};
 use journal::{Failure, Names, Reserve, Segment};
 use kept::{Kept, Snapshot};
 use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
@@ -86,6 +88,7 @@ pub struct Log {
     born: u64,
     session: Option<Session>,
     ahead: Ahead,
+    has_spare: bool,
 }
 
 /// Why a task was not done.
@@ -110,7 +113,7 @@ impl Service for Log {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let (fresh, mut names) = (ctx.random().max(1), Names::new(ctx.random()));
         let restored = restored_at(&mut ctx.disk())?;
-        let logs = names.find(LOG, &mut ctx.disk())?;
+        let mut logs = names.find(LOG, &mut ctx.disk())?;
         let mut snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
         state_what_was_found(&recovered.verdict, &recovered.kept, ctx);
@@ -126,7 +129,15 @@ impl Service for Log {
                 let _ = ctx.disk().unlink(&name.to_string());
             }
         }
-        let file = segment::create(names.next(LOG), &kept, config.sector_bytes, &mut ctx.disk()).map_err(halt)?;
+        let mut file = segment::create(names.next(LOG), &kept, config.sector_bytes, &mut ctx.disk());
+        if let (Err(Failure::Refused(DiskError::NoSpace)), Verdict::Whole { torn }) = (&file, recovered.verdict)
+            && let Some(newest) = logs.pop()
+        {
+            file = spare::continue_log(newest, torn, kept.hard, config.sector_bytes, &mut names, &mut ctx.disk());
+            ctx.mark(mark!("wal.no_room_for_copy"));
+            ctx.set_timer(Timer::Seal, config.seal_after);
+        }
+        let file = file.map_err(halt)?;
         for name in logs.iter().chain(&snapshots).filter(|name| Some(**name) != snapshot) {
             if let Err(error) = ctx.disk().unlink(&name.to_string()) {
                 // The next boot removes files that are left over.
@@ -141,6 +152,7 @@ impl Service for Log {
             file,
             session: None,
             ahead: Ahead::default(),
+            has_spare: spare::keep(&mut ctx.disk()),
         })
     }
 
@@ -359,6 +371,7 @@ impl Log {
         match segment::seal(&mut self.file, &self.kept, self.config.sector_bytes, &mut ctx.disk()) {
             Ok(()) => {
                 ctx.mark(mark!("wal.sealed"));
+                self.has_spare = self.has_spare || spare::keep(&mut ctx.disk());
                 Ok(())
             }
             Err(Failure::Refused(_)) => {

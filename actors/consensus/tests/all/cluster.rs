@@ -1,11 +1,13 @@
 //! Whole clusters in the simulator, judged by the oracles: quiet, under random faults, and with planted defects.
 
 use component::config::Place;
+use component::operator::{RESTORED, restore_record};
 use component::{Ctx, Service, Serving, Settings};
 use consensus::member::{Config, Input, MemberV2, Timer};
-use contract::cell::blueprint;
-use contract::plan::Site;
-use contract::{Duration, Halt, NodeId};
+use consensus::wal;
+use contract::cell::{Blueprint, blueprint};
+use contract::plan::{PlanError, Site};
+use contract::{Duration, Halt, NodeId, Open, Wall};
 use kit::Rig;
 use std::sync::Arc;
 
@@ -100,16 +102,77 @@ fn large_writes_wait_until_no_member_is_old() {
         assert!(run.run(120, true).unwrap(), "{}", run.explain());
         let has = |kind| run.marks.iter().any(|seen| seen.mark.kind == kind);
         assert!(has(kind) && !has(other), "{kind}");
-        rig.roles[0].build = |site| {
-            if site.index != 2 || site.process != "member" {
-                return (consensus::roles()[0].build)(site);
-            }
-            // It is too patient to lead.
-            let mut config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
-            config.tuning.election_spread = Duration::from_secs(3_600);
-            Ok(blueprint::<Serving<OldMember>>(Arc::new(config)))
-        };
+        rig.roles[0].build = with_old_member;
     }
+}
+
+fn with_old_member(site: &Site<'_>) -> Result<Arc<dyn Blueprint>, PlanError> {
+    if site.index != 2 || site.process != "member" {
+        return (consensus::roles()[0].build)(site);
+    }
+    // It is too patient to lead.
+    let mut config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
+    config.tuning.election_spread = Duration::from_secs(3_600);
+    Ok(blueprint::<Serving<OldMember>>(Arc::new(config)))
+}
+
+/// An append process that finds its disk restored, or else its log overwritten, when it starts again.
+#[derive(Clone, Debug)]
+struct ChangedDisk<const IS_RESTORED: bool>(wal::Log);
+
+impl<const IS_RESTORED: bool> Service for ChangedDisk<IS_RESTORED> {
+    type Config = wal::Config;
+    type Heard = <wal::Log as Service>::Heard;
+    type Timer = wal::Timer;
+
+    fn boot(config: &Arc<wal::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        if let Some(log) = ctx.disk().list(".")?.iter().find(|name| name.starts_with("wal-")) {
+            let file = ctx.disk().open(if IS_RESTORED { RESTORED } else { log }, Open::Create)?;
+            ctx.disk().truncate(file, 0)?;
+            ctx.disk().append_all(file, &restore_record(Wall(0)))?;
+        }
+        wal::Log::boot(config, &mut ctx.lend()).map(ChangedDisk)
+    }
+
+    fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.hear(heard, &mut ctx.lend())
+    }
+
+    fn wake(&mut self, timer: wal::Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.wake(timer, &mut ctx.lend())
+    }
+}
+
+/// Restarts an idle cluster on changed disks, and returns the kinds of the marks after that.
+fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
+    let mut rig = Rig { counts: vec![("rcs", members)], choices: Vec::new(), judges: Vec::new(), ..rig(members) };
+    rig.roles[0].build = |site| {
+        if site.process != "log" {
+            return with_old_member(site);
+        }
+        Ok(blueprint::<Serving<ChangedDisk<IS_RESTORED>>>(Arc::default()))
+    };
+    let mut run = rig.quiet(1);
+    assert!(run.run(5, false).is_ok());
+    for node in rig.struck {
+        run.world.power_loss(node, Duration::from_millis(10), 0);
+    }
+    run.marks.clear();
+    assert!(run.run(10, false).is_ok());
+    run.marks.iter().map(|seen| seen.mark.kind.to_string()).collect()
+}
+
+#[test]
+fn an_old_member_gets_no_restored_log() {
+    assert_eq!(marks_after_restart::<true>(3).iter().filter(|kind| *kind == "rcs.restored").count(), 2);
+}
+
+#[test]
+fn an_only_member_with_an_unreadable_log_halts_and_founds_no_empty_store() {
+    let marks = marks_after_restart::<false>(1);
+    let count = |wanted: &str| marks.iter().filter(|kind| *kind == wanted).count();
+    assert_eq!((count("wal.disk_forgotten"), count("member.founded")), (1, 0));
+    assert!(count("system.boot") > 2, "the member halts after each start");
 }
 
 #[test]

@@ -79,7 +79,7 @@ impl Client {
     /// If the cluster lacks one of them.
     pub fn new(cluster: &Cluster) -> Result<Client, ClusterError> {
         let objects = client::Client::new(&cluster.role(ROLE)?);
-        Ok(Client { rcs: rcs::Client::new(cluster)?, objects, deadline: DEADLINE })
+        Ok(Client { rcs: rcs::Client::unguarded(cluster)?, objects, deadline: DEADLINE })
     }
 
     /// The same client, whose requests are given up after `deadline`. A transfer consists of many requests.

@@ -121,7 +121,7 @@ impl Graph {
             managers: client::Client::new(&cluster.role("manager")?),
             proxies: cluster.role("proxy").ok().map(|proxies| client::Client::new(&proxies)),
             seen: Arc::default(),
-            service: rcs::Client::new(cluster)?,
+            service: rcs::Client::unguarded(cluster)?,
             view: Arc::default(),
             deadline: DEADLINE,
             names: End::default(),

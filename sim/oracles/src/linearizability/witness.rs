@@ -20,7 +20,8 @@ component::facts! {
     /// What replicas and clients report.
     pub enum Fact {
         /// A replica applied the operation. A write, or a `cas` that swapped, made `version`; a read,
-        /// or a `cas` that did not swap, saw it. Version 0 means "never written".
+        /// or a `cas` that did not swap, saw it. Version 0 means "never written". A store that has forgotten when
+        /// a key was deleted reports 0, and its own current version as `absent_at`.
         Apply { op: u64, key: Value, version: u64 } = "apply",
         /// As in [`component::history::History`].
         Invoke { id: u64, action: String, input: Value } = "history.invoke",
@@ -87,6 +88,7 @@ impl LinearizationPoints {
 
     fn applied(&mut self, op: u64, key: &Value, version: u64, seen: &Observed) -> Result<(), Violation> {
         self.applied = true;
+        let version = if version == 0 { self.forgotten_deletion(key, seen).unwrap_or(0) } else { version };
         if let Some(acked) = self.silent {
             return Err(unapplied().seen_in(&[acked, seen.event]));
         }
@@ -121,6 +123,12 @@ impl LinearizationPoints {
             asked.point = Some(point);
         }
         Ok(())
+    }
+
+    /// The version that had deleted the key as of the mark's `absent_at`, if one had.
+    fn forgotten_deletion(&self, key: &Value, seen: &Observed) -> Option<u64> {
+        let (version, made) = self.keys.get(key)?.0.range(..=seen.mark.number("absent_at")?).next_back()?;
+        (made.value == nothing()).then_some(*version)
     }
 
     fn completed(&mut self, op: u64, outcome: Outcome, output: &Value, seen: &Observed) -> Result<(), Violation> {

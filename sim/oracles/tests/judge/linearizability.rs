@@ -534,3 +534,18 @@ fn generated_histories_before_the_witness_check() {
         ],
     );
 }
+
+#[test]
+fn a_forgotten_deletion_must_be_the_current_version() {
+    let start = "client history.invoke id=1 action=write input=[k 1]
+         edge apply op=1 key=k version=2
+         client history.complete id=1 outcome=ok output=true
+         client history.invoke id=2 action=cas input=[k 1 []]
+         edge apply op=2 key=k version=5
+         client history.complete id=2 outcome=ok output=true
+         client history.invoke id=3 action=read input=k
+         edge apply op=3 key=k version=0";
+    for end in ["9\nclient history.complete id=3 outcome=ok output=[]\nfinish", "4 <- C1", "1 <- C1"] {
+        check(kind("linearization_points"), &format!("{start} absent_at={end}"));
+    }
+}

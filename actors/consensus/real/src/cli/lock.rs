@@ -41,7 +41,7 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     }
     let cluster = args.common.read_cluster()?;
     owners::check_lock(&cluster, &args.name).await?;
-    let client = Client::new(&cluster)?.with_deadline(args.common.deadline());
+    let client = Client::unguarded(&cluster)?.with_deadline(args.common.deadline());
     let key = keys::election(&args.name).map_err(Error::from)?;
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let holder = format!("process {} on {machine}", std::process::id());

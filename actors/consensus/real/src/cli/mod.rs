@@ -130,7 +130,7 @@ fn connect(common: &Common) -> Result<Client, Failure> {
 /// The same, if `keys` may be changed.
 async fn connect_to_change(common: &Common, keys: Keys, force: bool) -> Result<Client, Failure> {
     let cluster = common.read_cluster()?;
-    let client = Client::new(&cluster)?.with_deadline(common.deadline());
+    let client = Client::unguarded(&cluster)?.with_deadline(common.deadline());
     if !force {
         owners::check_change(&cluster, &client, keys).await?;
     }

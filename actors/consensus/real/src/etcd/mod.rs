@@ -61,7 +61,7 @@ struct Gateway {
 
 impl Gateway {
     fn new(config: Config, is_guarded: bool) -> Result<Gateway, String> {
-        let rcs = Client::new(&config.cluster).map_err(|error| error.0)?.with_deadline(DEADLINE);
+        let rcs = Client::unguarded(&config.cluster).map_err(|error| error.0)?.with_deadline(DEADLINE);
         let cluster = rcs.asks.cluster();
         let slot = cluster.nodes().iter().position(|node| node.name == config.node);
         let mut owners = Owners::of(&config.cluster);

@@ -22,6 +22,8 @@ fn a_restore_may_lose_only_writes_after_its_backup() {
         "a value.read value=10 modified=2 revision=100\nfinish",
         "a value.read value=0 modified=0 revision=100 <- C4",
         "a value.read value=11 modified=2 revision=100 <- C4",
+        "a value.read value=11 modified=3 revision=100\nfinish",
+        "a value.read value=15 modified=3 revision=100 <- C4",
         "a value.read value=12 modified=101 revision=101 <- C4",
         "a value.read value=10 modified=2 revision=2 <- C4",
         "a value.read_locally revision=2 <- C4",

@@ -3,7 +3,7 @@
 use super::Store;
 use crate::planted::Defect;
 use crate::rcs::limits::ITEM_BYTES;
-use crate::rcs::message::{Answer, Change, Done, Range, Read, Refusal, Row, StepDone, Watch};
+use crate::rcs::message::{Answer, Change, Done, Keys, Range, Read, Refusal, Row, StepDone, Watch};
 use contract::Blob;
 
 /// The bytes that are left in an answer.
@@ -70,19 +70,30 @@ impl Store {
     /// The changes that a watcher can be told now. If there are none, the request can wait. The answer says up to which
     /// revision it is complete, which claims nothing while the store has not reached [`Watch::from`].
     pub fn changes(&self, watch: &Watch) -> Answer {
+        let Ok(answer) = self.changes_within(watch, usize::MAX) else { unreachable!("no revision is that large") };
+        answer
+    }
+
+    /// The changes of `keys` in one revision that is not compacted, after the key `last`.
+    pub(crate) fn changes_in(&self, keys: &Keys, revision: u64, last: Option<Blob>) -> impl Iterator<Item = Change> {
+        self.table.changes_after(keys, revision, last).map_while(move |(of, change)| (of == revision).then_some(change))
+    }
+
+    /// Like [`Store::changes`], but fails with the first revision if its keys and values alone exceed `most` bytes.
+    pub(crate) fn changes_within(&self, watch: &Watch, most: usize) -> Result<Answer, u64> {
         if let Err(refusal) = self.limits.check_keys(&watch.keys) {
-            return Answer::Refused(refusal);
+            return Ok(Answer::Refused(refusal));
         }
         if watch.from < self.compacted {
-            return Answer::Refused(Refusal::Compacted(self.compacted));
+            return Ok(Answer::Refused(Refusal::Compacted(self.compacted)));
         }
-        let (changes, cut) = self.page(watch);
+        let (changes, cut) = self.page(watch, most)?;
         let complete = match cut {
             Some(_) if self.planted.has(Defect::EarlyProgress) => self.revision,
             Some(next) => next - 1,
             None => self.revision,
         };
-        Answer::Changes { from: watch.from, until: complete.max(watch.from.saturating_sub(1)), changes }
+        Ok(Answer::Changes { from: watch.from, until: complete.max(watch.from.saturating_sub(1)), changes })
     }
 
     /// The revision to read.
@@ -97,7 +108,7 @@ impl Store {
     }
 
     /// The first changes of a watch, in whole revisions and at least one, and the first revision that was left out.
-    fn page(&self, watch: &Watch) -> (Vec<Change>, Option<u64>) {
+    fn page(&self, watch: &Watch, mut most: usize) -> Result<(Vec<Change>, Option<u64>), u64> {
         let mut changes: Vec<Change> = Vec::new();
         let mut budget = Budget::new(self.limits.answer_bytes);
         // The revision that is being added, and where it starts in `changes`.
@@ -110,15 +121,18 @@ impl Store {
             if revision != current {
                 (current, start) = (revision, changes.len());
             }
+            if start == 0 {
+                most = most.checked_sub(change_bytes(&change) - ITEM_BYTES).ok_or(revision)?;
+            }
             changes.push(change);
             let fits = budget.take(changes.last().map_or(0, change_bytes));
             let wanted = watch.limit == 0 || changes.len() as u64 <= watch.limit;
             if start > 0 && !(fits && wanted) {
                 changes.truncate(start);
-                return (changes, Some(revision));
+                return Ok((changes, Some(revision)));
             }
         }
-        (changes, None)
+        Ok((changes, None))
     }
 }
 

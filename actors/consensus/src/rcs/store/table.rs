@@ -162,9 +162,17 @@ impl Table {
     /// Every change of `keys` from revision `from` on, ordered by revision, then by key. Skips the other keys of a large
     /// revision without visiting them.
     pub fn changes(&self, keys: &Keys, from: u64) -> impl Iterator<Item = (u64, Change)> {
+        self.changes_after(keys, from, None)
+    }
+
+    /// The same without the changes of revision `from` up to the key `last`.
+    pub fn changes_after(&self, keys: &Keys, from: u64, last: Option<Blob>) -> impl Iterator<Item = (u64, Change)> {
         let [first, _] = keys.named();
         let seek = move |revision| self.changed.range((revision, first.clone())..);
-        let mut rest = seek(from);
+        let mut rest = match last {
+            Some(last) => self.changed.range((Bound::Excluded((from, last)), Bound::Unbounded)),
+            None => seek(from),
+        };
         std::iter::from_fn(move || {
             let mut steps = 0;
             loop {

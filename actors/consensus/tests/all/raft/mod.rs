@@ -12,5 +12,6 @@ mod net;
 mod reads;
 mod render;
 mod replication;
+mod restore;
 mod stories;
 mod storm;

@@ -249,3 +249,19 @@ fn a_start_leaves_one_log_file_and_its_snapshot() {
     assert_eq!(rig.world.disk.logs(), ["snapshot", "wal"]);
     assert_eq!(rig.log().last(), Some(&entry(2, 9)));
 }
+
+#[test]
+fn a_start_needs_no_free_byte() {
+    let mut rig = Rig::new();
+    for _ in 0..2 {
+        rig.world.disk.set_capacity(256 << 10);
+        let first = rig.restart().last + 1;
+        assert_eq!(rig.write(1, append(1, first..=first + 499)), [1]);
+        assert_eq!(rig.write(2, append(1, first + 500..=first + 500)), [2]);
+        rig.world.disk.set_capacity(rig.world.disk.used());
+        assert_eq!(rig.restart().last, first + 500);
+        assert_eq!(rig.write(1, append(1, first + 501..=first + 501)), [1]);
+        rig.power_loss();
+        assert_eq!(rig.log(), entries(1, 1..=first + 501));
+    }
+}
