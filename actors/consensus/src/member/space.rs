@@ -67,6 +67,14 @@ impl Space {
         self.is_tight
     }
 
+    /// Passes on whether a write fits, and remembers a refusal.
+    fn decide(&mut self, fits: bool, now: Time) -> bool {
+        if !fits {
+            self.refusing_until = now + VALID_FOR;
+        }
+        fits
+    }
+
     pub(super) fn note_applied(&mut self, at: Position, applied: &Applied) {
         if self.proposed.take_if(|proposed| *proposed == at).is_none() {
             return;
@@ -132,14 +140,15 @@ impl Serving {
         // The tombstones of the newest revision can only be compacted after another write.
         let frees_tombstones = self.has_much_history() && self.store.compacted() == self.store.revision();
         let (free, is_upkeep) = (self.free_bytes(ctx), frees_tombstones || self.is_upkeep(operation));
-        let fits = free < BLOCK || free >= needed + self.space.reserved / if is_upkeep { 2 } else { 1 };
-        // A follower may have more garbage than this member, and frees it only in time for a write of this size.
-        let fits_peers = !is_peer_full && (bytes <= self.space.reserved || free < BLOCK);
-        if fits && (is_upkeep || fits_peers) {
-            return true;
+        if free < BLOCK {
+            // The followers commit without this disk. Until they report that they are full, only their reserve is certain.
+            let fits = pending + bytes <= self.space.reserved.max(2 * SMALL_VALUE as u64);
+            return self.space.decide(fits && (is_upkeep || !is_peer_full), ctx.now());
         }
-        self.space.refusing_until = ctx.now() + VALID_FOR;
-        false
+        let fits = free >= needed + self.space.reserved / if is_upkeep { 2 } else { 1 };
+        // A follower may have more garbage than this member, and frees it only in time for a write of this size.
+        let fits_peers = !is_peer_full && bytes <= self.space.reserved;
+        self.space.decide(fits && (is_upkeep || fits_peers), ctx.now())
     }
 
     fn has_much_history(&self) -> bool {
