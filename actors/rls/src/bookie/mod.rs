@@ -104,7 +104,10 @@ impl Bookie {
         if store.torn() > 0 {
             ctx.mark(mark!("rls.tail_cut", bytes = store.torn()));
         }
-        if lost {
+        // An ordinary power loss can cause the doubt, so it must not raise the alert for a failing disk.
+        if store.cut_in_doubt {
+            ctx.mark(mark!("rls.tail_in_doubt"));
+        } else if lost {
             ctx.mark(mark!("rls.journal_damaged"));
         }
         ctx.state(Fact::Found { disk: store.disk(), has: store.stretches() });

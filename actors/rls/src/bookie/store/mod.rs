@@ -67,6 +67,8 @@ pub struct Store {
     notes: Notes,
     /// The journal's end at the last trim, seal or start. Compacting later entries would gain nothing.
     dirty_until: u64,
+    /// This start cut off an append that may have been complete, and found no other damage.
+    pub(super) cut_in_doubt: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -190,6 +192,7 @@ impl Store {
         if !store.notes.is_empty() {
             store.save_state(disk)?;
         }
+        store.cut_in_doubt = is_in_doubt && !lost;
         Ok((store, lost || is_in_doubt))
     }
 
@@ -215,7 +218,7 @@ impl Store {
                 index.disk = index.disk.max(id);
             }
         }
-        Ok(Store { dirty_until: log.next(), log, index, notes })
+        Ok(Store { dirty_until: log.next(), log, index, notes, cut_in_doubt: false })
     }
 
     /// Makes entries durable, all or none, then applies them. A single seal or trim needs no free space.
