@@ -52,7 +52,7 @@ impl Site {
 impl Drop for Site {
     fn drop(&mut self) {
         for file in ["a.toml", "b.toml"] {
-            let _ = self.0.command(&["cluster", "kill", file]).args(NODES).output();
+            let _ = self.0.command(&["cluster", "kill", file]).args(&self.0.nodes).output();
         }
     }
 }

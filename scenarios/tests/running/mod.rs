@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub struct Running {
     pub folder: PathBuf,
-    nodes: Vec<String>,
+    pub nodes: Vec<String>,
     _ports: Vec<ReservedPort>,
 }
 
