@@ -98,7 +98,7 @@ pub(crate) struct Workload<const TICKETS: bool> {
     operation: u64,
     /// The statuses received since it last asked.
     statuses: Vec<admin::Status>,
-    /// The highest term in any status, and the ticket from the leader of that term.
+    /// The highest term that had a leader, and the ticket from the leader of that term.
     term: u64,
     ticket: Option<u64>,
     /// The number of actions taken.
@@ -136,7 +136,9 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
             Input::Change(heard) => {
                 if let Some(change::Reply::Prepared { status, ticket }) = heard.answer {
                     ctx.state(Fact::Looked { slot: status.me.slot.into() });
-                    if status.term > self.term || (status.term == self.term && ticket.is_some()) {
+                    // A candidate's term may not be durable yet, and a crash would take it back.
+                    let is_later = status.term > self.term && status.leader.is_some();
+                    if is_later || (status.term == self.term && ticket.is_some()) {
                         (self.term, self.ticket) = (status.term, ticket);
                     }
                     self.statuses.push(status);
