@@ -42,7 +42,7 @@ pub struct Engine {
     pub(super) servers: Servers,
     pub(super) access: Access,
     pub(super) mechanism: Mechanism,
-    /// Of each new topic; `None` for three, or as many as there are brokers.
+    /// Of each new topic; `None` to choose by the size and the defaults of the cluster.
     pub(super) replicas: Option<i16>,
 }
 

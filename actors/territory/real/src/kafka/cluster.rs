@@ -1,23 +1,68 @@
-//! What concerns no single partition: finding a broker, creating a topic, and checking its settings.
+//! What all topics share: the known brokers, one connection for metadata, and one to the controller.
 
 use super::Engine;
-use super::connection::{Connection, Error, PATIENCE, broken, check};
+use super::connection::{Connection, Error, broken, check, retried};
+use super::dialler::Dialler;
+use super::settings::{self, REPLICAS, Replication};
 use host::gateway::Health;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{BrokerId, CreateTopicsRequest, DescribeConfigsRequest};
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
-use std::time::Duration;
-use tokio::task::JoinSet;
+use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::Mutex;
 
-/// The replicas of a new topic, if there are that many brokers.
-const REPLICAS: usize = 3;
-/// A retention below this is reported, in milliseconds.
-const RETENTION_MS_MIN: i64 = 3_600_000;
-/// The type of resource whose settings are described.
-const TOPIC: i8 = 2;
+/// Metadata lists only live brokers. One that it has left out for so long is forgotten.
+const REMEMBERED_FOR: Duration = Duration::from_secs(3_600);
+/// A broker that is cut off from its cluster names outdated leaders, so searches move to the next broker after so long.
+const ROTATE_AFTER: Duration = Duration::from_secs(5);
+
+pub(super) struct Cluster {
+    pub(super) dialler: Arc<Dialler>,
+    directory: Mutex<Directory>,
+    controller: Mutex<Option<Controller>>,
+}
+
+#[derive(Default)]
+struct Directory {
+    connection: Option<Connection>,
+    brokers: BTreeMap<BrokerId, Broker>,
+    dials: usize,
+}
+
+struct Broker {
+    address: String,
+    listed_at: Instant,
+}
+
+struct Controller {
+    connection: Connection,
+    defaults: Replication,
+}
+
+/// Where a topic's partition 0 is.
+pub(super) struct Placement {
+    leader: BrokerId,
+    pub(super) replicas: usize,
+    pub(super) in_sync: usize,
+}
+
+impl Placement {
+    pub(super) fn of(known: &MetadataResponse) -> Result<Placement, Error> {
+        let topic = known.topics.first().ok_or_else(|| broken("Kafka does not describe the topic"))?;
+        check(topic.error_code, None)?;
+        let partition = topic.partitions.iter().find(|partition| partition.partition_index == 0);
+        let partition = partition.ok_or_else(|| broken("the topic has no partition"))?;
+        // tansu lists its only broker once for each replica.
+        let count = |brokers: &[BrokerId]| BTreeSet::from_iter(brokers).len();
+        Ok(Placement {
+            leader: partition.leader_id,
+            replicas: count(&partition.replica_nodes),
+            in_sync: count(&partition.isr_nodes),
+        })
+    }
+}
 
 impl Engine {
     /// Checks that a server answers, and takes the credentials. Blocks.
@@ -26,66 +71,147 @@ impl Engine {
     /// Why none does.
     pub fn reach(&self) -> Result<(), String> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let probe = async { metadata(&mut self.any_broker().await?, None).await };
-        runtime.map_err(|why| why.to_string())?.block_on(probe).map(drop).map_err(|why| why.to_string())
+        let cluster = Cluster::new(self.clone());
+        runtime.map_err(|why| why.to_string())?.block_on(cluster.probe()).map_err(|why| why.to_string())
+    }
+}
+
+impl Cluster {
+    pub(super) fn new(engine: Engine) -> Arc<Cluster> {
+        let dialler = Arc::new(Dialler::new(engine));
+        Arc::new(Cluster { dialler, directory: Mutex::default(), controller: Mutex::default() })
     }
 
-    /// The first of the URL's servers that answers. One that hangs must not delay the others.
-    pub(super) async fn any_broker(&self) -> Result<Connection, Error> {
-        let mut dials = JoinSet::new();
-        for address in self.servers.addresses.clone() {
-            let engine = self.clone();
-            dials.spawn(async move { Connection::open(&engine, &address).await });
-        }
-        let mut failures = Vec::new();
-        while let Some(dialled) = dials.join_next().await {
-            match dialled.map_err(broken)? {
-                Ok(connection) => return connection.check_versions().map(|()| connection),
-                Err(why) => failures.push(why.to_string()),
-            }
-        }
-        Err(broken(failures.join("; ")))
+    pub(super) fn engine(&self) -> &Engine {
+        &self.dialler.engine
     }
 
-    /// A connection to the leader of the topic's partition 0. Creates the topic if it is missing.
-    pub(super) async fn leader(&self, name: &TopicName, health: &Health) -> Result<Connection, Error> {
-        let mut broker = self.any_broker().await?;
-        let mut known = metadata(&mut broker, Some(name)).await?;
+    /// Checks that a broker answers, and learns of the others.
+    pub(super) async fn probe(&self) -> Result<(), Error> {
+        self.describe(&metadata_of(None)).await.map(drop)
+    }
+
+    async fn describe(&self, request: &MetadataRequest) -> Result<MetadataResponse, Error> {
+        // Not `Closed`, so that the caller does not multiply the retries.
+        retried(|| self.describe_once(request)).await.map_err(broken)
+    }
+
+    async fn describe_once(&self, request: &MetadataRequest) -> Result<MetadataResponse, Error> {
+        let mut directory = self.directory.lock().await;
+        let mut connection = match directory.connection.take().filter(Connection::is_logged_in) {
+            Some(connection) => connection,
+            None => self.dialler.open_any(directory.next_addresses(self.engine())).await?,
+        };
+        let known = connection.ask(request).await?;
+        directory.connection = Some(connection);
+        for broker in &known.brokers {
+            let address = address(&known, broker.node_id)?;
+            directory.brokers.insert(broker.node_id, Broker { address, listed_at: Instant::now() });
+        }
+        directory.brokers.retain(|_, broker| broker.listed_at.elapsed() < REMEMBERED_FOR);
+        Ok(known)
+    }
+
+    /// The address of the leader of the topic's partition 0. Creates the topic if it is missing.
+    pub(super) async fn leader(&self, name: &TopicName, health: &Health) -> Result<String, Error> {
+        self.directory.lock().await.connection.take_if(|connection| connection.opened_at.elapsed() > ROTATE_AFTER);
+        let request = metadata_of(Some(name));
+        let mut known = self.describe(&request).await?;
         if known.topics.iter().all(|topic| topic.error_code == ResponseError::UnknownTopicOrPartition.code()) {
             self.create(name, &known).await?;
             // Brokers learn of a new topic a little later.
             tokio::time::sleep(Duration::from_millis(100)).await;
-            known = metadata(&mut broker, Some(name)).await?;
+            known = self.describe(&request).await?;
         }
-        let topic = known.topics.first().ok_or_else(|| broken("Kafka does not describe the topic"))?;
-        check(topic.error_code, None)?;
-        let partition = topic.partitions.iter().find(|partition| partition.partition_index == 0);
-        let partition = partition.ok_or_else(|| broken("the topic has no partition"))?;
-        if partition.replica_nodes.len() == 1 && known.brokers.len() > 1 && self.replicas != Some(1) {
-            health.advise(format!("topic {} has one replica, so a broker's failure stops it: add replicas", name.0));
+        let Placement { leader, replicas, .. } = Placement::of(&known)?;
+        if replicas < self.engine().replicas.unwrap_or(REPLICAS).min(REPLICAS) as usize {
+            health.advise(format!(
+                "topic {} has fewer than three replicas, so one broker's failure stops it: \
+                 add replicas, or accept that with `replicas={replicas}`",
+                name.0
+            ));
         }
-        Connection::open(self, &address(&known, partition.leader_id)?).await
+        address(&known, leader)
     }
 
     async fn create(&self, name: &TopicName, known: &MetadataResponse) -> Result<(), Error> {
-        let replicas = self.replicas.unwrap_or(known.brokers.len().clamp(1, REPLICAS) as i16);
-        let topic = CreatableTopic::default().with_name(name.clone()).with_num_partitions(1);
-        let request = CreateTopicsRequest::default().with_topics(vec![topic.with_replication_factor(replicas)]);
-        let mut controller = Connection::open(self, &address(known, known.controller_id)?).await?;
-        let created = controller.ask(&request.with_timeout_ms(PATIENCE.as_millis() as i32 / 2)).await?;
-        match created.topics.iter().try_for_each(|topic| check(topic.error_code, topic.error_message.as_ref())) {
+        let mut kept = self.controller.lock().await;
+        let mut controller = match kept.take().filter(|controller| controller.connection.is_logged_in()) {
+            Some(controller) => controller,
+            None => self.open_controller(known).await?,
+        };
+        let created = match self.create_at(&mut controller, name).await {
             Ok(()) | Err(Error::Refused(ResponseError::TopicAlreadyExists, _)) => Ok(()),
-            Err(why) => Err(broken(format!("it cannot be created: {why}; create it with one partition"))),
+            Err(why @ (Error::Broken(_) | Error::Closed(_) | Error::Refused(ResponseError::NotController, _))) => {
+                return Err(why);
+            }
+            Err(why @ Error::Refused(ResponseError::InvalidReplicationFactor, _)) => {
+                Err(format!("{why}; start the brokers that are down, or ask for fewer with `replicas=N`"))
+            }
+            Err(why) => Err(format!("{why}; create it with one partition")),
+        };
+        *kept = Some(controller);
+        created.map_err(|why| broken(format!("it cannot be created: {why}")))
+    }
+
+    async fn open_controller(&self, known: &MetadataResponse) -> Result<Controller, Error> {
+        let address = address(known, known.controller_id)?;
+        let mut connection = self.dialler.open(&address).await?;
+        Ok(match settings::replication(&mut connection, known.controller_id).await {
+            Ok(defaults) => Controller { connection, defaults },
+            // Not every server of Kafka's protocol describes its settings.
+            Err(_) => Controller { connection: self.dialler.open(&address).await?, defaults: Replication::DEFAULT },
+        })
+    }
+
+    /// Only the controller knows the brokers that are down, so it is asked for all replicas first.
+    async fn create_at(&self, controller: &mut Controller, name: &TopicName) -> Result<(), Error> {
+        let mut wanted = controller.defaults;
+        wanted.replicas = self.engine().replicas.unwrap_or(wanted.replicas);
+        let created = settings::create(&mut controller.connection, name, wanted).await;
+        if self.engine().replicas.is_none()
+            && matches!(created, Err(Error::Refused(ResponseError::InvalidReplicationFactor, _)))
+        {
+            let size = self.size().await?;
+            if size < wanted.replicas as usize {
+                wanted.replicas = size as i16;
+                return settings::create(&mut controller.connection, name, wanted).await;
+            }
         }
+        created
+    }
+
+    /// Counts the brokers that were listed lately or have a replica of any topic.
+    async fn size(&self) -> Result<usize, Error> {
+        let all = self.describe(&metadata_of(None).with_topics(None)).await?;
+        let mut brokers: BTreeSet<BrokerId> = self.directory.lock().await.brokers.keys().copied().collect();
+        for partition in all.topics.iter().flat_map(|topic| &topic.partitions) {
+            brokers.extend(&partition.replica_nodes);
+        }
+        Ok(brokers.len())
     }
 }
 
-pub(super) async fn metadata(broker: &mut Connection, topic: Option<&TopicName>) -> Result<MetadataResponse, Error> {
+impl Directory {
+    /// Those of the URL and those that the cluster has named. Each call starts with another one.
+    fn next_addresses(&mut self, engine: &Engine) -> Vec<String> {
+        let mut addresses = engine.servers.addresses.clone();
+        for broker in self.brokers.values() {
+            if !addresses.contains(&broker.address) {
+                addresses.push(broker.address.clone());
+            }
+        }
+        let first = self.dials % addresses.len().max(1);
+        addresses.rotate_left(first);
+        self.dials = self.dials.wrapping_add(1);
+        addresses
+    }
+}
+
+/// Asks for the live brokers, and perhaps one topic.
+pub(super) fn metadata_of(topic: Option<&TopicName>) -> MetadataRequest {
     let topics = topic.map(|name| MetadataRequestTopic::default().with_name(Some(name.clone())));
-    let request = MetadataRequest::default().with_topics(Some(Vec::from_iter(topics)));
-    let response = broker.ask(&request.with_allow_auto_topic_creation(false)).await;
-    // A broker that demands a login closes the connection at the first other request.
-    response.map_err(|why| broken(format!("{why}; is Kafka running, and does it need `user` and `password`?")))
+    MetadataRequest::default().with_topics(Some(Vec::from_iter(topics))).with_allow_auto_topic_creation(false)
 }
 
 fn address(known: &MetadataResponse, id: BrokerId) -> Result<String, Error> {
@@ -93,23 +219,4 @@ fn address(known: &MetadataResponse, id: BrokerId) -> Result<String, Error> {
     let broker = broker.ok_or(Error::Refused(ResponseError::LeaderNotAvailable, String::new()))?;
     let (host, port) = (broker.host.as_str(), broker.port);
     Ok(if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
-}
-
-/// Reports the settings of a topic that lose or refuse records. It changes none, and a user may lack the right to see them.
-pub(super) async fn advise(broker: &mut Connection, name: &TopicName, health: &Health) -> Result<(), Error> {
-    let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(name.0.clone());
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-    for setting in broker.ask(&request).await?.results.iter().flat_map(|result| &result.configs) {
-        let value = setting.value.as_deref().unwrap_or_default();
-        let advice = match setting.name.as_str() {
-            "cleanup.policy" if value.contains("compact") => "it refuses records without a key: make it `delete`",
-            "unclean.leader.election.enable" if value == "true" => "it may lose records: make it `false`",
-            "retention.ms" if value.parse().is_ok_and(|ms| (0..RETENTION_MS_MIN).contains(&ms)) => {
-                "a reader that pauses misses records: keep them for an hour or more"
-            }
-            _ => continue,
-        };
-        health.advise(format!("topic {} has {}={}, so {advice}", name.0, setting.name, value.escape_debug()));
-    }
-    Ok(())
 }

@@ -8,15 +8,20 @@ mod address;
 mod batches;
 mod cluster;
 mod connection;
+mod dialler;
 mod partition;
 mod sasl;
+mod settings;
+#[cfg(test)]
+mod tests;
 mod topic;
 mod writer;
 
 pub use address::{Engine, Servers};
 
+use cluster::Cluster;
 use component::{Answered, Asked};
-use connection::{Connection, Error};
+use connection::Error;
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use host::Door;
@@ -107,7 +112,8 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
 }
 
 async fn serve(Config { engine, door }: Config, mut waiting: Requests<Work>) {
-    tokio::spawn(monitor(Arc::clone(&engine), door.health().clone()));
+    let cluster = Cluster::new(Engine::clone(&engine));
+    tokio::spawn(monitor(Arc::clone(&cluster), door.health().clone()));
     let mut topics = BTreeMap::new();
     // However many readers wait, the writer has room.
     let [writes, reads] = [OPEN_MAX; 2].map(|places| Arc::new(Semaphore::new(places)));
@@ -123,7 +129,7 @@ async fn serve(Config { engine, door }: Config, mut waiting: Requests<Work>) {
         }
         let Ok(place) = Arc::clone(places).try_acquire_owned() else { continue };
         let topic = topics.entry(number).or_insert_with(|| {
-            let topic = Arc::new(Topic::new(&engine, number, door.health()));
+            let topic = Arc::new(Topic::new(&cluster, number, door.health()));
             tokio::spawn(monitor_topic(Arc::clone(&topic), door.health().clone()));
             topic
         });
@@ -154,20 +160,13 @@ async fn serve_one(topic: &Topic, work: Work) -> Result<Option<Done>, Error> {
 }
 
 /// Like [`monitor_topic`], it ends with the thread's runtime.
-async fn monitor(engine: Arc<Engine>, health: Health) {
+async fn monitor(cluster: Arc<Cluster>, health: Health) {
+    let engine = cluster.engine();
     if engine.mechanism == Mechanism::Plain && engine.access.tls.is_none() {
         health.advise("`mechanism=PLAIN` sends the password as it is: add `tls=true`");
     }
-    let mut broker: Option<Connection> = None;
     loop {
-        let probe = async {
-            let mut used = match broker.take() {
-                Some(used) => used,
-                None => engine.any_broker().await?,
-            };
-            cluster::metadata(&mut used, None).await.map(|_| broker = Some(used))
-        };
-        health.report(CONNECTION, &probe.await);
+        health.report(CONNECTION, &cluster.probe().await);
         health.expire(TOPICS, QUIET);
         sleep(PROBE_EVERY).await;
     }

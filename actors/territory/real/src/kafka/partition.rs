@@ -1,9 +1,9 @@
 //! Requests to the leader of a topic's only partition. After a failure the leader is looked up again.
 
-use super::Engine;
 use super::batches::{self, Producer};
-use super::cluster;
-use super::connection::{Connection, Error, PATIENCE, broken, check};
+use super::cluster::{Cluster, Placement, metadata_of};
+use super::connection::{Connection, Error, PATIENCE, Throttled, broken, check};
+use super::settings::{self, IN_SYNC_MIN};
 use contract::Blob;
 use host::gateway::Health;
 use kafka_protocol::ResponseError;
@@ -15,7 +15,7 @@ use kafka_protocol::messages::{FetchRequest, InitProducerIdRequest, ListOffsetsR
 use kafka_protocol::protocol::{Request, StrBytes};
 use kafka_protocol::records::Record;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
 /// Bytes of an answer, about.
 const FETCH_BYTES: i32 = 200_000;
@@ -30,59 +30,110 @@ const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
 /// A write is acknowledged when all replicas that are in sync have it.
 const ALL_REPLICAS: i16 = -1;
+/// Replica ids. A consumer is told the high watermark, and a debugging client the end of the leader's log.
+const CONSUMER: i32 = -1;
+const DEBUGGING: i32 = -2;
+/// A quota that lets no read through for so long is a failure.
+const STARVED_MAX: Duration = Duration::from_secs(30);
+/// How long it is remembered that the partition has one replica.
+const SINGLE_FOR: Duration = Duration::from_secs(2);
 
 pub(super) struct Partition {
-    engine: Arc<Engine>,
+    cluster: Arc<Cluster>,
     topic: TopicName,
     health: Health,
     leader: Option<Connection>,
+    /// Whether the leader must be looked up before its connection is used again.
+    may_have_moved: bool,
+    /// When it was last seen with one replica.
+    single_at: Option<Instant>,
 }
 
 impl Partition {
-    pub(super) fn new(engine: Arc<Engine>, topic: &str, health: Health) -> Partition {
-        Partition { engine, topic: TopicName(topic.to_owned().into()), health, leader: None }
+    pub(super) fn new(cluster: Arc<Cluster>, topic: &str, health: Health) -> Partition {
+        let topic = TopicName(topic.to_owned().into());
+        Partition { cluster, topic, health, leader: None, may_have_moved: false, single_at: None }
     }
 
-    async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, Error> {
-        // Taken out, so that a request that fails or is cancelled leaves no half-used connection.
-        let mut leader = match self.leader.take() {
-            Some(leader) => leader,
-            None => self.engine.leader(&self.topic, &self.health).await?,
-        };
+    /// Takes the connection out, so that a request that fails or is cancelled leaves no half-used one.
+    async fn take_leader(&mut self) -> Result<Connection, Error> {
+        self.leader.take_if(|leader| !leader.is_logged_in());
+        if let Some(leader) = self.leader.take_if(|_| !self.may_have_moved) {
+            return Ok(leader);
+        }
+        let address = self.cluster.leader(&self.topic, &self.health).await?;
+        self.may_have_moved = false;
+        match self.leader.take() {
+            Some(leader) if leader.address == address => Ok(leader),
+            _ => self.cluster.dialler.open(&address).await,
+        }
+    }
+
+    async fn ask<R: Request<Response: Throttled>>(&mut self, request: &R) -> Result<R::Response, Error> {
+        let mut leader = self.take_leader().await?;
         let response = leader.ask(request).await?;
         self.leader = Some(leader);
+        if !response.throttle().is_zero() {
+            self.health
+                .advise("a quota of Kafka delays the stream: raise it for this user, or for the client `stormproof`");
+        }
         Ok(response)
     }
 
     /// Any error may mean that another broker leads now.
     fn check(&mut self, code: i16, text: Option<&StrBytes>) -> Result<(), Error> {
-        check(code, text).inspect_err(|_| self.leader = None)
+        check(code, text).inspect_err(|_| self.may_have_moved = true)
     }
 
     pub(super) async fn advise(&mut self) {
-        if let Some(mut leader) = self.leader.take()
-            && cluster::advise(&mut leader, &self.topic, &self.health).await.is_ok()
+        if let Ok(has_followers) = self.has_followers().await
+            && let Some(mut leader) = self.leader.take()
+            && settings::advise(&mut leader, &self.topic, has_followers, &self.health).await.is_ok()
         {
             self.leader = Some(leader);
         }
     }
 
+    /// How many replicas are in sync, according to the leader; `None` if the partition has only one.
+    async fn in_sync(&mut self) -> Result<Option<usize>, Error> {
+        if self.single_at.is_some_and(|at| at.elapsed() < SINGLE_FOR) {
+            return Ok(None);
+        }
+        let known = self.ask(&metadata_of(Some(&self.topic))).await?;
+        let placement = Placement::of(&known).inspect_err(|_| self.may_have_moved = true)?;
+        self.single_at = (placement.replicas <= 1).then(Instant::now);
+        Ok((placement.replicas > 1).then_some(placement.in_sync))
+    }
+
+    pub(super) async fn has_followers(&mut self) -> Result<bool, Error> {
+        Ok(self.in_sync().await?.is_some())
+    }
+
+    /// Checks that a follower has all readable records. Kafka may make a batch readable when the last follower drops out, even if
+    /// `min.insync.replicas` has made it refuse that batch.
+    pub(super) async fn check_replicated(&mut self) -> Result<(), Error> {
+        if self.in_sync().await?.is_some_and(|in_sync| in_sync < IN_SYNC_MIN as usize) {
+            return Err(broken("no follower is in sync, so nothing is acknowledged: start the brokers that are down"));
+        }
+        Ok(())
+    }
+
     /// The offset of the oldest record.
     pub(super) async fn start(&mut self) -> Result<u64, Error> {
-        self.listed(EARLIEST).await
+        self.listed(EARLIEST, CONSUMER).await
     }
 
     /// The offset of the next record. tansu lists one that is too low, but its high watermark is right. Kafka, for its part,
     /// refuses the listing while a new leader's high watermark is behind.
     pub(super) async fn end(&mut self) -> Result<u64, Error> {
-        let listed = self.listed(LATEST).await?;
+        let listed = self.listed(LATEST, CONSUMER).await?;
         Ok(listed.max(self.fetch_raw(listed, 1, 0).await?.high_watermark.try_into().unwrap_or(0)))
     }
 
-    async fn listed(&mut self, at: i64) -> Result<u64, Error> {
+    async fn listed(&mut self, at: i64, replica: i32) -> Result<u64, Error> {
         let partitions = vec![ListOffsetsPartition::default().with_timestamp(at)];
         let topic = ListOffsetsTopic::default().with_name(self.topic.clone()).with_partitions(partitions);
-        let request = ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+        let request = ListOffsetsRequest::default().with_replica_id(replica.into()).with_topics(vec![topic]);
         let found = only(self.ask(&request).await?.topics.into_iter().flat_map(|topic| topic.partitions))?;
         self.check(found.error_code, None)?;
         u64::try_from(found.offset).map_err(|_| broken("Kafka knows no offset of the topic"))
@@ -132,17 +183,26 @@ impl Partition {
         let partition = FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(bytes);
         let topic = FetchTopic::default().with_topic(self.topic.clone()).with_partitions(vec![partition]);
         let request = FetchRequest::default().with_max_wait_ms(wait_ms).with_min_bytes(1);
-        let response = self.ask(&request.with_max_bytes(bytes).with_topics(vec![topic])).await?;
-        self.check(response.error_code, None)?;
+        let request = request.with_max_bytes(bytes).with_topics(vec![topic]);
+        let mut response = self.ask(&request).await?;
+        let since = Instant::now();
         // A client that is over its quota gets an empty answer.
-        if response.throttle_time_ms > 0 && response.responses.is_empty() {
-            return Err(Error::Refused(ResponseError::ThrottlingQuotaExceeded, String::new()));
+        while response.error_code == 0 && response.throttle_time_ms > 0 && response.responses.is_empty() {
+            if since.elapsed() > STARVED_MAX {
+                return Err(Error::Refused(ResponseError::ThrottlingQuotaExceeded, "raise the quota".to_owned()));
+            }
+            response = self.ask(&request).await?;
         }
+        self.check(response.error_code, None)?;
         let found = only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
         self.check(found.error_code, None).map(|()| found)
     }
 
-    pub(super) async fn new_producer(&mut self) -> Result<Producer, Error> {
+    /// A producer that is to append at `end`. Kafka would store its batch after any that still waits there for a follower.
+    pub(super) async fn new_producer(&mut self, end: u64) -> Result<Producer, Error> {
+        if self.has_followers().await? && self.listed(LATEST, DEBUGGING).await? > end {
+            return Err(broken("an earlier batch is not yet replicated: check the followers, if this lasts"));
+        }
         let request = InitProducerIdRequest::default().with_transactional_id(None);
         let response = self.ask(&request.with_transaction_timeout_ms(i32::MAX)).await?;
         self.check(response.error_code, None)?;

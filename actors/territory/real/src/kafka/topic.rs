@@ -3,8 +3,8 @@
 //! A broker serves one request of a connection at a time, so no reader waits there. This process is the only writer and
 //! knows when there is news; until then readers wait here, and cost Kafka nothing.
 
-use super::Engine;
-use super::connection::Error;
+use super::cluster::Cluster;
+use super::connection::{Error, retried};
 use super::partition::Partition;
 use super::writer::Writer;
 use contract::Blob;
@@ -34,15 +34,19 @@ struct Reader {
 }
 
 impl Topic {
-    pub(super) fn new(engine: &Arc<Engine>, number: u32, health: &Health) -> Topic {
-        let name = format!("{}-{number}", engine.servers.name);
-        let partition = || Partition::new(Arc::clone(engine), &name, health.clone());
+    pub(super) fn new(cluster: &Arc<Cluster>, number: u32, health: &Health) -> Topic {
+        let name = format!("{}-{number}", cluster.engine().servers.name);
+        let partition = || Partition::new(Arc::clone(cluster), &name, health.clone());
         let reader = Mutex::new(Reader { partition: partition(), fetched: None, has_advised: false });
         Topic { writer: Mutex::new(Writer::new(partition())), reader, end: watch::Sender::new(None), name }
     }
 
     /// Whether the records are there; `None` if it was not their turn.
     pub(super) async fn publish(&self, first: Option<u64>, records: &[Blob]) -> Result<Option<bool>, Error> {
+        retried(|| self.publish_once(first, records)).await
+    }
+
+    async fn publish_once(&self, first: Option<u64>, records: &[Blob]) -> Result<Option<bool>, Error> {
         let Ok(mut writer) = timeout(WAIT, self.writer.lock()).await else { return Ok(None) };
         let published = writer.publish(first, records).await?;
         self.end.send_replace(Some(published.end));
@@ -55,6 +59,10 @@ impl Topic {
         if from.is_some() && timeout(WAIT, end.wait_for(|end| *end != from)).await.is_err() {
             return Ok(None);
         }
+        retried(|| self.consume_once(from)).await
+    }
+
+    async fn consume_once(&self, from: Option<u64>) -> Result<Option<Batch>, Error> {
         let Ok(mut reader) = timeout(WAIT, self.reader.lock()).await else { return Ok(None) };
         let offset = match from {
             Some(from) if reader.fetched.as_ref().is_some_and(|batch| batch.from == from) => {
@@ -67,6 +75,10 @@ impl Topic {
             },
         };
         let found = reader.partition.fetch(offset).await?;
+        // An egress that starts takes the last record for acknowledged.
+        if from.is_none() {
+            reader.partition.check_replicated().await?;
+        }
         reader.fetched = found.first().map(|first| Batch {
             from: first.offset.unsigned_abs(),
             records: found.iter().map(|record| record.value.as_deref().unwrap_or_default().into()).collect(),
@@ -76,6 +88,10 @@ impl Topic {
 
     /// Checks that its leader answers, and notices if somebody else has written or deleted records.
     pub(super) async fn probe(&self) -> Result<(), Error> {
+        retried(|| self.probe_once()).await
+    }
+
+    async fn probe_once(&self) -> Result<(), Error> {
         let mut reader = self.reader.lock().await;
         reader.fetched = None;
         let before = *self.end.borrow();

@@ -11,8 +11,8 @@ use contract::Blob;
 use kafka_protocol::ResponseError;
 use std::time::{Duration, Instant};
 
-/// A producer whose sequence number is refused for so long, while the topic does not grow, is given up.
-const REFUSED_MAX: Duration = Duration::from_secs(5);
+/// A producer whose sequence number is refused for so long, while a topic without followers does not grow, is given up.
+const REFUSED_MAX: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 });
 
 pub(super) struct Writer {
     partition: Partition,
@@ -44,6 +44,14 @@ impl Writer {
 
     /// Appends `records` if the topic ends at `first`, or that is `None`.
     pub(super) async fn publish(&mut self, first: Option<u64>, records: &[Blob]) -> Result<Published, Error> {
+        let published = self.append(first, records).await?;
+        if published.is_there {
+            self.partition.check_replicated().await?;
+        }
+        Ok(published)
+    }
+
+    async fn append(&mut self, first: Option<u64>, records: &[Blob]) -> Result<Published, Error> {
         let end = match self.next {
             Some(next) if next.is_alone && Some(next.offset) == first => next.offset,
             _ => self.partition.end().await?,
@@ -78,7 +86,7 @@ impl Writer {
         };
         let producer = match last.as_ref().and_then(Producer::of) {
             Some(producer) => producer,
-            None => self.partition.new_producer().await?,
+            None => self.partition.new_producer(end).await?,
         };
         Ok(Next { offset: end, producer, is_alone: false, refused_since: None })
     }
@@ -88,13 +96,15 @@ impl Writer {
         next.is_alone = false;
         let is_forgotten = match error {
             Error::Refused(ResponseError::UnknownProducerId | ResponseError::InvalidProducerEpoch, _) => true,
-            // At first this may mean that another batch was stored, and is not yet replicated.
+            // Kafka has stored another batch, which a stalled follower can hide for any time. But tansu, which has no followers,
+            // counts a batch before it stores it, and may crash in between.
             Error::Refused(ResponseError::OutOfOrderSequenceNumber | ResponseError::DuplicateSequenceNumber, _) => {
-                next.refused_since.get_or_insert_with(Instant::now).elapsed() > REFUSED_MAX
+                next.refused_since.get_or_insert_with(Instant::now).elapsed() >= REFUSED_MAX
+                    && matches!(self.partition.has_followers().await, Ok(false))
             }
             _ => false,
         };
-        if is_forgotten && let Ok(producer) = self.partition.new_producer().await {
+        if is_forgotten && let Ok(producer) = self.partition.new_producer(next.offset).await {
             next = Next { producer, refused_since: None, ..next };
         }
         self.next = Some(next);
