@@ -60,7 +60,7 @@ impl Bucket {
         let mut keys = Vec::new();
         while let Some(meta) = objects.try_next().await.map_err(|error| self.failed(error))? {
             let key = meta.location.prefix_match(&self.prefix).map(|parts| parts.collect::<Path>().to_string());
-            keys.extend(key.filter(|key| key != PROBE));
+            keys.extend(key.filter(|key| !key.starts_with(PROBE)));
             if keys.len() == self.page {
                 found(std::mem::take(&mut keys));
             }

@@ -13,10 +13,13 @@
 mod address;
 mod advice;
 mod failure;
+mod foreign;
 mod http;
 mod listing;
 pub(crate) mod probe;
 mod s3;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use failure::explain;
 

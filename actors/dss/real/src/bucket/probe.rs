@@ -1,12 +1,20 @@
-//! Requests that find out whether a store can be used. They touch one key, which listings leave out.
+//! Requests that find out whether a store can be used. Listings leave out their keys.
 
 use super::{Bucket, explain};
 use dss::objects::{Answer, Ask};
 use futures_util::TryStreamExt;
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
 
-/// The key that is written and deleted again.
+/// The key that is written and deleted again. All programs share it, so that crashes leave only one object behind.
 pub(super) const PROBE: &str = ".stormproof-probe";
+/// A key that no other program deletes.
+static OWN_PROBE: LazyLock<String> = LazyLock::new(|| {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    format!("{PROBE}-{}-{}", std::process::id(), now.as_nanos())
+});
+/// Cloudflare's R2 allows one write a second to a key.
+const REWRITE_AFTER: Duration = Duration::from_millis(1_100);
 /// How long a read may take before the store counts as down.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Why a store is refused on which a late request could replace a part that was verified.
@@ -51,9 +59,24 @@ impl Bucket {
 
     /// Creates an object twice, and returns whether the store refused the second one.
     pub(crate) async fn try_writing(&self, bytes: usize) -> Result<bool, String> {
-        let put = || self.serve(Ask::Put { key: PROBE.to_owned(), bytes: vec![0; bytes].into() });
+        if self.refuses_second(PROBE, bytes).await? {
+            return Ok(true);
+        }
+        // Another program may have deleted the shared key between the two writes.
+        let refuses = self.refuses_second(&OWN_PROBE, bytes).await;
+        // `try_deleting` reports a store that does not delete.
+        let _ = self.serve(Ask::Delete { keys: vec![OWN_PROBE.clone()] }).await;
+        refuses
+    }
+
+    async fn refuses_second(&self, key: &str, bytes: usize) -> Result<bool, String> {
+        let put = || self.serve(Ask::Put { key: key.to_owned(), bytes: vec![0; bytes].into() });
         let twice = async {
             put().await?;
+            if let Ok(second) = put().await {
+                return Ok(second);
+            }
+            tokio::time::sleep(REWRITE_AFTER).await;
             put().await
         };
         let second = twice.await.map_err(|error| format!("writes fail: {}", explain(&error)))?;

@@ -1,6 +1,7 @@
 //! The client of an S3. It is made on demand and replaced now and then, so that keys and certificates can be rotated.
 
 use super::address::{Address, is_name};
+use super::foreign::Filtered;
 use super::http::Connector;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, S3ConditionalPut};
 use object_store::{BackoffConfig, RetryConfig, StaticCredentialProvider};
@@ -70,7 +71,7 @@ impl S3 {
         let connector = Connector::new(access.tls.as_ref(), self.address.is_secure(endpoint.as_deref())?)?;
         let store = builder
             .with_client_options(connector.options.clone())
-            .with_http_connector(connector.clone())
+            .with_http_connector(Filtered(connector.clone()))
             .with_conditional_put(S3ConditionalPut::ETagMatch)
             .with_retry(retry())
             .build()
