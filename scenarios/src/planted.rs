@@ -16,6 +16,7 @@ pub fn defects() -> Vec<DefectInfo> {
         archive::planted::Defect::ALL,
         archive::planted::leaks::Defect::ALL,
         atproto::planted::Defect::ALL,
+        atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
         edge::planted::storage::Defect::ALL,
         workspace::planted::Defect::ALL,

@@ -26,6 +26,9 @@ const ANSWER_BYTES: usize = 512 * 1024;
 const SUBMITTED_BYTES_MAX: usize = 64 * 1024;
 /// Requests are counted in windows of this length.
 const WINDOW: Duration = Duration::from_secs(1);
+/// What a proxy may send in place of a document.
+const ERROR_PAGES: [&str; 4] =
+    ["", "<html>Back soon</html>", r#"{"message":"busy"}"#, r#"{"id":"did:web:other.test"}"#];
 
 component::config! {
     /// Configuration of a directory.
@@ -96,6 +99,8 @@ struct Trouble {
     late: Vec<(Call<Resolve>, Option<Blob>)>,
     /// Until then, lookups of half of the accounts get no reply, and the export is refused.
     refusing_until: Time,
+    /// Until then, lookups get an error page.
+    failing_until: Time,
 }
 
 #[derive(Clone, Debug)]
@@ -192,6 +197,7 @@ impl Service for DirectoryV2 {
                         ctx.set_timer((), lasts);
                     }
                     Mishap::Refusing(lasts) => self.trouble.refusing_until = ctx.now() + lasts,
+                    Mishap::ErrorPage(lasts) => self.trouble.failing_until = ctx.now() + lasts,
                     _ => {}
                 }
                 call.answer(None, ctx);
@@ -221,6 +227,9 @@ impl DirectoryV2 {
         let operation = self.accounts.get(did).map(|account| account.last().clone());
         if is_refused || did.ends_with(UNRESOLVABLE) {
             ctx.mark(mark!("directory.ignored"));
+        } else if ctx.now() < self.trouble.failing_until {
+            let page = ERROR_PAGES[ctx.random_below(ERROR_PAGES.len() as u64) as usize];
+            call.answer(Some(page.as_bytes().into()), ctx);
         } else if ctx.now() < self.trouble.slow_until {
             self.trouble.late.push((call, operation));
         } else {

@@ -127,6 +127,7 @@ impl Service for Mesh {
         }
         // Some request is always open, so at least its timeout gets here.
         self.watchdog.check(&self.intake, ctx);
+        self.intake.repeat_lookups(ctx);
         let mut arrival = match heard {
             Heard::Crawl(Ask { call, question }) => {
                 question.addresses().for_each(|server| self.intake.open(&server, ctx));

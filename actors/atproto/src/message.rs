@@ -40,6 +40,12 @@ pub struct Resolve {
 }
 
 impl Resolve {
+    /// Whether a reply is an operation or this account's document. Anything else, such as a proxy's error page, proves nothing.
+    pub fn is_answered_by(&self, reply: &[u8]) -> bool {
+        Document::parse(reply).is_ok_and(|document| document.did.as_str() == self.did)
+            || Operation::parse(reply).is_ok()
+    }
+
     /// The account's key and server, as [`Document::home`](crate::identity::document::Document::home), from the answer.
     pub fn home(&self, answer: &[u8]) -> Option<(String, String)> {
         let did = Did::parse(&self.did).ok()?;
@@ -74,12 +80,14 @@ impl Operations {
 
     /// Whether the account has had this key and this server, and no others since. It may not have gone away and come back.
     pub fn stay(&self, operations: &[Blob], home: &(String, String)) -> bool {
+        let home = &(home.0.clone(), document::address(&home.1));
         let mut since = self.homes(operations).skip_while(|it| it.as_ref() != Some(home)).peekable();
         since.peek().is_some() && since.all(|it| it.as_ref() == Some(home))
     }
 
     /// Whether the account began with this key and this server.
     pub fn began(&self, operations: &[Blob], home: &(String, String)) -> bool {
+        let home = &(home.0.clone(), document::address(&home.1));
         self.homes(operations).next().is_some_and(|it| it.as_ref() == Some(home))
     }
 

@@ -14,11 +14,12 @@ mod window;
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
+use crate::planted::trust;
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
 use crate::stream::standing::{CommitRequest, THROTTLED};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
-use crate::wire::{Cid, Frame};
+use crate::wire::{Cid, Frame, without_carried_records};
 use component::{Answer, Ask, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use entry::Event;
@@ -162,6 +163,7 @@ impl Service for Relay {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::KeepAlive => {
+                self.intake.repeat_lookups(ctx);
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
                 self.pace(ctx);
@@ -265,6 +267,10 @@ impl Relay {
     /// Whether the relay passes an event on.
     fn passes(&mut self, Arrival { server, did, what, message }: &Arrival, ctx: &mut Ctx<'_, Self>) -> bool {
         let new = if let What::Commit(new) = what { Some(new) } else { None };
+        // No policy may keep records in view that their owner has withdrawn.
+        if matches!(what, What::Account(Some(why)) if why == "deleted" || self.intake.last_server(did).is_some()) {
+            return true;
+        }
         if let Some(why) = self.bars(server.0, did) {
             if why == THROTTLED {
                 if let Some(New { head, .. }) = new {
@@ -288,6 +294,11 @@ impl Relay {
 
     /// The event with the relay's number.
     fn event(&self, Arrival { server: (server, number), did, what, message }: Arrival, seq: u64) -> Event {
+        let message = if self.config.intake.planted.trust.has(trust::Defect::KeepsCarriedRecords) {
+            message
+        } else {
+            without_carried_records(message)
+        };
         let mut frame = Frame::decode(&message).unwrap_or_else(|error| unreachable!("the intake has read it: {error}"));
         match &mut frame {
             Frame::Commit(event) => event.seq = seq,

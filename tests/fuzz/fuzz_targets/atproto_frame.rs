@@ -6,7 +6,7 @@ use atproto::front::partial_commit;
 use atproto::identity::key::SigningKey;
 use atproto::message::Batch;
 use atproto::stream::parts::Joiner;
-use atproto::wire::{Frame, verify_commit, verify_sync};
+use atproto::wire::{Frame, verify_commit, verify_sync, without_carried_records};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
@@ -18,6 +18,7 @@ fuzz_target!(|bytes: &[u8]| {
     assert!(partial_commit(bytes).is_none_or(|commit| matches!(Frame::decode(&commit), Ok(Frame::Commit(_)))));
     let Ok(frame) = Frame::decode(bytes) else { return };
     assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(&frame));
+    assert_eq!(Frame::decode(&without_carried_records(bytes.into())).map(|it| it.seq()), Ok(frame.seq()));
     let key = SigningKey::k256(&[7; 32]).expect("it is in range").public();
     match frame {
         Frame::Commit(event) => assert!(verify_commit(&event, &key).is_err()),

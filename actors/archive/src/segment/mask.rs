@@ -9,8 +9,7 @@
 //! The other blocks of a commit stay, so its signature and the proofs for its visible records can still be verified. A
 //! block that a visible record of the same message shares stays too.
 //!
-//! **Known limit.** A commit may carry blocks that none of its operations names. If one of them is a record that another
-//! message created, it stays visible there after that record is deleted. Servers have no reason to send such blocks.
+//! A record that none of a commit's operations names cannot be masked, so the store removes such blocks on arrival.
 
 use atproto::wire::car::write_car;
 use atproto::wire::frame::CommitEvent;

@@ -1,4 +1,4 @@
-//! Refuses a directory that was copied without one of its logs, since it would show deleted records.
+//! Refuses a directory that was copied without one of its logs or with outdated tombstones, since it would show deleted records.
 
 use super::deletions::{self, Verdict};
 use super::{Config, MESSAGES_LOG, Store, StoreError, TOMBSTONES_LOG, create_marker};
@@ -11,6 +11,30 @@ use std::sync::Arc;
 /// Exists until a directory without tombstones has passed the check. Opening the store may start a new log, which would
 /// hide the loss from the next start.
 const UNCHECKED: &str = "tombstones.unchecked";
+/// Starts the name of an empty file. The rest says how many entries the log of deletions had when the log of messages was
+/// last cut. Later deletions are replayed from the messages.
+const LENGTH: &str = "archive.deletions-";
+
+fn recorded_lengths(disk: &mut Disk<'_>) -> Result<Vec<u64>, Failure> {
+    let files = disk.list(".").map_err(Failure::Refused)?;
+    Ok(files.iter().filter_map(|file| file.strip_prefix(LENGTH)?.parse().ok()).collect())
+}
+
+/// Refuses a log of deletions that is shorter than it once was.
+pub(super) fn check_length(entries: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+    if recorded_lengths(disk)?.iter().any(|recorded| *recorded > entries) { Err(outdated()) } else { Ok(()) }
+}
+
+pub(super) fn record_length(entries: u64, disk: &mut Disk<'_>) -> Result<(), Failure> {
+    if entries == 0 || create_marker(&format!("{LENGTH}{entries}"), disk).map_err(Failure::Refused)? {
+        return Ok(());
+    }
+    for earlier in recorded_lengths(disk)?.into_iter().filter(|earlier| *earlier < entries) {
+        // One that stays does no harm.
+        let _ = disk.unlink(&format!("{LENGTH}{earlier}"));
+    }
+    Ok(())
+}
 
 impl Store {
     /// Checks that the directory has the logs that its segments need. Call it before [`Store::open`]. If there is no log of
@@ -27,6 +51,9 @@ impl Store {
         }
         if !has(MESSAGES_LOG) {
             return missing(MESSAGES_LOG);
+        }
+        if !has(TOMBSTONES_LOG) && files.iter().any(|file| file.starts_with(LENGTH)) {
+            return missing(TOMBSTONES_LOG);
         }
         if has(TOMBSTONES_LOG) && !files.iter().any(|file| file == UNCHECKED) {
             return Ok(());

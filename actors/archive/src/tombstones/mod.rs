@@ -188,6 +188,11 @@ impl<E: Epochs> Tombstones<E> {
         Ok(false)
     }
 
+    /// How many entries the log has ever had.
+    pub(crate) fn appended(&self) -> u64 {
+        self.log.next() - 1
+    }
+
     /// The number of entries in the log.
     pub fn log_entries(&self) -> u64 {
         self.log.next() - self.log.start()

@@ -143,6 +143,13 @@ async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> Re
     Ok(match waiting {
         Waiting::Resolve(Asked { id, reply_to, question }) => {
             let document = directory.document(&question.did).await?;
+            // A relay of an earlier release would take it for proof that there is no such account.
+            if document.as_ref().is_some_and(|reply| !question.is_answered_by(reply)) {
+                return Err(format!(
+                    "{}: the reply is not its DID document; check the directory's address and proxy",
+                    question.did
+                ));
+            }
             Done::Resolved(reply_to, answered(id, document.map(|json| Blob::from(json.to_vec()))))
         }
         // Other accounts have no history.

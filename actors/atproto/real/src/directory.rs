@@ -5,8 +5,8 @@
 use crate::dial::{Dialer, Target};
 use crate::http::Http;
 use atproto::identity::document::{DOCUMENT_BYTES_MAX, Document};
-use hyper::Uri;
 use hyper::body::Bytes;
+use hyper::{StatusCode, Uri};
 
 /// The longest answer. A page of all operations has about 1 MB.
 const BYTES: usize = 8 << 20;
@@ -52,7 +52,10 @@ impl Directory {
     pub async fn home(&self, did: &str) -> Result<Option<Home>, String> {
         let Some(json) = self.document(did).await? else { return Ok(None) };
         let document = Document::parse(&json).map_err(|error| error.to_string())?;
-        Ok(if document.did.as_str() == did { document.home() } else { None })
+        if document.did.as_str() != did {
+            return Err(format!("{did}: the reply is the document of another account"));
+        }
+        Ok(document.home())
     }
 
     /// An account's document in JSON.
@@ -64,7 +67,7 @@ impl Directory {
             // A path or a port is not allowed in this protocol.
             Some(host) if host.contains([':', '/', '%', '@', '?', '#']) => Ok(None),
             Some(host) => self.http.get(&format!("https://{host}/.well-known/did.json"), DOCUMENT_BYTES_MAX).await,
-            None => self.http.get(&format!("{}/{did}", self.address), DOCUMENT_BYTES_MAX).await,
+            None => self.http.get_with(&format!("{}/{did}", self.address), DOCUMENT_BYTES_MAX, denies_account).await,
         }
     }
 
@@ -77,9 +80,23 @@ impl Directory {
     }
 }
 
+/// Whether the directory itself says that there is no such account. A proxy without a route also says 404, but with a page.
+fn denies_account(status: StatusCode, body: &[u8]) -> bool {
+    let is_json = serde_json::from_slice::<serde_json::Value>(body).is_ok_and(|json| json.is_object());
+    status == StatusCode::GONE || status == StatusCode::NOT_FOUND && is_json
+}
+
 #[cfg(test)]
 mod tests {
-    use super::Directory;
+    use super::{Directory, StatusCode, denies_account};
+
+    #[test]
+    fn an_error_page_does_not_deny_an_account() {
+        assert!(denies_account(StatusCode::NOT_FOUND, br#"{"message":"unknown"}"#));
+        assert!(denies_account(StatusCode::GONE, b""));
+        assert!(!denies_account(StatusCode::NOT_FOUND, b"404 page not found"));
+        assert!(!denies_account(StatusCode::BAD_REQUEST, b"{}"));
+    }
 
     #[test]
     fn an_address_names_a_host() {

@@ -3,7 +3,7 @@
 use crate::admission::{Waits, wall};
 use crate::dial::Dialer;
 use atproto::wire::retry_after;
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Collected, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::header::RETRY_AFTER;
 use hyper::{StatusCode, Uri};
@@ -36,6 +36,16 @@ impl Http {
 
     /// `None` if there is nothing at `url`. A body of more than `bytes_max` is an error.
     pub(crate) async fn get(&self, url: &str, bytes_max: usize) -> Result<Option<Bytes>, String> {
+        self.get_with(url, bytes_max, |_, _| true).await
+    }
+
+    /// Like [`Self::get`]. A reply that says there is nothing is an error unless `is_proof` accepts its status and body.
+    pub(crate) async fn get_with(
+        &self,
+        url: &str,
+        bytes_max: usize,
+        is_proof: fn(StatusCode, &[u8]) -> bool,
+    ) -> Result<Option<Bytes>, String> {
         let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
         let uri: Uri = url.parse().map_err(|error| failed(&error))?;
         // The crawler finds the export's limit by exceeding it, which must not stop lookups.
@@ -63,7 +73,10 @@ impl Http {
             match status {
                 StatusCode::OK => Ok(Some(body.map_err(|error| failed(&error))?.to_bytes())),
                 // Some say that there is no such account with the first one.
-                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => Ok(None),
+                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => {
+                    let body = body.map(Collected::to_bytes).unwrap_or_default();
+                    if is_proof(status, &body) { Ok(None) } else { Err(failed(&status)) }
+                }
                 status => Err(failed(&status)),
             }
         };

@@ -140,14 +140,19 @@ pub(crate) async fn follow(
 async fn status(http: &Http, asked: &Asked<Subscribe>, door: &Door) {
     let Some(request) = StatusRequest::of(&asked.question) else { return };
     let refusals = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED];
-    let json = match http.get(&request.url(), STATUS_BYTES).await {
-        Ok(json) => json.and_then(|json| serde_json::from_slice::<serde_json::Value>(&json).ok()),
-        Err(why) if refusals.into_iter().any(|status| is_status(&why, status)) => None,
-        Err(why) => {
-            door.put(Done::Lost(request.server.to_owned(), why));
-            return;
-        }
+    let parse = |body: &[u8]| {
+        serde_json::from_slice::<serde_json::Value>(body)
+            .map_err(|_| "its reply to getRepoStatus is not JSON".to_owned())
     };
+    let json =
+        match http.get(&request.url(), STATUS_BYTES).await.and_then(|body| body.as_deref().map(parse).transpose()) {
+            Ok(json) => json,
+            Err(why) if refusals.into_iter().any(|status| is_status(&why, status)) => None,
+            Err(why) => {
+                door.put(Done::Lost(request.server.to_owned(), why));
+                return;
+            }
+        };
     let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
     let answer = request.reply(json.is_some_and(|json| json["active"] == true), &time);
     door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer }));
@@ -166,6 +171,7 @@ struct Reader {
 impl Reader {
     async fn stay(mut self, mut questions: Receiver<Asked<Subscribe>>) {
         let mut next_dial = Instant::now();
+        let mut has_resumed = false;
         while let Some(mut asked) = questions.recv().await {
             let cursor = |asked: &Asked<Subscribe>| asked.question.cursor.unwrap_or(0);
             while !self.upstream.as_ref().is_some_and(|upstream| upstream.is_at(cursor(&asked))) {
@@ -174,6 +180,7 @@ impl Reader {
                 let after = parts::plain(cursor(&asked));
                 let server = Server { address: asked.question.server.clone(), cursor: Some(after) };
                 self.upstream = self.dial(server).await.map(|upstream| Batches::new(upstream, after));
+                has_resumed = after > 0 && !self.may_be_relay;
                 // It has asked again meanwhile, perhaps with another cursor.
                 while let Ok(later) = questions.try_recv() {
                     asked = later;
@@ -186,7 +193,10 @@ impl Reader {
                 next_dial = Instant::now() + self.pauses.next(false);
                 continue;
             };
-            if let Some(batch) = upstream.next(cursor(&asked)).await {
+            if let Some(mut batch) = upstream.next(cursor(&asked)).await {
+                if std::mem::take(&mut has_resumed) {
+                    batch.messages.insert(0, parts::reconnected());
+                }
                 self.door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: batch }));
             }
             if let Some(why) = upstream.end() {

@@ -101,7 +101,21 @@ impl Document {
 
 /// A server's address in the only form in which addresses are compared.
 pub fn address(endpoint: &str) -> String {
-    endpoint.trim_end_matches('/').to_ascii_lowercase()
+    without_default_port(&endpoint.trim_end_matches('/').to_ascii_lowercase()).to_owned()
+}
+
+/// The suffix that an address of this scheme may leave out.
+pub(crate) fn default_port(address: &str) -> &'static str {
+    match address.split_once("://") {
+        Some(("https" | "wss", _)) => ":443",
+        Some(("http" | "ws", _)) => ":80",
+        _ => "",
+    }
+}
+
+/// Earlier releases stored addresses with that suffix.
+pub(crate) fn without_default_port(address: &str) -> &str {
+    address.strip_suffix(default_port(address)).unwrap_or(address)
 }
 
 /// The first name of the right scheme counts, even if it is invalid: a later one was never meant to be shown.

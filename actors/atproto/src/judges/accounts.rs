@@ -2,6 +2,7 @@
 //!
 //! - **K3** The relay passes on none more often than it was sent, and no status from a server that never had the account.
 //! - **K4** It lists an account only under a server that has had it.
+//! - **K5** It passes on no status that a server sent after the account had left it, unless the account has returned.
 //! - In the end, it has decided about every commit. It has also passed on every such event, unless the account has moved or
 //!   its server has gone back.
 
@@ -50,6 +51,8 @@ impl Notice {
 pub(crate) struct Accounts {
     /// The servers that each account has had.
     homes: BTreeMap<String, BTreeSet<String>>,
+    /// The server that each has now.
+    current: BTreeMap<String, String>,
     /// By account and content.
     events: BTreeMap<(String, String), Copies>,
     went_back: BTreeSet<String>,
@@ -65,30 +68,45 @@ struct Copies {
     sent: BTreeSet<(String, u64)>,
     /// The relay's numbers.
     heard: BTreeSet<u64>,
+    /// Whether a sender has had the account at some time since.
+    is_from_home: bool,
 }
 
 impl Judge for Accounts {
     type Fact = Fact;
     const NAME: &'static str = "accounts";
     const ABOUT: &'static str = "a relay passes on each change of an account once, and believes only its own server";
-    const INVARIANTS: &'static [&'static str] = &["K3", "K4", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["K3", "K4", "K5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         let was_home = |did: &str, server: &str| self.homes.get(did).is_some_and(|homes| homes.contains(server));
         match fact {
-            Fact::Home { did, server } => _ = self.homes.entry(did).or_default().insert(server),
+            Fact::Home { did, server } => {
+                for (_, copies) in self.events.iter_mut().filter(|((of, _), _)| *of == did) {
+                    copies.is_from_home |= copies.sent.iter().any(|(sender, _)| *sender == server);
+                }
+                self.current.insert(did.clone(), server.clone());
+                self.homes.entry(did).or_default().insert(server);
+            }
             Fact::Announced { server, seq, did, what } => {
-                _ = self.events.entry((did, what)).or_default().sent.insert((server, seq));
+                let is_home = self.current.get(&did) == Some(&server);
+                let copies = self.events.entry((did, what)).or_default();
+                copies.is_from_home |= is_home;
+                copies.sent.insert((server, seq));
             }
             Fact::Watched {} => self.is_watched = true,
             Fact::WentBack { server } => _ = self.went_back.insert(server),
             Fact::Heard { seq, did, what } => {
-                let Copies { sent, heard } = self.events.entry((did.clone(), what.clone())).or_default();
+                let Copies { sent, heard, is_from_home } = self.events.entry((did.clone(), what.clone())).or_default();
                 heard.insert(seq);
                 let allowed = sent.iter().filter(|(server, _)| what.starts_with("identity") || was_home(&did, server));
                 if heard.len() > allowed.count() {
                     let facts = format!("{what} of {did} was sent as {sent:?}, and passed on as {heard:?}");
                     return Err(Self::broken("K3", "a change of an account is repeated or made up", facts));
+                }
+                if !*is_from_home && !what.starts_with("identity") {
+                    let facts = format!("{what} of {did} was sent as {sent:?}, after the account had moved");
+                    return Err(Self::broken("K5", "a former server changes an account", facts));
                 }
             }
             Fact::Listed { did, server } if !was_home(&did, &server) => {
@@ -114,7 +132,7 @@ impl Judge for Accounts {
         if let Some(commit) = self.sent.difference(&self.decided).next() {
             return Some(format!("the relay has not decided about commit {commit}"));
         }
-        self.events.iter().find_map(|((did, what), Copies { sent, heard })| {
+        self.events.iter().find_map(|((did, what), Copies { sent, heard, .. })| {
             let home = self.homes.get(did).filter(|homes| homes.len() == 1 && homes.is_disjoint(&self.went_back))?;
             let due = sent.iter().filter(|(server, seq)| *seq > 0 && home.contains(server)).count();
             (heard.len() < due).then(|| format!("the relay has not passed on {what} of {did}"))

@@ -4,7 +4,7 @@
 //! - **C2** A connection gets every commit after its cursor, or `OutdatedCursor`. It also gets that if a restore has undone
 //!   its cursor. No cursor that the relay gave out is refused as `FutureCursor`.
 //! - **C3** A commit has the blocks of all its records.
-//! - **C4** Once any consumer has seen a deletion, no new replay has the deleted record.
+//! - **C4** Once any consumer has seen a deletion, no new replay has the deleted record. No commit carries a record that it deletes.
 //!
 //! In the end, every consumer has reached the relay's last commit.
 
@@ -28,6 +28,8 @@ component::facts! {
         Got { seq: u64 } = "consumer.got",
         /// That event is a commit, which writes and deletes these paths.
         Commit { seq: u64, did: String, written: Vec<String>, deleted: Vec<String>, is_whole: bool } = "consumer.commit",
+        /// That commit still has the record that it deletes at this path.
+        Carried { seq: u64, path: String } = "consumer.carried",
         /// That event deletes an account.
         AccountDeleted { seq: u64, did: String } = "consumer.account_deleted",
         /// It gets `OutdatedCursor`, about the next event or all that follow.
@@ -146,6 +148,9 @@ impl Judge for Replays {
             Fact::Commit { seq, did, written, deleted, .. } => {
                 self.served(seq, &did, &written, seen.process)?;
                 self.deletions.extend((!deleted.is_empty()).then_some(Deletion { seq, did, paths: Some(deleted) }));
+            }
+            Fact::Carried { seq, path } => {
+                return Err(Self::broken("C4", "a deleted record is carried", format!("event {seq} still has {path}")));
             }
             Fact::AccountDeleted { seq, did } => self.deletions.push(Deletion { seq, did, paths: None }),
             Fact::Outdated { is_lasting } => {

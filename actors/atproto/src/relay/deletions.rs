@@ -4,16 +4,27 @@
 
 use crate::wire::car::write_car;
 use crate::wire::frame::{Action, CommitEvent, IdentityEvent, RecordOp};
-use crate::wire::{Blocks, Cid, Frame};
+use crate::wire::{Blocks, Cid, Commit, Frame};
 use contract::Blob;
 use std::collections::BTreeMap;
+
+/// Stands for every path of an account. No record has it.
+const ALL_RECORDS: &str = "*";
 
 /// The accounts that have deleted something, or are inactive.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deletions {
     accounts: BTreeMap<String, Account>,
+    /// The last commit or `#sync` of each account in the window.
+    heads: BTreeMap<String, Head>,
     /// The last event that deleted something.
     pub(super) last: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Head {
+    seq: u64,
+    tree: Option<Cid>,
 }
 
 /// Sequence numbers of events; 0 if there is none.
@@ -30,8 +41,16 @@ impl Deletions {
             Ok(Frame::Commit(event)) => {
                 // The relay passes on commits of active accounts only.
                 self.activate(event.repo);
+                self.heads.insert(event.repo.to_owned(), Head { seq: event.seq, tree: tree(event.blocks) });
                 for op in event.ops.iter().filter(|op| op.action == Action::Delete) {
                     self.delete(event.repo, Some(op.path), event.seq);
+                }
+            }
+            Ok(Frame::Sync(event)) => {
+                let head = Head { seq: event.seq, tree: tree(event.blocks) };
+                // It does not say which records are left.
+                if self.heads.insert(event.did.to_owned(), head).is_some_and(|before| before.tree != head.tree) {
+                    self.delete(event.did, Some(ALL_RECORDS), event.seq);
                 }
             }
             Ok(Frame::Account(event)) if event.active => self.activate(event.did),
@@ -55,6 +74,7 @@ impl Deletions {
 
     /// Drops what concerns only events up to `gone`.
     pub(super) fn forget(&mut self, gone: u64) {
+        self.heads.retain(|_, head| head.seq > gone);
         self.accounts.retain(|_, account| {
             account.deleted.retain(|_, seqs| {
                 seqs.retain(|seq| *seq > gone);
@@ -98,10 +118,15 @@ impl Deletions {
 impl Account {
     /// Whether an event after `seq`, and up to `until`, deletes the path or the account.
     fn deletes(&self, path: Option<&str>, seq: u64, until: u64) -> bool {
-        let lists = [self.deleted.get(&None), self.deleted.get(&path.map(str::to_owned))];
+        let lists = [None, path, path.and(Some(ALL_RECORDS))].map(|key| self.deleted.get(&key.map(str::to_owned)));
         let next = |seqs: &Vec<u64>| seqs.get(seqs.partition_point(|it| *it <= seq)).copied();
         lists.into_iter().flatten().filter_map(next).any(|deletion| deletion <= until)
     }
+}
+
+fn tree(archive: &[u8]) -> Option<Cid> {
+    let blocks = Blocks::read_unchecked(archive).ok()?;
+    Some(Commit::read(blocks.get(&blocks.root())?).ok()?.data)
 }
 
 fn cut_out(event: CommitEvent<'_>, records: &[Cid]) -> Blob {

@@ -1,5 +1,7 @@
 //! The relay and its window on a test disk.
 
+mod accounts;
+
 use super::entry::Event;
 use super::window::Window;
 use super::{Config, Relay};
@@ -166,6 +168,19 @@ fn a_takedown_hides_records_and_an_account_deletion_erases_them() {
         (rig.replays("secret"), rig.stores("secret"))
     });
     assert_eq!(statuses, [(false, true), (true, true), (false, false), (false, false)]);
+}
+
+#[test]
+fn a_sync_removes_earlier_records_only_if_it_has_another_tree() {
+    let mut rig = Rig::new();
+    let empty = rig.account.repository.clone();
+    rig.write("a", Some("secret"));
+    for (seq, repository, stays) in [(2, rig.account.repository.clone(), true), (3, empty, false)] {
+        rig.add(repository.sync(Envelope { seq, did: &rig.account.did, time: "" }));
+        assert_eq!(rig.replays("secret"), stays);
+        rig.erase_and_restart();
+        assert_eq!(rig.stores("secret"), stays);
+    }
 }
 
 #[test]

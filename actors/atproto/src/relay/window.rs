@@ -9,6 +9,7 @@ use crate::message::Subscribe;
 use crate::stream::intake::{Progress, Recalled};
 use crate::stream::outlet::{self, Outlet};
 use crate::stream::parts;
+use crate::wire::without_carried_records;
 use component::operator::restored_at;
 use component::{Ask, Ctx, Service};
 use contract::{Duration, Halt, Time, mark};
@@ -100,7 +101,8 @@ impl Window {
         }
         messages.values().for_each(|message| deletions.note(message));
         for (seq, message) in messages.split_off(&(base.gone + 1)) {
-            outlet.add(seq, message, config);
+            // Earlier releases logged them.
+            outlet.add(seq, without_carried_records(message), config);
         }
         base.undone.iter().for_each(|seqs| outlet.skip(seqs.clone()));
         let archive = base.has_archive.then(|| Archive { cursor: outlet.seq(), advanced: ctx.now() });

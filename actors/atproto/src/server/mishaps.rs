@@ -3,18 +3,31 @@
 use super::account::Status;
 use super::{Entry, ServerV2, address, date};
 use crate::fact::{self, BY_SERVER, id};
+use crate::identity::syntax::Datetime;
 use crate::judges::accounts::{Fact, Notice};
-use crate::message::{Batch, Change, Write};
+use crate::message::{Batch, Change, Subscribe, Write};
+use crate::stream::parts;
 use crate::stream::status::StatusRequest;
-use crate::wire::Frame;
-use crate::wire::frame::{AccountEvent, IdentityEvent};
+use crate::wire::car::write_car;
+use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, IdentityEvent};
+use crate::wire::{Blocks, Frame};
 use crate::workload::mishaps::{Mishap, UNRESOLVABLE};
-use component::Ctx;
-use contract::Halt;
+use component::{Ask, Ctx};
+use contract::{Blob, Halt};
+use std::collections::BTreeSet;
 
 /// An event that will be lost is numbered downwards from here. No later one catches up with it, so a consumer that has seen it
 /// always gets `FutureCursor`.
 const LOST_SEQ: u64 = 1 << 40;
+
+/// What mishaps leave behind.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Aftermath {
+    /// Connections that have ended in a rollback.
+    pub(super) closed: BTreeSet<u64>,
+    /// Whether commits carry the records that they replace or delete.
+    carries: bool,
+}
 
 impl ServerV2 {
     /// Returns the account that it has chosen.
@@ -57,9 +70,60 @@ impl ServerV2 {
                 self.sent(lost.encode().into(), false, ctx);
                 self.outlet.tell(seq - 1, ctx);
             }
+            Mishap::Rollback => {
+                self.roll_back(&own, ctx)?;
+                for nth in 0..ctx.random_below(5) as u32 {
+                    self.post(account + nth, &[0], ctx)?;
+                }
+            }
+            Mishap::Carry => self.aftermath.carries = true,
             _ => {}
         }
         Ok(Some(own))
+    }
+
+    /// Sends events to the consumers that wait, and loses them, so that their numbers are used again.
+    fn roll_back(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        ctx.state(Fact::WentBack { server: address(self.config.index) });
+        self.write(vec![Entry::Closed(self.outlet.connections())], ctx)?;
+        // A restore takes time, so what follows it has a later date.
+        let time = Datetime::new(ctx.wall().0 / 1_000 - 1_000).map(|date| date.to_string()).unwrap_or_default();
+        let mut lost = self.outlet.clone();
+        for _ in 0..=ctx.random_below(3) {
+            let seq = lost.seq() + 1;
+            let event = Frame::Identity(IdentityEvent { seq, did, time: &time, handle: None });
+            self.report(&event, seq, ctx);
+            lost.add(seq, event.encode().into(), &self.config.outlet);
+        }
+        lost.keep_alive(ctx);
+        Ok(())
+    }
+
+    /// Serves the stream, or reports a lost connection as the gateway to real servers does.
+    pub(super) fn serve(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, Self>) {
+        if self.aftermath.closed.contains(&ask.question.connection) {
+            let cursor = ask.question.cursor.map_or(0, parts::plain);
+            ask.call.answer(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
+        } else {
+            self.outlet.serve(ask, &self.config.outlet, ctx);
+        }
+    }
+
+    /// Adds the records that a commit replaces or deletes, after [`Mishap::Carry`].
+    pub(super) fn pad(&self, message: Vec<u8>) -> Blob {
+        if self.aftermath.carries
+            && let Ok(Frame::Commit(event)) = Frame::decode(&message)
+            && let Ok(blocks) = Blocks::read(event.blocks)
+        {
+            let stored = self.accounts[event.repo].repository.blocks();
+            let mut all: Vec<_> = blocks.iter().collect();
+            all.extend(event.ops.iter().filter_map(|op| op.prev).map(|cid| (cid, &stored[&cid][..])));
+            let blocks = write_car(&event.commit, all.iter().map(|(cid, block)| (cid, *block)));
+            if blocks.len() <= COMMIT_BLOCKS_BYTES_MAX {
+                return Frame::Commit(CommitEvent { blocks: &blocks, ..event }).encode().into();
+            }
+        }
+        message.into()
     }
 
     /// Commits a record of about each size.

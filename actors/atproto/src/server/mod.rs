@@ -121,6 +121,8 @@ enum Entry {
     Joined { is_true: bool },
     /// The commits of a deleted account leave the stream.
     Purged(String),
+    /// These connections have ended in a rollback.
+    Closed(BTreeSet<u64>),
 }
 
 /// A server.
@@ -136,6 +138,7 @@ pub struct ServerV2 {
     backup: Option<Outlet>,
     /// Accounts that were reactivated without an event. They stay active, so that a consumer can find that out at any time.
     revived: BTreeSet<String>,
+    aftermath: mishaps::Aftermath,
 }
 
 component::forward! {
@@ -153,7 +156,8 @@ impl Service for ServerV2 {
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
         let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
         let (backoff, parts, revived) = (Backoff::default(), Vec::new(), BTreeSet::new());
-        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived };
+        let aftermath = mishaps::Aftermath::default();
+        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived, aftermath };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -177,7 +181,7 @@ impl Service for ServerV2 {
         match heard {
             Input::Subscribe(ask) => match StatusRequest::of(&ask.question) {
                 Some(request) => ask.call.answer(self.status(request, ctx), ctx),
-                None => self.outlet.serve(&ask, &self.config.outlet, ctx),
+                None => self.serve(&ask, ctx),
             },
             Input::Mishap(Ask { call, question }) => call.answer(self.suffer(question, ctx)?, ctx),
             Input::Write(Ask { call, question }) => {
@@ -298,6 +302,7 @@ impl ServerV2 {
                 let message = std::mem::take(&mut self.parts);
                 self.sent(message.into(), is_true, ctx);
             }
+            Entry::Closed(connections) => self.aftermath.closed.extend(connections),
             Entry::Purged(did) => self.purge(&did, ctx),
             Entry::Sent(message) => self.sent(message, true, ctx),
             Entry::Noise(message) => self.sent(message, false, ctx),
@@ -398,7 +403,7 @@ impl ServerV2 {
         let Ok((message, 1..)) = account.repository.prepare(&writes, rev, &key, envelope) else {
             return Ok(false);
         };
-        let message = Blob::from(message);
+        let message = self.pad(message);
         let mut entries = vec![Entry::Sent(message.clone())];
         if ctx.random_below(1_000) < self.config.forged {
             let wrong: Writes = [("app.bsky.feed.post/forged".to_owned(), Some(record("I never said this")))].into();

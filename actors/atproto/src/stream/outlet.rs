@@ -117,6 +117,11 @@ impl Outlet {
         self.bytes = self.events.iter().map(|(_, message)| message.len()).sum();
     }
 
+    /// The connections that have been up to date.
+    pub(crate) fn connections(&self) -> BTreeSet<u64> {
+        self.current.clone()
+    }
+
     fn trim(&mut self, config: &Config) {
         let bytes_max = window_bytes(config);
         while let Some((seq, message)) = self.events.front() {

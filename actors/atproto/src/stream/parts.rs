@@ -4,12 +4,14 @@
 //! the part. So the sender keeps no state, and any request can be repeated.
 
 use crate::message::Batch;
-use crate::wire::frame::{FRAME_BYTES_MAX, SEQ_LIMIT};
+use crate::wire::frame::{FRAME_BYTES_MAX, Frame, Notice, SEQ_LIMIT};
 use contract::{Blob, codec};
 use serde::{Deserialize, Serialize};
 
 /// The name of the notice that a gateway sends in place of a frame that the protocol does not allow.
 pub const SKIPPED: &str = "FrameSkipped";
+/// The name of the notice that starts a gateway's first reply from a new connection.
+pub(crate) const RECONNECTED: &str = "Reconnected";
 
 /// Starts a part. No CBOR value starts with this byte.
 const MAGIC: &[u8] = b"\xffpart/1";
@@ -29,6 +31,11 @@ struct Header {
     /// The length of the event. It changes if a record is deleted between two parts.
     len: u64,
     offset: u64,
+}
+
+/// The notice that tells a reader of a new connection to its server, which may have been restored since the last one.
+pub fn reconnected() -> Blob {
+    Frame::Info(Notice { name: RECONNECTED, message: None }).encode().into()
 }
 
 /// The sequence number in a cursor that may select a part.

@@ -54,6 +54,15 @@ pub enum CarError {
 impl<'a> Blocks<'a> {
     /// Reads an archive and checks the hash of each block. Blocks may have any order, occur twice, or be superfluous.
     pub fn read(archive: &'a [u8]) -> Result<Blocks<'a>, CarError> {
+        Blocks::read_with(archive, |cid, block| cid.matches(block))
+    }
+
+    /// Like [`Self::read`] without the hashing, for callers that prove nothing with the result.
+    pub(crate) fn read_unchecked(archive: &'a [u8]) -> Result<Blocks<'a>, CarError> {
+        Blocks::read_with(archive, |_, _| true)
+    }
+
+    fn read_with(archive: &'a [u8], is_valid: impl Fn(&Cid, &[u8]) -> bool) -> Result<Blocks<'a>, CarError> {
         let mut rest = archive;
         let root = read_header(take(&mut rest).ok_or(CarError::Header)?)?;
         let mut blocks = Vec::new();
@@ -61,7 +70,7 @@ impl<'a> Blocks<'a> {
             let section = take(&mut rest).ok_or(CarError::Length)?;
             let (cid, block) = section.split_at_checked(Cid::LEN).ok_or(CarError::Cid)?;
             let cid = Cid::from_bytes(cid).map_err(|_| CarError::Cid)?;
-            if !cid.matches(block) {
+            if !is_valid(&cid, block) {
                 return Err(CarError::Hash);
             }
             blocks.push((cid, block));

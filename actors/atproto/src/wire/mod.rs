@@ -9,6 +9,7 @@
 //! - [`verify`]: everything that makes a commit on the stream valid
 
 pub mod car;
+mod carried;
 mod cbor;
 pub mod cid;
 pub mod commit;
@@ -19,6 +20,7 @@ mod retry_after;
 pub mod verify;
 
 pub use car::{Blocks, Store};
+pub use carried::without_carried_records;
 pub use cid::{Cid, CidError};
 pub use commit::Commit;
 pub use frame::Frame;

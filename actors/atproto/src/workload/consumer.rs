@@ -159,10 +159,10 @@ impl Consumer {
             ctx.state(Fact::Got { seq });
         }
         match frame {
-            Frame::Commit(event) => ctx.state(contents(&event, false)),
+            Frame::Commit(event) => report(&event, false, ctx),
             Frame::Sync(_) => {
                 if let Some(Ok(Frame::Commit(event))) = partial_commit(message).as_deref().map(Frame::decode) {
-                    ctx.state(contents(&event, true));
+                    report(&event, true, ctx);
                 }
             }
             Frame::Account(event) if event.status == Some("deleted") => {
@@ -176,21 +176,25 @@ impl Consumer {
     }
 }
 
-fn contents(event: &CommitEvent<'_>, is_partial: bool) -> Fact {
+fn report(event: &CommitEvent<'_>, is_partial: bool, ctx: &mut Ctx<'_, Consumer>) {
     let blocks = Blocks::read(event.blocks);
     let has_block = |cid| blocks.as_ref().is_ok_and(|blocks| blocks.get(&cid).is_some());
     let is_whole = is_partial || event.ops.iter().filter_map(|op| op.cid).chain([event.commit]).all(has_block);
-    let paths = |has: &dyn Fn(&RecordOp<'_>) -> bool| {
+    let paths = |has: &dyn Fn(&RecordOp<'_>) -> bool| -> Vec<String> {
         event.ops.iter().filter(|op| has(op)).map(|op| op.path.to_owned()).collect()
     };
     // A block that two records share stays until both are deleted.
     let written =
         paths(&|op| op.cid.is_some_and(has_block) && event.ops.iter().filter(|other| other.cid == op.cid).count() == 1);
-    Fact::Commit {
+    let is_carried = |cid| has_block(cid) && event.ops.iter().all(|op| op.cid != Some(cid));
+    for path in paths(&|op| op.cid.is_none() && op.prev.is_some_and(is_carried)) {
+        ctx.state(Fact::Carried { seq: event.seq, path });
+    }
+    ctx.state(Fact::Commit {
         seq: event.seq,
         did: event.repo.to_owned(),
         written,
         deleted: paths(&|op| op.cid.is_none()),
         is_whole,
-    }
+    });
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub(crate) const UNRESOLVABLE: &str = ".invalid";
 
 component::config! {
-    /// How often each mishap is chosen. If all weights are 0, all but `purge` are equally likely.
+    /// How often each mishap is chosen. If all weights are 0, those before `purge` are equally likely.
     #[non_exhaustive]
     pub struct Config {
         servers: Vec<To<Mishap>> = at("pds", "server"),
@@ -28,6 +28,9 @@ component::config! {
         foreign: u64 = count(0, 0..=100, "weight of events about accounts of other servers"),
         reactivation: u64 = count(0, 0..=100, "weight of accounts that are reactivated without an event"),
         purge: u64 = count(0, 0..=100, "weight of accounts that write and are deleted, and whose commits then leave their server's stream"),
+        error_page: u64 = count(0, 0..=100, "weight of times in which the directory answers lookups with an error page"),
+        rollback: u64 = count(0, 0..=100, "weight of servers that lose their last events, and may pass those numbers before consumers return"),
+        carry: u64 = count(0, 0..=100, "weight of servers whose commits begin to carry the records that they replace or delete"),
     }
 }
 
@@ -45,6 +48,9 @@ pub enum Mishap {
     Foreign { did: Option<String> },
     Reactivation,
     Purge,
+    ErrorPage(Duration),
+    Rollback,
+    Carry,
 }
 // A server replies with one of its accounts.
 component::question!(Mishap => Option<String> = "atproto.mishap/1");
@@ -102,11 +108,21 @@ impl Mishaps {
             (config.foreign, Mishap::Foreign { did: self.did.clone() }),
             (config.reactivation, Mishap::Reactivation),
         ];
-        let least = u64::from(config.purge == 0 && all.iter().all(|(weight, _)| *weight == 0));
-        let lots = all.iter().flat_map(|(weight, mishap)| std::iter::repeat_n(mishap, least.max(*weight) as usize));
-        let lots: Vec<_> = lots.chain(std::iter::repeat_n(&Mishap::Purge, config.purge as usize)).collect();
+        let optional = [
+            (config.purge, Mishap::Purge),
+            (config.error_page, Mishap::ErrorPage(lasts)),
+            (config.rollback, Mishap::Rollback),
+            (config.carry, Mishap::Carry),
+        ];
+        let mut lots = Vec::new();
+        for (weight, mishap) in all.iter().chain(&optional) {
+            lots.extend(std::iter::repeat_n(mishap, *weight as usize));
+        }
+        if lots.is_empty() {
+            lots.extend(all.iter().map(|(_, mishap)| mishap));
+        }
         match lots[ctx.random_below(lots.len() as u64) as usize].clone() {
-            mishap @ (Mishap::Slow(_) | Mishap::Refusing(_)) => (config.directory, mishap),
+            mishap @ (Mishap::Slow(_) | Mishap::Refusing(_) | Mishap::ErrorPage(_)) => (config.directory, mishap),
             mishap => (config.servers[ctx.random_below(config.servers.len() as u64) as usize], mishap),
         }
     }

@@ -64,7 +64,11 @@ fn a_copy_without_tombstones_is_refused_after_each_kind_of_deletion() {
         // Replaying an unsealed deletion starts a new log.
         ingest(&setup, &[commit(4, Action::Delete, "a.b.c/2")], &[]);
         is_refused_until_restored(&setup, "tombstones.log");
+        // Earlier releases did not write this file.
+        move_log(&setup, "archive.deletions", "archive", "lost");
+        is_refused_until_restored(&setup, "tombstones.log");
         setup.check(&["archive", "compact"], 0);
+        move_log(&setup, "archive.deletions", "archive", "lost");
         is_refused_until_restored(&setup, "tombstones.log");
     }
 }
@@ -79,12 +83,17 @@ fn an_archive_without_deletions_needs_only_its_log_of_messages() {
 }
 
 #[test]
-fn verify_notices_tombstones_that_are_older_than_the_segments() {
+fn tombstones_that_are_older_than_the_segments_are_refused() {
     let setup = archive("old-tombstones");
     setup.check(&["archive", "verify"], 0);
     move_log(&setup, "tombstones.log", "archive", "old");
     ingest(&setup, &[commit(3, Action::Delete, "a.b.c/1")], &["--seal"]);
     move_log(&setup, "tombstones.log", "archive", "lost");
     move_log(&setup, "tombstones.log", "old", "archive");
+    for command in ["scan", "verify", "ingest"] {
+        assert!(setup.check(&["archive", command], 4).contains("tombstones.log is damaged"), "{command}");
+    }
+    // Earlier releases did not write this file.
+    move_log(&setup, "archive.deletions", "archive", "lost");
     assert!(setup.check(&["archive", "verify"], 4).contains("tombstones.log is damaged"));
 }

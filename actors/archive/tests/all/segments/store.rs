@@ -3,6 +3,7 @@
 
 mod bounds;
 mod erasure;
+mod repeats;
 mod replays;
 
 use crate::segments::stream::{DIDS, Stream};

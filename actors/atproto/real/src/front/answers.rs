@@ -167,8 +167,9 @@ fn with_cursor(mut page: Value, cursor: Option<String>) -> Value {
 
 /// A server by the name that the protocol uses: without the scheme.
 async fn host(relay: &Client, name: &str) -> Result<Host, Refusal> {
-    for scheme in ["https", "http"] {
-        let wanted = address(&format!("{scheme}://{name}"));
+    // Earlier releases stored default ports.
+    for (scheme, port) in [("https", ""), ("http", ""), ("https", ":443"), ("http", ":80")] {
+        let wanted = address(&format!("{scheme}://{name}")) + port;
         let found = relay.ask(Hosts { from: wanted.clone(), count: 1 }, RETRY).await?;
         if let Some(host) = found.into_iter().find(|host| host.address == wanted) {
             return Ok(host);

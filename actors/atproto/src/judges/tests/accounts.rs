@@ -32,3 +32,13 @@ fn another_server_may_only_hint_at_a_new_identity() {
     );
     after_a_deletion("watcher watcher.listed did=anna server=other      <- K4");
 }
+
+#[test]
+fn a_former_server_has_no_say_until_the_account_returns() {
+    let moved = "
+        directory directory.key did=anna server=other
+        pds server.announced server=home seq=2 did=anna what=deleted@2";
+    let heard = "watcher watcher.heard seq=8 did=anna what=deleted@2";
+    after_a_deletion(&format!("{moved}\n{heard}      <- K5"));
+    after_a_deletion(&format!("{moved}\ndirectory directory.key did=anna server=home\n{heard}"));
+}

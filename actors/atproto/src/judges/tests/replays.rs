@@ -43,3 +43,8 @@ fn commits_are_whole_and_have_no_deleted_record() {
         ));
     }
 }
+
+#[test]
+fn a_commit_does_not_carry_what_it_deletes() {
+    check(judge::<Replays>(), "consumer consumer.carried seq=1 path=a      <- C4");
+}

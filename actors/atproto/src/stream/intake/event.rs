@@ -3,9 +3,10 @@
 use super::signed::Signed;
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::Verified;
-use crate::wire::Frame;
+use crate::wire::{Cid, Frame};
 use contract::Blob;
 use serde::{Deserialize, Serialize};
+use std::mem::{Discriminant, discriminant};
 
 /// Longer reasons are cut, because they are stored with the account. The protocol's have at most 14 characters.
 const STATUS_CHARS: usize = 64;
@@ -24,12 +25,24 @@ pub(super) struct Event {
     len: usize,
     /// Whether it was processed before the server went back.
     pub(super) is_replayed: bool,
+    /// Whether it is dated well before an earlier event of its server.
+    pub(super) is_backdated: bool,
+    /// Whether an activation was inserted before it. The owner may have barred that one.
+    pub(super) has_activated: bool,
     /// How many lookups had begun when it arrived. Only later ones can know what it announces.
     pub(super) lookups: u64,
     /// The reply to such a lookup.
     pub(super) resolved: Option<Resolved>,
     pub(super) status: Option<Status>,
     pub(super) check: Option<Check>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Fingerprint {
+    time: i64,
+    did: String,
+    kind: Discriminant<Kind>,
+    commit: Option<Cid>,
 }
 
 /// Orders a server's events even if it has used numbers twice.
@@ -52,7 +65,7 @@ pub(super) enum Kind {
 /// What the directory says about an account.
 #[derive(Clone, Debug)]
 pub(super) enum Resolved {
-    /// Both are empty if there is no such account.
+    /// The key is empty if there is no such account.
     Home {
         key: String,
         server: String,
@@ -103,6 +116,8 @@ impl Event {
             message: message.clone(),
             len: message.len(),
             is_replayed: false,
+            is_backdated: false,
+            has_activated: false,
             lookups,
             resolved: None,
             status: None,
@@ -112,6 +127,12 @@ impl Event {
 
     pub(super) fn stamp(&self) -> Stamp {
         Stamp { time: self.time, seq: self.seq }
+    }
+
+    /// Tells it from another event of the same number, however the server encodes it.
+    pub(super) fn fingerprint(&self) -> Fingerprint {
+        let commit = if let Kind::Signed(signed) = &self.kind { Some(signed.commit) } else { None };
+        Fingerprint { time: self.time, did: self.did.clone(), kind: discriminant(&self.kind), commit }
     }
 
     /// The memory that it takes.

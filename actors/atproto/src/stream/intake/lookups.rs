@@ -6,11 +6,11 @@
 use super::event::{Resolved, Status};
 use super::{ADDRESS_BYTES_MAX, Intake, Owner};
 use crate::message::{Batch, Resolve};
-use crate::planted::Defect;
+use crate::planted::{Defect, trust};
 use crate::stream::status::StatusRequest;
 use component::{Answer, Ctx, once};
 use contract::calls::Retry;
-use contract::{Duration, Time};
+use contract::{Duration, Time, mark};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a lookup may delay the other accounts of its server.
@@ -21,12 +21,21 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
 /// But only if so many attempts failed while other lookups succeeded: an outage of the directory loses nothing.
 const LONE_FAILURES: u32 = 10;
+/// How long the directory may take to show a move, and how often it is asked meanwhile.
+const MOVE_LAG: Duration = Duration::from_secs(20);
+const MOVE_POLL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lookups {
     identities: BTreeMap<String, Lookup>,
     /// By server and account.
     statuses: BTreeMap<(usize, String), Lookup>,
+    /// Lookups that got an error page, by the time of their next attempt.
+    postponed: BTreeSet<(Time, String)>,
+    /// Moves that the directory does not show yet, by the new server and the account.
+    moves: BTreeMap<(usize, String), Move>,
+    /// When they are next looked up.
+    next_poll: Time,
     /// How many have begun.
     pub(super) begun: u64,
     /// When the directory last replied.
@@ -43,6 +52,12 @@ struct Lookup {
     lone_failures: u32,
     /// The servers whose events wait for it.
     servers: BTreeSet<usize>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Move {
+    until: Time,
+    awaits_poll: bool,
 }
 
 impl Lookup {
@@ -65,12 +80,24 @@ impl Lookups {
         identity.into_iter().chain(self.statuses.get(&(server, did.to_owned())))
     }
 
+    fn awaits_poll(&self, server: usize, did: &str) -> bool {
+        !self.moves.is_empty() && self.moves.get(&(server, did.to_owned())).is_some_and(|it| it.awaits_poll)
+    }
+
+    /// Whether the directory may still come to show a move to this server. If so, it will be asked again.
+    pub(super) fn expect_move(&mut self, server: usize, did: &str, now: Time) -> bool {
+        let new = Move { until: now + MOVE_LAG, awaits_poll: true };
+        let expected = self.moves.entry((server, did.to_owned())).or_insert(new);
+        expected.awaits_poll = now < expected.until;
+        expected.awaits_poll
+    }
+
     pub(super) fn is_open(&self, server: usize, did: &str) -> bool {
-        self.of(server, did).next().is_some()
+        self.of(server, did).next().is_some() || self.awaits_poll(server, did)
     }
 
     pub(super) fn is_slow(&self, server: usize, did: &str) -> bool {
-        self.of(server, did).any(|lookup| lookup.failed.is_some())
+        self.of(server, did).any(|lookup| lookup.failed.is_some()) || self.awaits_poll(server, did)
     }
 }
 
@@ -85,6 +112,28 @@ impl Intake {
         ctx.ask(self.config.directory, Resolve { did: did.to_owned() }, once(HOLD_AFTER));
     }
 
+    /// Starts the lookups whose pause is over. An intake has no timer, so its owner calls this regularly.
+    pub(crate) fn repeat_lookups<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) {
+        let now = ctx.now();
+        while self.lookups.postponed.first().is_some_and(|(at, _)| *at <= now)
+            && let Some((_, did)) = self.lookups.postponed.pop_first()
+        {
+            ctx.ask(self.config.directory, Resolve { did }, once(HOLD_AFTER));
+        }
+        if now < self.lookups.next_poll {
+            return;
+        }
+        self.lookups.next_poll = now + MOVE_POLL;
+        for ((server, did), Move { until, awaits_poll }) in std::mem::take(&mut self.lookups.moves) {
+            if awaits_poll {
+                self.resolve(server, &did, ctx);
+            }
+            if awaits_poll || self.lookups.is_open(server, &did) || self.sources[server].held.has(&did) {
+                self.lookups.moves.insert((server, did), Move { until, awaits_poll: false });
+            }
+        }
+    }
+
     pub(super) fn take_identity<S: Owner>(&mut self, answer: Answer<Resolve>, ctx: &mut Ctx<'_, S>) {
         let Answer { id, to, question, answer, .. } = answer;
         let did = &*question.did;
@@ -93,10 +142,16 @@ impl Intake {
         if !self.load(did, ctx) {
             return;
         }
-        let resolved = if let Some(document) = answer {
+        let mut is_error_page = matches!(&answer, Some(Some(reply)) if !question.is_answered_by(reply));
+        if self.config.planted.trust.has(trust::Defect::PageMeansNoAccount) {
+            is_error_page = false;
+        }
+        let resolved = if let Some(document) = answer.filter(|_| !is_error_page) {
             self.lookups.replied = ctx.now();
             let home = document.and_then(|document| question.home(&document));
-            let (key, server) = home.filter(|(_, server)| server.len() <= ADDRESS_BYTES_MAX).unwrap_or_default();
+            // The last server of a removed account may still announce its deletion.
+            let removed = || (String::new(), self.identity(did).map(|(_, server)| server.clone()).unwrap_or_default());
+            let (key, server) = home.filter(|(_, server)| server.len() <= ADDRESS_BYTES_MAX).unwrap_or_else(removed);
             if self.config.planted.has(Defect::KeepsFirstKey) && self.identity(did).is_some() {
                 // The first key stays.
             } else {
@@ -105,6 +160,11 @@ impl Intake {
             Resolved::Home { key, server }
         } else if let Some(retry) = lookup.retry(self.config.again.longest, self.lookups.replied, ctx.now()) {
             self.lookups.identities.insert(did.to_owned(), lookup);
+            if is_error_page {
+                ctx.mark(mark!("intake.lookup_failed", did = did.to_owned(), why = "the reply is no DID document"));
+                self.lookups.postponed.insert((ctx.now() + retry.deadline.unwrap_or(WAIT_MAX), did.to_owned()));
+                return;
+            }
             return ctx.ask_as(id, to, question, retry);
         } else {
             self.forget_identity(did);

@@ -4,8 +4,9 @@ use super::event::{Check, Event, Kind, Resolved, Status};
 use super::signed::Signed;
 use super::{Arrival, Checking, FUTURE_MICROSECONDS, Head, Intake, New, Owner, What};
 use crate::fact::{Fact, id};
+use crate::identity::document::without_default_port;
 use crate::message::{Verified, Verify};
-use crate::planted::Defect;
+use crate::planted::{Defect, trust};
 use crate::wire::Frame;
 use crate::wire::frame::IdentityEvent;
 use component::Ctx;
@@ -57,20 +58,64 @@ impl Intake {
                 Next::Pass(What::Identity)
             }
             Kind::Account(_) if event.is_replayed => Next::Drop,
-            Kind::Account(off) => match self.home(server, event, ctx) {
-                Home::Asked => Next::Lookup,
-                Home::Nowhere if off.is_none() || !self.has_account(server as u32, &event.did) => Next::Drop,
-                // An account may be removed from the directory before its last server announces the deletion.
-                Home::Here(_) | Home::Nowhere => {
-                    self.switch(server as u32, &event.did, off.as_deref());
-                    Next::Pass(What::Account(off))
-                }
-                Home::Elsewhere => {
-                    self.switch(server as u32, &event.did, off.as_deref());
-                    Next::Drop
-                }
-            },
+            Kind::Account(off) => self.change_status(server, event, off, ctx),
         }
+    }
+
+    /// No signature covers a status, so only a lookup that began after the event can show that this server may state it.
+    fn change_status<S: Owner>(
+        &mut self,
+        server: usize,
+        event: &Event,
+        off: Option<String>,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Next {
+        if self.config.planted.trust.has(trust::Defect::StatusByCache) {
+            // The cached identity decides.
+        } else if event.resolved.is_none() {
+            self.resolve(server, &event.did, ctx);
+            return Next::Lookup;
+        }
+        match self.home(server, event, ctx) {
+            Home::Asked => return Next::Lookup,
+            Home::Here(_) => {}
+            // An account may be removed from the directory before its last server announces the deletion.
+            Home::Nowhere if off.is_some() && self.was_home(server, &event.did) => {}
+            Home::Nowhere => return Next::Drop,
+            Home::Elsewhere => {
+                let may_be_move = off.is_none() && self.tracks_progress && self.has_stayed(&event.did);
+                if may_be_move && self.lookups.expect_move(server, &event.did, ctx.now()) {
+                    return Next::Lookup;
+                }
+                self.switch(server as u32, &event.did, off.as_deref());
+                return Next::Drop;
+            }
+        }
+        // The server may be repeating an old event under a new number, or its clock was set back.
+        let is_later = |head: Head| head.rev.microseconds().cast_signed() > event.time;
+        if off.is_some() && event.is_backdated && self.head(&event.did).is_some_and(is_later) {
+            match event.status {
+                None => {
+                    self.ask_status(server, &event.did, ctx);
+                    return Next::Lookup;
+                }
+                Some(Status::Active(_)) => return Next::Drop,
+                Some(Status::Inactive) => {}
+            }
+        }
+        self.switch(server as u32, &event.did, off.as_deref());
+        Next::Pass(What::Account(off))
+    }
+
+    /// Whether this is the last server that the account is known to have had.
+    fn was_home(&self, server: usize, did: &str) -> bool {
+        let named = self.identity(did).map(|(_, home)| &**home).filter(|home| !home.is_empty());
+        named.or(self.last_server(did)).is_some_and(|home| is_same(home, &self.sources[server].address))
+    }
+
+    /// Whether the directory still names the server of the account's last event.
+    fn has_stayed(&self, did: &str) -> bool {
+        matches!((self.identity(did), self.last_server(did)), (Some((_, home)), Some(last)) if is_same(home, last))
     }
 
     fn examine<S: Owner>(&mut self, server: usize, event: &mut Event, signed: &Signed, ctx: &mut Ctx<'_, S>) -> Next {
@@ -81,7 +126,7 @@ impl Intake {
             }
             // It was verified when it was passed on.
             return match self.home(server, event, ctx) {
-                Home::Here(_) => Next::Pass(What::Restated),
+                Home::Here(_) => self.catch_up_status(server, event, ctx).unwrap_or(Next::Pass(What::Restated)),
                 Home::Asked => Next::Lookup,
                 Home::Elsewhere | Home::Nowhere => Next::Drop,
             };
@@ -113,9 +158,15 @@ impl Intake {
                 self.refuse(server, event, signed, "known", ctx)
             }
             Some(Verified::Valid(data)) => {
+                if let Some(next) = self.catch_up_status(server, event, ctx) {
+                    return next;
+                }
                 if signed.has_since && signed.prev != last.map(|head| head.data) {
                     // Something was refused or never came. The stream goes on from here.
                     ctx.mark(mark!("intake.gap"));
+                    if last.is_some() && signed.prev.is_some() {
+                        ctx.mark(mark!("intake.commits_lost", did = event.did.clone()));
+                    }
                 }
                 Next::Pass(What::Commit(New { head: Head { rev: signed.rev, commit: signed.commit, data }, key }))
             }
@@ -136,20 +187,36 @@ impl Intake {
         signed: &Signed,
         ctx: &mut Ctx<'_, S>,
     ) -> Next {
+        if event.is_replayed {
+            return Next::Drop;
+        }
+        self.activate(server, event, ctx).unwrap_or_else(|| self.refuse(server, event, signed, "inactive", ctx))
+    }
+
+    /// Consumers may have last heard that the account is inactive, if its activation here was dropped or barred.
+    fn catch_up_status<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Option<Next> {
+        if event.has_activated || self.announced(&event.did).is_none() {
+            return None;
+        }
+        self.activate(server, event, ctx)
+    }
+
+    /// Inserts an `#account` before the event. `None` if the server does not say that the account is active.
+    fn activate<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Option<Next> {
         match event.status.take() {
-            _ if event.is_replayed => Next::Drop,
             None => {
                 self.ask_status(server, &event.did, ctx);
-                Next::Lookup
+                Some(Next::Lookup)
             }
-            Some(Status::Inactive) => self.refuse(server, event, signed, "inactive", ctx),
+            Some(Status::Inactive) => None,
             Some(Status::Active(message)) => {
                 // If the account is deactivated again, the server is asked again.
                 self.sources[server].events(&event.did).for_each(|later| later.status = None);
                 ctx.mark(mark!("intake.reactivated", did = event.did.clone()));
                 self.switch(server as u32, &event.did, None);
                 let (server, did) = ((server as u32, event.seq - 1), event.did.clone());
-                Next::Insert(Box::new(Arrival { server, did, what: What::Account(None), message }))
+                event.has_activated = true;
+                Some(Next::Insert(Box::new(Arrival { server, did, what: What::Account(None), message })))
             }
         }
     }
@@ -174,14 +241,15 @@ impl Intake {
                     self.sources[server].queue[index] = event;
                 }
             }
-            Kind::Identity => {
+            Kind::Account(_) if self.config.planted.trust.has(trust::Defect::StatusByCache) => {}
+            Kind::Identity | Kind::Account(_) => {
                 // Earlier commits may still need the old key.
                 let is_first = self.sources[server].queue.range(..index).all(|earlier| earlier.did != event.did);
                 if is_first && event.resolved.is_none() {
                     self.resolve(server, &event.did, ctx);
                 }
             }
-            Kind::Account(_) | Kind::Other => _ = self.home(server, &event, ctx),
+            Kind::Other => {}
         }
     }
 
@@ -192,12 +260,12 @@ impl Intake {
             (Some((key, server)), _) | (None, Some(Resolved::Home { key, server })) => (&**key, &**server),
             _ => ("", ""),
         };
-        if !key.is_empty() && home == self.sources[server].address {
+        if !key.is_empty() && is_same(home, &self.sources[server].address) {
             Home::Here(key.to_owned())
         } else if event.resolved.is_none() {
             self.resolve(server, &event.did, ctx);
             Home::Asked
-        } else if home.is_empty() {
+        } else if key.is_empty() {
             Home::Nowhere
         } else {
             Home::Elsewhere
@@ -250,4 +318,8 @@ impl Intake {
         }
         Next::Drop
     }
+}
+
+fn is_same(address: &str, other: &str) -> bool {
+    without_default_port(address) == without_default_port(other)
 }

@@ -1,10 +1,12 @@
 //! Reads a server's stream into a bounded queue.
 
-use super::event::{Event, Kind, Stamp};
+use super::event::{Event, Fingerprint, Kind, Stamp};
 use super::held::Held;
+use super::probe::{CLAMPED, Continuity};
 use super::progress::Rewound;
 use super::{FUTURE_MICROSECONDS, Intake, Owner};
 use crate::message::{Batch, Subscribe};
+use crate::planted::trust;
 use crate::server::process;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
@@ -41,7 +43,10 @@ pub(super) struct Source {
     pub(super) latest: Stamp,
     /// The last event that was queued.
     pub(super) queued: u64,
-    /// Where the next request begins.
+    /// What that event was. After a restart, only `latest` can tell it from a new one.
+    pub(super) last_queued: Option<Fingerprint>,
+    pub(super) continuity: Continuity,
+    /// Where the stream continues.
     pub(super) cursor: u64,
     /// Replaces `cursor` while events of held accounts are read again.
     pub(super) reread: Option<u64>,
@@ -78,8 +83,11 @@ impl Intake {
     {
         let source = &mut self.sources[server];
         let Some(connection) = source.connection else { return };
+        if self.config.planted.trust.has(trust::Defect::ResumesUnchecked) {
+            source.continuity = Continuity::Returning;
+        }
         source.is_asking = true;
-        let cursor = Some(source.joiner.cursor(source.reread.unwrap_or(source.cursor)));
+        let cursor = Some(source.joiner.cursor(source.next_cursor()));
         let question = Subscribe { server: source.address.clone(), connection, cursor };
         ctx.ask(self.gateway(server), question, once(self.config.patience));
     }
@@ -105,7 +113,7 @@ impl Intake {
             source.reread = source.held.begin_filling(SERVER_MESSAGES * ctx.message_bytes_max(), is_stuck);
             if let Some(cursor) = source.reread {
                 ctx.mark(mark!("intake.reread", server = server as u64, cursor = cursor));
-                source.connection = Some(ctx.random());
+                source.reconnect(ctx.random());
             }
         }
         if has_room || source.reread.is_some() {
@@ -119,10 +127,14 @@ impl Intake {
         (source.is_asking, source.is_silent, source.has_replied) = (false, reply.is_none(), reply.is_some());
         let Some(batch) = reply else {
             ctx.mark(mark!("intake.silent", server = server as u64));
-            source.connection = Some(ctx.random());
+            source.reconnect(ctx.random());
             return source.end_reread();
         };
-        let Batch { messages, cursor } = source.joiner.join(batch);
+        let batch = source.joiner.join(batch);
+        let Some(Batch { messages, cursor }) = source.screen(batch, ctx) else {
+            source.has_replied = false;
+            return;
+        };
         let mut before = std::mem::replace(source.reread.as_mut().unwrap_or(&mut source.cursor), cursor);
         let omissions = &mut self.accounts.omissions;
         if source.reread.is_none() {
@@ -190,7 +202,10 @@ impl Source {
             if event.seq > 0 && matches!(event.kind, Kind::Other) {
                 self.skip("a name or a revision is invalid", ctx);
             }
-            self.queued = self.queued.max(event.seq);
+            if event.seq > 0 {
+                self.queued = event.seq;
+                self.last_queued = Some(event.fingerprint());
+            }
             self.queue_bytes += event.bytes();
             self.queue.push_back(event);
         }
@@ -221,18 +236,25 @@ impl Source {
     fn fail<S: Service>(&mut self, error: &str, ctx: &mut Ctx<'_, S>) {
         ctx.mark(mark!("intake.error", error = error.to_owned()));
         self.end_reread();
-        let has_gone_back = error == "FutureCursor";
-        self.connection = (!has_gone_back || self.cursor > 0).then(|| ctx.random());
-        if has_gone_back && self.cursor > 0 {
-            self.lose(error, ctx);
-            // Logs of 0.1.0 have no dates.
-            let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
-            self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };
-            (self.is_replaying, self.was_doubted) = (true, false);
-            (self.seq, self.queued, self.cursor, self.queue_bytes, self.prepared) = (0, 0, 0, 0, 0);
-            self.queue.clear();
-            self.held.rewind();
+        match error {
+            "FutureCursor" if self.cursor > 0 => self.rewind(error, ctx),
+            "FutureCursor" => self.connection = None,
+            _ => self.reconnect(ctx.random()),
         }
+    }
+
+    /// The server has gone back, so its whole stream is read again.
+    pub(super) fn rewind<S: Service>(&mut self, why: &str, ctx: &mut Ctx<'_, S>) {
+        self.lose(why, ctx);
+        // Logs of 0.1.0 have no dates.
+        let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
+        self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };
+        (self.is_replaying, self.was_doubted) = (true, false);
+        (self.seq, self.queued, self.cursor, self.queue_bytes, self.prepared) = (0, 0, 0, 0, 0);
+        self.last_queued = None;
+        self.queue.clear();
+        self.held.rewind();
+        self.reconnect(ctx.random());
     }
 
     /// The first event of the queue is processed or held.
@@ -243,6 +265,9 @@ impl Source {
         self.is_replaying &= event.is_replayed;
         let time = event.time.min(wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS));
         self.latest = self.latest.max(Stamp { time, seq: event.seq });
+        if time < event.time {
+            self.latest.seq = CLAMPED;
+        }
     }
 
     /// The waiting events of an account.

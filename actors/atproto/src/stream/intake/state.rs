@@ -79,16 +79,22 @@ impl Intake {
             self.guard.iter_mut().for_each(|guard| guard.add(did, new.head.rev));
         }
         // Any server may send an `#identity`, so it says nothing about where the account is.
-        if !matches!(what, What::Identity) {
-            self.place(server, did);
-        }
+        let announced = match what {
+            What::Identity => return,
+            What::Account(off) => off.clone(),
+            What::Commit(_) | What::Restated => self.announced(did).map(str::to_owned),
+        };
+        self.place(server, did);
+        self.accounts.change(did).set_announced(announced.as_deref());
     }
 
     /// Makes a server the account's own. A move or a deletion frees the place that it had.
     fn place(&mut self, server: u32, did: &str) {
+        // A known account is switched off even on a full server, which must not earn it a place there.
+        let is_newcomer = self.last_server(did).is_some() && !self.has_account(server, did);
         let (account, source) = (self.accounts.change(did), &mut self.sources[server as usize]);
         let left = account.server.replace(source.address.clone()).filter(|_| account.is_counted);
-        account.is_counted = account.status(&source.address) != Some("deleted");
+        account.is_counted = account.status(&source.address).is_none_or(|status| status != "deleted" && !is_newcomer);
         source.limits.accounts += u64::from(account.is_counted);
         if let Some(left) = left.and_then(|left| self.find(&left)) {
             self.sources[left as usize].limits.accounts -= 1;
@@ -96,7 +102,20 @@ impl Intake {
     }
 
     pub(super) fn switch(&mut self, server: u32, did: &str, off: Option<&str>) {
-        self.accounts.change(did).set_status(&self.sources[server as usize].address, off);
+        let account = self.accounts.change(did);
+        let announced = account.announced().map(str::to_owned);
+        account.set_status(&self.sources[server as usize].address, off);
+        account.set_announced(announced.as_deref());
+    }
+
+    /// Why consumers take the account for inactive.
+    pub(super) fn announced(&self, did: &str) -> Option<&str> {
+        self.accounts.get(did)?.announced()
+    }
+
+    /// The server from which the account's last event was passed on.
+    pub(crate) fn last_server(&self, did: &str) -> Option<&str> {
+        self.accounts.get(did)?.server.as_deref()
     }
 
     pub(super) fn is_off(&self, server: u32, did: &str) -> bool {

@@ -14,6 +14,9 @@ pub const DAY_NANOS: i64 = 86_400_000_000_000;
 const INACTIVE_MAX: usize = 16;
 /// Characters of a status that are kept.
 const STATUS_MAX: usize = 64;
+/// Stands for the relay's consumers in [`Account::inactive`], while they have heard another status than the account's server
+/// last stated. An empty status means active there.
+const CONSUMERS: &str = "#consumers";
 
 pub trait Record: Serialize + DeserializeOwned {
     const TAG: u8;
@@ -78,15 +81,31 @@ impl Account {
         let Some(status) = status else { return };
         if self.inactive.len() >= INACTIVE_MAX {
             // Other servers must not displace what its own has said.
-            self.inactive.remove(usize::from(self.server.as_ref() == Some(&self.inactive[0].server)));
+            let is_foreign = |it: &Inactive| it.server != CONSUMERS && self.server.as_ref() != Some(&it.server);
+            self.inactive.remove(self.inactive.iter().position(is_foreign).unwrap_or(0));
         }
         self.inactive.push(Inactive { server: server.to_owned(), status: status.chars().take(STATUS_MAX).collect() });
+    }
+
+    /// Why it is inactive, according to the last `#account` that was passed on.
+    pub fn announced(&self) -> Option<&str> {
+        match self.status(CONSUMERS) {
+            Some(status) => Some(status).filter(|status| !status.is_empty()),
+            None => self.status(self.server.as_ref()?),
+        }
+    }
+
+    pub fn set_announced(&mut self, status: Option<&str>) {
+        self.set_status(CONSUMERS, None);
+        if self.announced() != status {
+            self.set_status(CONSUMERS, Some(status.unwrap_or_default()));
+        }
     }
 
     /// `None` if none of its events was passed on.
     pub fn repo(&self, did: &str) -> Option<Repo> {
         let server = self.server.clone()?;
-        let (head, status) = (self.head.map(|head| (head.rev, head.commit)), self.status(&server).map(str::to_owned));
+        let (head, status) = (self.head.map(|head| (head.rev, head.commit)), self.announced().map(str::to_owned));
         Some(Repo { did: did.to_owned(), server, head, status })
     }
 }
