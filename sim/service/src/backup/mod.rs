@@ -5,10 +5,12 @@
 //! | `backup-cluster.toml` | the cluster file; written first, so that an interrupted backup is not taken for a plain copy |
 //! | `NODE/node.toml`, `NODE/roster`, `NODE/disk/` | as in the [node's folder](crate::folder) |
 //! | `NODE/backup-part` | empty; keeps a folder that is copied back by hand from starting |
+//! | `placeholders/`, `backup-placeholders.txt` | the outbound gateway's key and values, and their checksums |
 //! | `backup-checksums.txt` | a header, and a line for each file and directory of the nodes; written last |
 
 pub(crate) mod files;
 mod parts;
+mod placeholders;
 mod restore;
 #[cfg(test)]
 mod tests;
@@ -63,6 +65,7 @@ fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<(), String
         listing.extend(files::copy_node(&cluster.folder(node), &target.join(&node.name), &node.name)?);
         files::write(&target.join(&node.name).join(folder::BACKUP), b"")?;
     }
+    placeholders::back_up(&cluster.data, target)?;
     // Our locks do not keep the nodes of other machines from starting.
     check_others(cluster, nodes)?;
     let header = if nodes.iter().any(|node| cluster.folder(node).join(ROSTER).exists()) { HEADER } else { HEADER_1 };

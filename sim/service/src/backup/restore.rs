@@ -5,7 +5,7 @@
 //! folder, which may be a file system of its own.
 
 use super::files::{self, At, Listing};
-use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, lock_stopped, parts};
+use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, lock_stopped, parts, placeholders};
 use crate::cluster::{Cluster, Node};
 use crate::folder::{self, BACKUP, RESTORING};
 use crate::identity::last_run;
@@ -44,6 +44,7 @@ pub(crate) fn restore(
     check_apart(cluster, source)?;
     let checksums = read_checksums(cluster, source)?;
     nodes.iter().try_for_each(|node| check_source(cluster, node, source))?;
+    placeholders::verify(source)?;
     let _locks = lock_stopped(cluster, nodes)?;
     if !force {
         parts::check_same_cluster(cluster, nodes, source)?;
@@ -60,7 +61,8 @@ pub(crate) fn restore(
         folders.iter().for_each(|folder| _ = fs::remove_dir_all(folder.join(STAGED)));
         return Err(format!("{why}\n  nothing was changed"));
     }
-    let kept = switch(&folders).map_err(|why| format!("{why}\n  the restore is unfinished: run it again"))?;
+    let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders));
+    let kept = switched.map_err(|why| format!("{why}\n  the restore is unfinished: run it again"))?;
     last_run::forget(cluster);
     Ok(Restored { verified: restore.checksums.is_some(), kept })
 }

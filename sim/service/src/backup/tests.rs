@@ -153,3 +153,28 @@ fn a_backup_needs_a_new_folder_and_all_nodes_stopped() {
     assert!(it.back_up(2, "second").unwrap_err().contains("store-1 has no data"));
     it.back_up(1, "second").unwrap();
 }
+
+#[test]
+fn a_restore_brings_back_the_gateways_key_and_keeps_later_values() {
+    let it = Fixture::new("placeholders");
+    let folder = it.cluster.data.join("placeholders");
+    let put = |key: &str, values: &str| {
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("key"), key).unwrap();
+        fs::write(folder.join("a.values-1"), values).unwrap();
+    };
+    let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
+    put("first", "\none\n");
+    fs::remove_dir_all(it.root.join("backup")).unwrap();
+    it.back_up(2, "backup").unwrap();
+    fs::remove_dir_all(&folder).unwrap();
+    it.restore(1).unwrap();
+    assert_eq!([read("key"), read("a.values-1")], ["first", "\none\n"]);
+    for (at, present) in [(2, "\none\n\nother\n"), (3, "\nother\n")] {
+        put("second", present);
+        it.restore(at).unwrap();
+        assert_eq!([read("key"), read("a.values-1"), read("replaced-1/key")], ["first", "\none\n\nother\n", "second"]);
+    }
+    fs::write(it.root.join("backup/placeholders/key"), "worst").unwrap();
+    it.assert_refused("placeholders does not match");
+}
