@@ -19,6 +19,7 @@ pub fn defects() -> Vec<DefectInfo> {
         atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
         edge::planted::storage::Defect::ALL,
+        edge::outbound::planted::Defect::ALL,
         workspace::planted::Defect::ALL,
         workspace::planted::storage::Defect::ALL,
         consensus::planted::Defect::ALL,

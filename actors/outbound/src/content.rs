@@ -4,11 +4,12 @@ use super::cursor::Cursor;
 use super::json::{Edit, apply};
 use super::multipart::{self, Part};
 use super::opaque::{Opaque, is_binary};
-use super::patterns::is_secret_field;
+use super::patterns::{Seen, is_secret_field};
 use super::policy::Destination;
 use super::reduction::{REMOVED, Reducer};
 use super::schema::{Class, Place, Tag};
 use super::walk;
+use super::wide::{self, Wide};
 use data_encoding::{BASE64, BASE64_NOPAD};
 
 /// How many layers of base64 and of JSON in strings are opened. Deeper ones are inspected as text.
@@ -74,13 +75,33 @@ impl Reducer<'_> {
 
     fn upload(&mut self, file: &[u8]) -> Vec<Edit> {
         if is_binary(file) {
-            return self.pass(Opaque::Binary, file.len());
+            return self.binary(file, Opaque::Binary, file.len());
         }
         // Only the ASCII in another encoding can be inspected, so it needs the same permission.
         if str::from_utf8(file).is_err() {
             self.require(Opaque::Binary);
         }
         self.text_file(file, Place::Root)
+    }
+
+    /// Inspects a file if it is text in UTF-16 or UTF-32. Any other is opaque, and takes `bytes` of the payload.
+    fn binary(&mut self, file: &[u8], kind: Opaque, bytes: usize) -> Vec<Edit> {
+        let Some(wide) = Wide::decode(file) else { return self.pass(kind, bytes) };
+        // A guess must not let a binary file pass that the policy forbids.
+        if !wide.is_marked {
+            self.require(kind);
+        }
+        let mut edits = self.text_file(wide.text.as_bytes(), Place::Other);
+        wide.locate(&mut edits);
+        for (_, instead) in &mut edits {
+            // Replacements are ASCII, which zero bytes leave valid.
+            *instead = String::from_utf8_lossy(&wide.encode(instead)).into_owned();
+        }
+        // Another program may have appended UTF-8.
+        if !Seen::read(file).secrets().is_empty() {
+            edits.extend(self.edits(file, Vec::new()));
+        }
+        edits
     }
 
     /// Inspects JSON, JSON Lines (the format of OpenAI's batches) or plain text.
@@ -124,6 +145,13 @@ impl Reducer<'_> {
         if known.is_empty() && value.len() < FINDING_BYTES {
             return known;
         }
+        if wide::is_misread(value) {
+            let mut edits = self.edits(value.replace('\0', "").as_bytes(), Vec::new());
+            wide::locate_misread(value, &mut edits);
+            // A zero byte may also be all that separates a secret from the word before it.
+            edits.extend(self.edits(value.as_bytes(), known));
+            return edits;
+        }
         self.opened.layers += 1;
         let inner = match class {
             _ if self.opened.layers > LAYERS_MAX || !known.is_empty() => None,
@@ -147,9 +175,10 @@ impl Reducer<'_> {
             BASE64_NOPAD.decode(&Vec::from_iter(digits.take(most))).ok()
         };
         let sample = decode(SAMPLE_BYTES)?;
-        let file = if sample.contains(&0) || sample.starts_with(b"%PDF-") { sample } else { decode(usize::MAX)? };
+        let is_opaque = (sample.contains(&0) || sample.starts_with(b"%PDF-")) && Wide::decode(&sample).is_none();
+        let file = if is_opaque { sample } else { decode(usize::MAX)? };
         let found = match is_binary(&file) {
-            true => self.pass(Opaque::Encoded, value.len() - start),
+            true => self.binary(&file, Opaque::Encoded, value.len() - start),
             false => self.text_file(&file, Place::Other),
         };
         let mut edits = self.edits(&value.as_bytes()[..start], Vec::new());

@@ -6,13 +6,13 @@ use std::ops::Range;
 pub type Edit = (Range<usize>, String);
 
 /// Makes edits. Ranges that overlap are replaced as a whole, by the first one's text.
-pub fn apply(text: &[u8], mut edits: Vec<Edit>) -> Vec<u8> {
+pub fn apply(text: &[u8], mut edits: Vec<(Range<usize>, impl AsRef<[u8]>)>) -> Vec<u8> {
     edits.sort_by_key(|(range, _)| range.start);
     let (mut edited, mut end) = (Vec::with_capacity(text.len()), 0);
     for (range, instead) in edits {
         if range.start >= end {
             edited.extend_from_slice(&text[end..range.start]);
-            edited.extend_from_slice(instead.as_bytes());
+            edited.extend_from_slice(instead.as_ref());
         }
         end = end.max(range.end);
     }

@@ -8,7 +8,7 @@ use std::ops::Range;
 /// The interfaces have no such part below this depth. Each level parses its text again.
 const DEPTH: usize = 12;
 /// The fields whose values clients join from event to event.
-const STREAMED: [&str; 13] = [
+pub(super) const STREAMED: [&str; 13] = [
     "content",
     "text",
     "delta",
@@ -56,6 +56,7 @@ struct Scope {
     depth: usize,
     is_streamed: bool,
     is_choice: bool,
+    is_batch: bool,
 }
 
 /// Reads one event, or a whole reply.
@@ -101,6 +102,7 @@ impl Layout<'_> {
             return found(Part::Signed(self.span(json)));
         }
         scope.indexes.extend(INDEXES.iter().filter_map(|name| fields.get(*name)?.get().parse::<u64>().ok()));
+        scope.is_batch |= scope.depth == 1 && fields.contains_key("custom_id");
         // Typed events stream only their `delta`; their other fields are whole.
         scope.is_streamed |= scope.depth == 1 && kind.is_empty();
         for (name, value) in &fields {
@@ -108,9 +110,12 @@ impl Layout<'_> {
             if let Some(text) = string(name).filter(|text| !text.is_empty())
                 && let Some(field) = STREAMED.into_iter().find(|field| field == name)
             {
-                let channel = (self.is_event && is_streamed).then(|| Channel { indexes: scope.indexes.clone(), field });
+                let channel = (self.is_event && is_streamed && !scope.is_batch)
+                    .then(|| Channel { indexes: scope.indexes.clone(), field });
                 channel.iter().filter(|_| scope.is_choice).for_each(|it| found(Part::Switch(it.clone())));
-                let escapes = 1 + usize::from(self.contains_json(kind, field));
+                // The requests of a batch are not at hand, so only the text shows that it is structured output.
+                let is_json = self.contains_json(kind, field) || (scope.is_batch && contains_object(value));
+                let escapes = 1 + usize::from(is_json);
                 found(Part::Text { span: self.span(text), escapes, channel });
             // In a tool's input, the names of fields are the user's and mean nothing here.
             } else if value.get().starts_with(['{', '[']) && !matches!(&**name, "input" | "arguments" | "metadata") {
@@ -138,6 +143,12 @@ impl Layout<'_> {
         let start = slice.as_ptr().addr() - self.line.as_ptr().addr();
         start..start + slice.len()
     }
+}
+
+/// Whether a string contains a JSON object.
+fn contains_object(string: &RawValue) -> bool {
+    let text: String = serde_json::from_str(string.get()).unwrap_or_default();
+    serde_json::from_str::<BTreeMap<String, &RawValue>>(&text).is_ok()
 }
 
 /// Whether a request asks for structured output, in any of the three interfaces.

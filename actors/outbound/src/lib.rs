@@ -14,6 +14,8 @@
 //! | O3 | evidence reaches the ledger once | each piece is a record of custody, and keeps its id |
 //! | O4 | a budget is never overspent, and nothing is paid twice | [`purse`]: an amount is reserved before it is spent |
 //! | O5 | whoever is told that nothing has left can rely on it | an outcome that nobody knows is called unknown |
+//! | O6 | a charge covers the bill, and an exact one equals it | [`billing`]: a doubtful count is charged as an estimate |
+//! | O7 | redacted values stay inside, and the client gets them back | [`reduction`] and [`reply`] |
 
 pub mod billing;
 pub mod boundary;
@@ -22,6 +24,7 @@ mod content;
 pub mod cost;
 mod cursor;
 pub mod evidence;
+pub mod exchange;
 mod json;
 pub mod judge;
 mod layout;
@@ -29,8 +32,10 @@ pub mod message;
 mod metrics;
 mod multipart;
 pub mod opaque;
+mod paths;
 mod patterns;
 pub mod placeholder;
+pub mod planted;
 pub mod policy;
 pub mod purse;
 pub mod reduction;
@@ -40,6 +45,7 @@ mod restorer;
 mod roles;
 mod schema;
 mod walk;
+mod wide;
 pub mod workload;
 pub mod world;
 

@@ -44,7 +44,7 @@ pub struct Destination {
     #[serde(default)]
     pub trust: Trust,
     /// Paths of JSON fields that are dropped. Items of a list have the path of the list.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "super::paths::checked")]
     pub drop: Vec<String>,
     /// Headers that are passed on beside the usual ones.
     #[serde(default)]
@@ -110,6 +110,14 @@ type Only = Option<Vec<Spanned<Name>>>;
 
 fn has(only: &Only, name: &str) -> bool {
     only.as_ref().is_none_or(|names| names.iter().any(|known| known.get_ref().0 == name))
+}
+
+fn is_empty(only: &Only) -> bool {
+    only.as_ref().is_some_and(Vec::is_empty)
+}
+
+fn listed(only: &Only) -> impl Iterator<Item = &Name> {
+    only.iter().flatten().map(Spanned::get_ref)
 }
 
 /// Declares a value that is checked while the file is parsed, so that the parser can name its line.
@@ -209,8 +217,48 @@ impl Policy {
             {
                 return Err(error(unknown.span().start, policy.unknown(&unknown.get_ref().0)));
             }
+            if let Err(why) = policy.check_reach(budget) {
+                return Err(error(spanned.span().start, format!("the budget `{name}` can never apply {why}")));
+            }
         }
         Ok(policy)
+    }
+
+    /// Checks that each name in a budget can occur in a request that is charged to it.
+    fn check_reach(&self, budget: &Budget) -> Result<(), String> {
+        if [&budget.destinations, &budget.senders, &budget.purposes].into_iter().any(is_empty) {
+            return Err("with an empty list: add names, or remove the list to cover all".to_owned());
+        }
+        for Name(name) in listed(&budget.senders).filter(|_| !self.senders.is_empty()) {
+            let Some(sender) = self.senders.get(name.as_str()) else {
+                return Err(format!("to the sender `{name}`: correct the name, or add [senders.{name}]"));
+            };
+            let first = self.senders.iter().find(|(_, other)| other.key_sha256 == sender.key_sha256);
+            if let Some((Name(first), _)) = first.filter(|(first, _)| !has(&budget.senders, &first.0)) {
+                return Err(format!("to the sender `{name}`, which has the key of `{first}`: give each its own key"));
+            }
+        }
+        let mut covered = Vec::new();
+        for (Name(name), rules) in &self.destinations {
+            if has(&budget.destinations, name) {
+                covered.push(rules);
+            }
+        }
+        // An operator who closes a destination with an empty list must not have that change refused.
+        let allows = |only: &Only, name: &str| is_empty(only) || has(only, name);
+        let shares = |only: &Only, own: &Only| own.is_none() || listed(own).any(|name| allows(only, &name.0));
+        let remedy = "correct the name, or allow it at one of the budget's destinations";
+        for Name(name) in listed(&budget.senders) {
+            if !covered.iter().any(|rules| allows(&rules.senders, name)) {
+                return Err(format!("to the sender `{name}`: {remedy}"));
+            }
+        }
+        for Name(name) in listed(&budget.purposes) {
+            if !covered.iter().any(|rules| allows(&rules.purposes, name) && shares(&rules.senders, &budget.senders)) {
+                return Err(format!("to the purpose `{name}`: {remedy}"));
+            }
+        }
+        Ok(())
     }
 
     /// The rules for a transmission.

@@ -3,7 +3,9 @@
 use super::billing::{Meter, Quote};
 use super::message::{Outcome, Receipt};
 use super::placeholder::Values;
+use super::planted::Defect;
 use super::restorer::Restorer;
+use contract::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -24,10 +26,9 @@ impl Reply {
 
     /// Like [`Reply::new`], and charges by the request's endpoint and prices.
     pub fn quoted(quote: Quote, status: u16, content_type: &str, placeholders: BTreeMap<String, String>) -> Reply {
-        Reply {
-            meter: Meter::new(quote, status, content_type),
-            restorer: Restorer::new(status, content_type, placeholders),
-        }
+        let mut restorer = Restorer::new(status, content_type, placeholders);
+        restorer.trusts_media_type = quote.planted.has(Defect::TrustsMediaType);
+        Reply { meter: Meter::new(quote, status, content_type), restorer }
     }
 
     /// Also restores the values of the same client's earlier requests, for conversations that the service stores.
@@ -74,6 +75,12 @@ impl Reply {
 
     /// The outcome with its charge, for a reply that is [`quoted`](Reply::quoted).
     pub fn receipt(&self) -> Receipt {
-        self.meter.receipt()
+        self.meter.receipt(None)
+    }
+
+    /// Like [`Reply::receipt`], `elapsed` after the request left. A stream that has ended early or failed is then
+    /// charged for what it can have used, instead of its reservation.
+    pub fn receipt_after(&self, elapsed: Duration) -> Receipt {
+        self.meter.receipt(Some(elapsed))
     }
 }

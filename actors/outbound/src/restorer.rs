@@ -6,7 +6,9 @@
 
 use super::json::{Edit, apply};
 use super::layout::{Channel, Layout, Part};
+use super::opaque::is_binary;
 use super::placeholder::{LONGEST, Values, beginnings, escape};
+use super::wide::Wide;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,6 +19,8 @@ const HELD_BYTES: usize = 128 << 20;
 const LINE_BYTES: usize = 32 << 20;
 /// The most channels that wait at once. Chat Completions allows 128 choices.
 const CHANNELS: usize = 128;
+/// So much of a body decides its form, if the media type does not.
+const SAMPLE_BYTES: usize = 1_024;
 
 /// The form of a reply's body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,9 +31,32 @@ enum Form {
     Json,
     /// Other text.
     Plain,
+    /// Text in UTF-16 or UTF-32, which is restored as a whole.
+    Wide,
+    /// The content will decide. Services send all stored files as `application/octet-stream`.
+    Unknown,
     /// It is never edited.
     #[default]
     Binary,
+}
+
+impl Form {
+    fn of(sample: &[u8]) -> Form {
+        if is_binary(sample) {
+            return if Wide::decode(sample).is_some() { Form::Wide } else { Form::Binary };
+        }
+        if is_json(sample) || is_stream(sample) { Form::Lines } else { Form::Plain }
+    }
+}
+
+/// Whether a text begins like JSON that has strings.
+fn is_json(text: &[u8]) -> bool {
+    let first = text.iter().find(|byte| !byte.is_ascii_whitespace() && !b"[{".contains(byte));
+    first == Some(&b'"') && !text.trim_ascii_start().starts_with(b"\"")
+}
+
+fn is_stream(text: &[u8]) -> bool {
+    text.strip_prefix(b"data:").is_some_and(is_json) || text.starts_with(b"event:")
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +66,9 @@ pub(super) struct Restorer {
     pub(super) is_structured: bool,
     /// The values of the client's earlier requests.
     pub(super) earlier: Arc<Values>,
+    pub(super) trusts_media_type: bool,
     own: Values,
+    has_begun: bool,
     /// The incomplete line, or the whole reply if it is one JSON text.
     unread: Vec<u8>,
     has_overflowed: bool,
@@ -72,7 +101,9 @@ impl Restorer {
             it if ["event-stream", "ndjson", "jsonl"].iter().any(|kind| it.contains(kind)) => Form::Lines,
             it if it.contains("json") => Form::Json,
             it if it.starts_with("text/") => Form::Plain,
-            _ => Form::Binary,
+            it if it.contains("+xml") => Form::Unknown,
+            it if ["audio/", "image/", "video/"].iter().any(|kind| it.starts_with(kind)) => Form::Binary,
+            _ => Form::Unknown,
         };
         Restorer { form, own: Values::of(placeholders), ..Restorer::default() }
     }
@@ -86,6 +117,16 @@ impl Restorer {
     pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<u8> {
         if !self.is_active() {
             return bytes.to_vec();
+        }
+        // Text in UTF-16 begins with a byte order mark, or has a zero byte in its first character.
+        if !self.has_begun && bytes.iter().take(2).any(|byte| matches!(byte, 0 | 0xfe | 0xff)) {
+            self.form = Form::Unknown;
+        }
+        self.has_begun |= !bytes.is_empty();
+        if self.form == Form::Unknown {
+            self.unread.extend_from_slice(bytes);
+            let is_clear = self.unread.len() >= SAMPLE_BYTES || is_json(&self.unread) || is_stream(&self.unread);
+            return if is_clear { self.decide() } else { Vec::new() };
         }
         let (mut passed, has_lines) = (Vec::new(), self.form == Form::Lines);
         for piece in bytes.split_inclusive(|byte| has_lines && *byte == b'\n') {
@@ -103,9 +144,34 @@ impl Restorer {
 
     /// The reply has ended. Returns what was held.
     pub(super) fn finish(&mut self) -> Vec<u8> {
-        let mut passed = self.read();
+        let mut passed = if self.form == Form::Unknown { self.decide() } else { Vec::new() };
+        passed.extend(if self.form == Form::Wide { self.wide() } else { self.read() });
         passed.extend(self.flush());
         passed
+    }
+
+    /// Takes the form from the start of the body, and then reads that.
+    fn decide(&mut self) -> Vec<u8> {
+        let start = std::mem::take(&mut self.unread);
+        let sample = &start[..start.len().min(SAMPLE_BYTES)];
+        self.form = if self.trusts_media_type { Form::Binary } else { Form::of(sample) };
+        self.push(&start)
+    }
+
+    fn wide(&mut self) -> Vec<u8> {
+        let file = std::mem::take(&mut self.unread);
+        let Some(wide) = Wide::decode(&file) else { return file };
+        let (text, mut edits) = (wide.text.as_bytes(), Vec::new());
+        let needs_escapes = is_json(text);
+        for start in beginnings(text) {
+            let found = self.own.resolve(&text[start..]).or_else(|| self.earlier.resolve(&text[start..]));
+            let Some((placeholder, value)) = found.filter(|_| self.held_bytes <= HELD_BYTES) else { continue };
+            let value = if needs_escapes { wide.encode(&escape(value)) } else { wide.encode(value) };
+            self.held_bytes += value.len();
+            edits.push((start..start + placeholder.len(), value));
+        }
+        wide.locate(&mut edits);
+        apply(&file, edits)
     }
 
     fn read(&mut self) -> Vec<u8> {

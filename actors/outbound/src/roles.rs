@@ -1,11 +1,11 @@
 //! The systems and clients that scenario files can use.
 
-use crate::{boundary::BoundaryV2, purse::PurseV2, workload::SenderV2, world::WorldV2};
+use crate::{boundary::BoundaryV2, purse::PurseV2, workload::SenderV2, world::PlantedWorld};
 use component::client::Driver;
 
 component::roles! {
     system "boundary": "the only way out: releases a payload once its cost is reserved and its evidence is durable" { "boundary" => BoundaryV2 }
     system "purse": "the budget of all boundaries" only 1 node, { "purse" => PurseV2 }
-    system "world": "the services outside" only 1 node, { "service" => WorldV2 }
+    system "world": "the services outside" only 1 node, { "service" => PlantedWorld }
     client "sender": "programs that send things out" { "sender" => Driver<SenderV2> }
 }

@@ -2,6 +2,7 @@
 
 use super::cursor::{Cursor, Literal};
 use super::json::Edit;
+use super::paths::{self, Remaining, Step};
 use super::patterns::Seen;
 use super::reduction::{REMOVED, Reducer};
 use super::schema::{Class, Place, Tag};
@@ -14,7 +15,9 @@ const DEPTH_MAX: usize = 64;
 
 /// The edits that reduce a JSON text; `None` if it is too deep to find the fields to drop.
 pub fn edits(reducer: &mut Reducer<'_>, cursor: Cursor<'_>, place: Place, drop: &[String]) -> Option<Vec<Edit>> {
-    let mut walk = Walk { reducer, cursor, drop, path: String::new(), edits: Vec::new() };
+    let drop = &paths::readings(drop);
+    let mut walk = Walk { reducer, cursor, drop, remaining: Remaining::default(), edits: Vec::new() };
+    walk.remaining.begin(drop);
     walk.value("", place, 0)?;
     Some(walk.edits)
 }
@@ -22,9 +25,8 @@ pub fn edits(reducer: &mut Reducer<'_>, cursor: Cursor<'_>, place: Place, drop: 
 struct Walk<'w, 'p> {
     reducer: &'w mut Reducer<'p>,
     cursor: Cursor<'w>,
-    drop: &'w [String],
-    /// The names of the enclosing fields, each followed by a dot.
-    path: String,
+    drop: &'w [Vec<Step>],
+    remaining: Remaining<'w>,
     edits: Vec<Edit>,
 }
 
@@ -71,18 +73,36 @@ impl Walk<'_, '_> {
         let (mut lines, mut parts) = (Vec::new(), Vec::new());
         let has_messages = matches!(place, Place::Message | Place::Item);
         self.cursor.at += 1;
-        loop {
+        let (outer, mut kept_end) = (std::mem::take(&mut self.remaining), None);
+        for index in 0.. {
+            self.remaining = outer.item(index);
             match self.cursor.peek() {
                 b']' => break,
+                _ if self.remaining.is_match() => {
+                    self.drop_value(self.cursor.at, &mut kept_end);
+                    continue;
+                }
                 b'"' => self.defer(&mut lines),
                 b'{' if !has_messages => self.object(place, depth + 1, Some(&mut parts))?,
                 _ => self.value(field, place, depth + 1)?,
             }
+            kept_end = Some(self.cursor.at);
         }
         self.cursor.at += 1;
         self.pieces(&lines, field, "\n");
         self.pieces(&parts, "text", "");
         Some(())
+    }
+
+    /// Drops the field or item that begins at `start`. `kept_end` is the end of the previous one, once any was kept.
+    fn drop_value(&mut self, start: usize, kept_end: &mut Option<usize>) {
+        self.cursor.skip(|_| {});
+        // A comma goes with it: the one before it, unless it is the first that is left.
+        let mut next = self.cursor;
+        let end = if kept_end.is_some() || matches!(next.peek(), b'}' | b']') { self.cursor.at } else { next.at };
+        self.edits.push((kept_end.unwrap_or(start)..end, String::new()));
+        *kept_end = kept_end.and(Some(end));
+        self.reducer.removed.fields += 1;
     }
 
     fn defer(&mut self, starts: &mut Vec<usize>) {
@@ -114,31 +134,27 @@ impl Walk<'_, '_> {
     /// With `parts`, the field `text` is left to the enclosing list.
     fn object(&mut self, place: Place, depth: usize, mut parts: Option<&mut Vec<usize>>) -> Option<()> {
         self.cursor.at += 1;
-        let (first, tag, outer) = (self.cursor, OnceCell::new(), self.path.len());
-        let (mut has_kept, mut previous_end) = (false, first.at);
+        let (first, tag) = (self.cursor, OnceCell::new());
+        let (mut outer, mut kept_end) = (std::mem::take(&mut self.remaining), None);
+        // A request in a batch loses the same fields as one that is sent alone.
+        if place == Place::Request {
+            outer.begin(self.drop);
+        }
         while self.cursor.peek() != b'}' {
             let (start, name) = (self.cursor.at, self.cursor.string());
             let field = &*name.value;
-            self.path.push_str(field);
-            if self.drop.contains(&self.path) {
-                self.cursor.skip(|_| {});
-                // A comma goes with the field: the one before it, unless it is the first that is left.
-                let mut next = self.cursor;
-                let end = if has_kept || next.peek() == b'}' { self.cursor.at } else { next.at };
-                self.edits.push((if has_kept { previous_end } else { start }..end, String::new()));
-                self.reducer.removed.fields += 1;
+            self.remaining = outer.field(field);
+            if self.remaining.is_match() {
+                self.drop_value(start, &mut kept_end);
             } else {
-                has_kept = true;
-                self.path.push('.');
                 self.inspect(&name, "", Class::Text, Vec::new());
                 match (self.cursor.peek(), &mut parts) {
                     (b'"', Some(parts)) if field == "text" => self.defer(parts),
                     (b'"', _) => self.string(field, place.class(field, || tag.get_or_init(|| read_tag(first)))),
                     _ => self.value(field, place.child(field), depth + 1)?,
                 }
+                kept_end = Some(self.cursor.at);
             }
-            self.path.truncate(outer);
-            previous_end = self.cursor.at;
         }
         self.cursor.at += 1;
         Some(())

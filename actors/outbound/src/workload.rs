@@ -1,6 +1,7 @@
 //! Programs that ask a model outside. Some requests contain keys, and some are forbidden.
 
 use super::cost::MONEY_UNIT;
+use super::exchange::{self, Call};
 use super::judge::Fact;
 use super::message::{Declare, Release, Transmit, readdress};
 use super::placeholder::Naming;
@@ -37,21 +38,15 @@ impl Client for Sender {
 
     fn new(config: &Config) -> Self {
         let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
-        let policy = format!(
-            "version = 1
-            budgets.volume = {{ bytes = {budget_bytes}, tokens = {budget_tokens} }}
-            budgets.cost = {{ money = {budget_money} }}
-            [destinations.model]
-            url = 'https://model.test'
-            purposes = ['review']
-            prices.m = {{ input = 1000, output = 4000 }}"
+        let budgets = format!(
+            "budgets.volume = {{ bytes = {budget_bytes}, tokens = {budget_tokens} }}
+            budgets.cost = {{ money = {budget_money} }}"
         );
-        let policy = Policy::read(&policy).unwrap_or_else(|error| unreachable!("knobs are in range: {error}"));
-        Sender { config: config.clone(), policy: Arc::new(policy) }
+        Sender { config: config.clone(), policy: Arc::new(exchange::policy(&budgets)) }
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Release>, Release) {
-        let (to, declare) = self.draw(ctx);
+        let (to, declare) = self.draw(false, ctx);
         (to, declare.release)
     }
 }
@@ -69,23 +64,29 @@ impl Client for SenderV2 {
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Declare>, Declare) {
-        let (to, declare) = self.0.draw(ctx);
+        let (to, declare) = self.0.draw(ctx.random_below(3) > 0, ctx);
         (readdress(to), declare)
     }
 }
 
 impl Sender {
-    fn draw<C: Client>(&self, ctx: &mut Ctx<'_, Driver<C>>) -> (To<Release>, Declare) {
+    /// Draws a [`Call`] in a vendor's format, or else a bare prompt, which may start a job.
+    fn draw<C: Client>(&self, is_call: bool, ctx: &mut Ctx<'_, Driver<C>>) -> (To<Release>, Declare) {
         let Config { budget_bytes: bytes, budget_tokens: tokens, budget_money, .. } = self.config;
         ctx.state(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
         let boundary = ctx.random_below(self.config.boundaries.len() as u64) as usize;
+        let purpose = if ctx.random_below(20) == 0 { "gossip" } else { "review" };
+        if is_call {
+            let call = Call::new(ctx.random() as u32, ctx.random_below(self.config.payload_bytes) as u16);
+            let examined = call.examine(&self.policy, purpose, self.config.planted);
+            return (self.config.boundaries[boundary], examined.declare(self.config.world));
+        }
         let words = ctx.random_below(self.config.payload_bytes) / 17;
         let mut text: String = (0..=words).map(|_| format!("{:016x} ", ctx.random())).collect();
         if ctx.random_below(2) == 0 {
             text += &format!("sk-{:024}", ctx.random());
         }
         let payload = format!(r#"{{"model":"m","max_tokens":{},"prompt":"{text}"}}"#, ctx.random_below(1_000));
-        let purpose = if ctx.random_below(20) == 0 { "gossip" } else { "review" };
         let request = Request { destination: "model", purpose, payload: payload.as_bytes(), ..Request::default() };
         let naming = Naming::new(&[0; 32], None, request.destination, request.sender);
         (

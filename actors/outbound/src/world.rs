@@ -2,11 +2,17 @@
 
 use super::cost::{Amount, Usage};
 use super::evidence::Job;
+use super::exchange::{self, Exchange};
 use super::judge::Fact;
 use super::message::{Carry, Outcome, Receipt, Refusal, Transmit};
+use super::planted::Planted;
+use super::policy::Policy;
 use super::short;
-use component::{Ask, Ctx, Service};
+use component::config::Place;
+use component::{Ask, Ctx, Service, Settings};
 use contract::Halt;
+use contract::knobs::Knob;
+use contract::plan::PlanError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -37,6 +43,8 @@ pub struct WorldV2 {
     arrived: BTreeSet<u64>,
     /// The cost of the latest job. Replies repeat it until the next job starts.
     report: Option<Job>,
+    policy: Arc<Policy>,
+    planted: Planted,
 }
 
 component::forward! {
@@ -49,7 +57,13 @@ impl Service for WorldV2 {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(WorldV2 { config: Arc::clone(config), arrived: BTreeSet::new(), report: None })
+        Ok(WorldV2 {
+            config: Arc::clone(config),
+            arrived: BTreeSet::new(),
+            report: None,
+            policy: Arc::new(exchange::policy("")),
+            planted: Planted::default(),
+        })
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -82,11 +96,21 @@ impl WorldV2 {
         if ctx.random_below(1_000) < self.config.unreached {
             return Some(Outcome::Refused(Refusal::Unsent).into());
         }
+        let (bytes, hash) = (payload.len() as u64, short(blake3::hash(&payload).as_bytes()));
+        let exchange =
+            Exchange::run(transmission, &payload, &self.policy, self.planted, &mut |it| ctx.random_below(it));
+        if let Some(Exchange { bill, receipt, facts }) = exchange {
+            ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: bill.tokens, money: bill.money });
+            for fact in facts {
+                ctx.state(fact);
+            }
+            return (ctx.random_below(1_000) >= self.config.unanswered).then_some(receipt);
+        }
         // The bill is computed here from the payload alone, so the judge does not depend on the boundary's arithmetic.
         let request: serde_json::Value = serde_json::from_slice(&payload).unwrap_or_default();
-        let (bytes, limit) = (payload.len() as u64, request["max_tokens"].as_u64().unwrap_or(0).min(1_000));
+        let limit = request["max_tokens"].as_u64().unwrap_or(0).min(1_000);
         let (input, output) = (bytes / 2 + 900, ctx.random_below(limit + 1));
-        let (hash, money) = (short(blake3::hash(&payload).as_bytes()), (input + 4 * output) * 1_000_000);
+        let money = (input + 4 * output) * 1_000_000;
         ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
         if ctx.random_below(1_000) < self.config.unanswered {
             return None;
@@ -100,5 +124,39 @@ impl WorldV2 {
             receipt.details.job = Some(Job::Started { key: transmission });
         }
         Some(receipt)
+    }
+}
+
+/// A world whose carrier can have planted defects. [`Config`] is released, and cannot get a field for them.
+#[derive(Clone, Debug)]
+pub(crate) struct PlantedWorld(WorldV2);
+
+#[derive(Clone, Debug)]
+pub(crate) struct PlantedConfig {
+    world: Arc<Config>,
+    planted: Planted,
+}
+
+impl Settings for PlantedConfig {
+    fn knobs() -> Vec<Knob> {
+        Config::knobs()
+    }
+
+    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
+        Ok(PlantedConfig { world: Arc::new(Config::read(place)?), planted: Planted::among(place.site.defects)? })
+    }
+}
+
+impl Service for PlantedWorld {
+    type Config = PlantedConfig;
+    type Heard = Input;
+    type Timer = ();
+
+    fn boot(config: &Arc<PlantedConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(PlantedWorld(WorldV2 { planted: config.planted, ..WorldV2::boot(&config.world, &mut ctx.lend())? }))
+    }
+
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.hear(heard, &mut ctx.lend())
     }
 }

@@ -42,12 +42,17 @@ impl Site {
     }
 
     fn gateway(&self, nodes: &[&str]) -> Gateway {
+        self.gateway_behind(nodes, "", "")
+    }
+
+    fn gateway_behind(&self, nodes: &[&str], proxy: &str, exempt: &str) -> Gateway {
         let port = ReservedPort::on_loopback().unwrap();
         let mut command =
             self.running.command(&["outbound", "serve", "--policy", "policy.toml", "--nodes", &nodes.join(",")]);
         command
             .args(["--listen", &port.address().to_string()])
             .env("SSL_CERT_FILE", certificate())
+            .envs([("https_proxy", ""), ("no_proxy", ""), ("HTTPS_PROXY", proxy), ("NO_PROXY", exempt)])
             .env("MODEL_KEY", "real-key");
         let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut log = BufReader::new(child.stderr.take().unwrap());
@@ -220,6 +225,68 @@ fn two_gateways_keep_to_one_budget_through_a_kill() {
     statuses.sort();
     assert_eq!(statuses, ["200", "402", "402", "402"]);
     assert_eq!(site.total(8)["bytes_sent"], 20);
+}
+
+#[test]
+fn a_proxy_is_used_unless_the_destination_is_exempt() {
+    let site = Site::new("outbound-proxy", &[&ONE[..], &["boundary-1"]].concat(), "");
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://a:b%40@{}", proxy.local_addr().unwrap());
+    let gateway = site.gateway_behind(&ONE, &url, "other.test");
+    let mut refused = gateway.post("/model", "", "refused");
+    let mut near = proxy.accept().unwrap().0;
+    assert!(until(&mut BufReader::new(&near), "\r\n\r\n").contains("Basic YTpiQA=="));
+    near.write_all(b"HTTP/1.1 407 Who\r\n\r\n").unwrap();
+    assert!(until(&mut refused, "HTTPS_PROXY").contains("nothing was sent"));
+
+    let _open = gateway.post("/model", "", "tunnelled");
+    let mut near = proxy.accept().unwrap().0;
+    let head = until(&mut BufReader::new(&near), "\r\n\r\n");
+    let far = TcpStream::connect(header(&head, "Host")).unwrap();
+    near.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+    for ends in [[&near, &far], [&far, &near]] {
+        let [mut from, mut to] = ends.map(|end| end.try_clone().unwrap());
+        spawn(move || std::io::copy(&mut from, &mut to));
+    }
+    assert!(site.next().0.ends_with("tunnelled"));
+
+    let exempt = site.gateway_behind(&["boundary-1"], &url, "localhost");
+    let _open = exempt.post("/model", "", "direct");
+    assert!(site.next().0.ends_with("direct"));
+}
+
+#[test]
+fn a_compressed_reply_is_restored_or_refused() {
+    let site = Site::new("outbound-compressed", &ONE, "");
+    let gateway = site.gateway(&ONE);
+    for (encoding, expected) in [("deflate", "bob@b.test"), ("br", "cannot be restored")] {
+        let mut answer = gateway.post("/model", "", "bob@b.test");
+        let (request, mut stream) = site.next();
+        let text = request.split_once("\r\n\r\n").unwrap().1.as_bytes();
+        // One stored block (RFC 1951, 3.2.4).
+        let body = [&[1, text.len() as u8, 0, !(text.len() as u8), 0xff], text].concat();
+        let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-encoding: {encoding}");
+        let head = format!("{head}\r\ncontent-length: {}\r\n\r\n", body.len());
+        stream.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+        assert_eq!(header(&until(&mut answer, expected), "content-encoding"), "");
+    }
+}
+
+#[test]
+fn a_stopped_stream_gets_most_of_its_reservation_back() {
+    let site = Site::new("outbound-stopped", &ONE, "prices.m = { input = 1, output = 1 }");
+    let gateway = site.gateway(&ONE);
+    let payload = r#"{"model":"m","stream":true,"max_tokens":1000000}"#;
+    let mut answer = gateway.post("/model", "", payload);
+    let mut stream = site.next().1;
+    stream
+        .write_all(b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\ndata: {\"delta\":\"word\"}\n\n")
+        .unwrap();
+    until(&mut answer, "word");
+    let (unanswered, _silent) = (gateway.post("/model", "", payload), site.next());
+    drop([answer, unanswered]);
+    let total = site.total(4);
+    assert!(total["accuracy"] == "about" && (4_000..500_000).contains(&total["tokens"].as_u64().unwrap()), "{total}");
 }
 
 /// What one request and its reply became.

@@ -14,11 +14,11 @@ fuzz_target!(|bytes: &[u8]| {
     bill(bytes);
     let mut reducer = Reducer::with_naming(Trust::Public, Naming::new(&[0; 32], None, "a", "b"));
     let _ = (reducer.text(b"anna@a.test"), reducer.text(bytes));
-    if let Some(reduced) = reducer.json(bytes, &["a".to_owned(), "b.a".to_owned()]) {
+    if let Some(reduced) = reducer.json(bytes, &["a".to_owned(), "b.a".to_owned(), "$..c[1]".to_owned()]) {
         assert!(reducer.json(&reduced, &[]).is_some());
     }
     let echo = reducer.text(bytes);
-    for kind in ["application/json", "application/jsonl", "text/plain"] {
+    for kind in ["application/json", "application/jsonl", "text/plain", "application/octet-stream"] {
         let mut reply = Reply::new(200, kind, reducer.placeholders.clone()).structured(asks_for_json(bytes));
         let _ = (reply.push(&echo), reply.finish());
     }
@@ -36,6 +36,6 @@ fn bill(payload: &[u8]) {
         let request = Request { destination: "a", path, payload, ..Request::default() };
         let quote = examine(&policy, &request, Naming::unkeyed(None), Default::default()).quote;
         let mut reply = Reply::quoted(quote, 200, "application/json", Default::default());
-        let _ = (reply.push(payload), reply.finish(), reply.receipt());
+        let _ = (reply.push(payload), reply.finish(), reply.receipt_after(Default::default()));
     }
 }

@@ -9,12 +9,13 @@ pub mod exactly_once;
 #[cfg(test)]
 mod tests;
 
-/// The oracles that scenario files can use, including that of the outbound gateway.
+/// The oracles that scenario files can use, including those of the outbound gateway.
 pub fn judges() -> Vec<OracleKind> {
     vec![
         judge::<custody::Custody>(),
         judge::<exactly_once::ExactlyOnce>(),
         judge::<outbound::judge::Outbound>(),
         judge::<confirmed::Confirmed>(),
+        judge::<outbound::exchange::Exchanges>(),
     ]
 }

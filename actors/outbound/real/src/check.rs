@@ -4,6 +4,8 @@ use super::summary::{self, money, removed};
 use super::{UNNAMED, failure, now, read, read_policy, show, vault};
 use client::cli::{Failure, USAGE};
 use outbound::placeholder::Naming;
+use outbound::policy::Trust;
+use outbound::reduction::Reducer;
 use outbound::request::{Examined, Prepared, Request, examine};
 use std::io::Write;
 use std::path::PathBuf;
@@ -64,6 +66,12 @@ pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCo
     );
     eprintln!("removed: {}", removed(declaration.removed));
     eprintln!("uninspected: {}", summary::uninspected(uninspected));
+    for path in &policy.destinations[destination.as_str()].drop {
+        let mut reducer = Reducer::new(Trust::Own, None);
+        if reducer.json(request.payload, std::slice::from_ref(path)).is_some() && reducer.removed.fields == 0 {
+            eprintln!("`{path}` in `drop` matches nothing in this payload");
+        }
+    }
     if declaration.most.tokens > 0 || declaration.most.money > 0 {
         eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
     }

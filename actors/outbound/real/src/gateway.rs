@@ -1,30 +1,30 @@
 //! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the answer back.
 
+use super::coding::{Arrived, Decoder};
 use super::headers::{self, ID};
 use super::now;
+use super::passing::{Call, Passing, Stage};
 use super::permits::{Permit, Permits};
+use super::proxy::Connector;
 use super::vault::{Owner, Vault};
 use http_body_util::{BodyExt, Either, Full};
-use hyper::body::{Body, Bytes, Frame, Incoming};
+use hyper::body::{Body, Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use outbound::billing::Quote;
-use outbound::message::{Outcome, Refusal};
+use outbound::message::Refusal;
 use outbound::placeholder::{Naming, Values};
 use outbound::policy::Policy;
 use outbound::reply::{Reply, asks_for_json};
 use outbound::request::{self, Examined, examine};
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 /// The longest payload.
@@ -35,8 +35,6 @@ const ROOM_BYTES: usize = 512 << 20;
 const INLINE_BYTES: usize = 256 << 10;
 /// How long a client may take to send its payload.
 const PAYLOAD_PATIENCE: Duration = Duration::from_secs(120);
-/// How long a connection to a destination may take.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 /// A request on a connection that the destination is just closing has an unknown outcome, so we close idle ones first.
 const IDLE: Duration = Duration::from_secs(4);
 
@@ -45,7 +43,7 @@ type Answer = Response<Either<Full<Bytes>, Passing>>;
 pub(super) struct Gateway {
     policy: watch::Receiver<Arc<Policy>>,
     permits: Arc<Permits>,
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: Client<HttpsConnector<Connector>, Full<Bytes>>,
     room: Arc<Semaphore>,
     pub(super) vault: Vault,
 }
@@ -97,11 +95,8 @@ impl Gateway {
         policy: watch::Receiver<Arc<Policy>>,
         permits: Arc<Permits>,
         vault: Vault,
+        tcp: Connector,
     ) -> std::io::Result<Gateway> {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(CONNECT_PATIENCE));
         let tls =
             HttpsConnectorBuilder::new().with_provider_and_native_roots(rustls::crypto::ring::default_provider())?;
         let connector = tls.https_or_http().enable_http1().wrap_connector(tcp);
@@ -174,7 +169,7 @@ impl Gateway {
     async fn send(
         &self,
         outgoing: Request<()>,
-        mut permit: Permit,
+        permit: Permit,
         replacement: Replacement,
         quote: Quote,
         room: OwnedSemaphorePermit,
@@ -183,11 +178,12 @@ impl Gateway {
         if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
             tracing::warn!("some values will be restored in this reply only: {error}");
         }
-        permit.receipt.outcome = Outcome::Unknown;
-        let (mut head, body) = match self.client.request(outgoing.map(|()| Full::from(permit.payload.to_vec()))).await {
+        let outgoing = outgoing.map(|()| Full::from(permit.payload.to_vec()));
+        let mut call = Call { permit, stage: Stage::Waiting(quote.clone().into()), began: Instant::now(), _room: room };
+        let (mut head, body) = match self.client.request(outgoing).await {
             Ok(answer) => answer.into_parts(),
             Err(error) if error.is_connect() => {
-                permit.receipt.outcome = Outcome::Refused(Refusal::Unsent);
+                call.stage = Stage::Unsent;
                 return Err(Rejection::new(StatusCode::BAD_GATEWAY, format!("no connection: {}", cause(&error))));
             }
             Err(error) => {
@@ -198,18 +194,31 @@ impl Gateway {
         let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
         let reply = Reply::quoted(quote, head.status.as_u16(), content_type, placeholders);
         let reply = reply.remembering(earlier).structured(is_structured);
-        permit.receipt = reply.receipt();
+        let encodings = head.headers.get_all(header::CONTENT_ENCODING);
+        let encoding = Vec::from_iter(encodings.iter().map(|it| String::from_utf8_lossy(it.as_bytes()))).join(", ");
+        let (decoder, restores) = (Decoder::new(&encoding), reply.restores());
+        call.stage = if decoder.is_some() { Stage::Replying(reply.into()) } else { Stage::Unreadable(reply.into()) };
+        if decoder.is_none() && restores {
+            let remedy = "make the destination or its proxy honour `Accept-Encoding: identity`";
+            let why = format!("the request has arrived, but a reply in `{encoding}` cannot be restored: {remedy}");
+            return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+        }
         // The client would follow it and send the unreduced payload there by itself.
         if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {
             let why = format!("the destination redirects to {location}: put that address into the policy");
             return Err(Rejection(StatusCode::BAD_GATEWAY, why));
         }
         headers::strip_reply(&mut head.headers);
-        if reply.restores() {
+        let decoder = decoder.unwrap_or(Decoder::Identity(Arrived::default()));
+        let decompresses = !matches!(decoder, Decoder::Identity(_));
+        if decompresses {
+            head.headers.remove(header::CONTENT_ENCODING);
+        }
+        if restores || decompresses {
             head.headers.remove(header::CONTENT_LENGTH);
         }
         head.version = Default::default();
-        Ok(Response::from_parts(head, Either::Right(Passing { body, reply, permit, has_ended: false, _room: room })))
+        Ok(Response::from_parts(head, Either::Right(Passing::new(body, decoder, call))))
     }
 }
 
@@ -252,37 +261,6 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
     Ok(if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() })
 }
 
-fn cause<'e>(error: &'e (dyn Error + 'static)) -> &'e dyn Error {
+pub(super) fn cause<'e>(error: &'e (dyn Error + 'static)) -> &'e dyn Error {
     error.source().map_or(error, cause)
-}
-
-/// The body of a destination's answer. The outcome is reported when it is dropped.
-pub(super) struct Passing {
-    body: Incoming,
-    reply: Reply,
-    permit: Permit,
-    has_ended: bool,
-    _room: OwnedSemaphorePermit,
-}
-
-impl Body for Passing {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        while !self.has_ended {
-            let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose()?;
-            // An answer of known length is not polled again after its last byte.
-            self.has_ended = frame.is_none() || self.body.is_end_stream();
-            let mut bytes = self.reply.push(&frame.and_then(|frame| frame.into_data().ok()).unwrap_or_default());
-            if self.has_ended {
-                bytes.extend(self.reply.finish());
-            }
-            self.permit.receipt = self.reply.receipt();
-            if !bytes.is_empty() {
-                return Poll::Ready(Some(Ok(Frame::data(bytes.into()))));
-            }
-        }
-        Poll::Ready(None)
-    }
 }

@@ -10,10 +10,13 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod check;
+mod coding;
 mod gateway;
 mod headers;
 mod page;
+mod passing;
 mod permits;
+mod proxy;
 mod report;
 mod serve;
 mod show;

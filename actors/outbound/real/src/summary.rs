@@ -78,7 +78,7 @@ impl Transmission {
             }
             Evidence::Ended(outcome, cost) => {
                 let is_known = matches!(outcome, Outcome::Answered { usage: Some(_), .. } | Outcome::Refused(_));
-                self.charge = is_known.then_some(Charge { cost, is_rough: details.is_rough });
+                self.charge = (is_known || details.is_rough).then_some(Charge { cost, is_rough: details.is_rough });
                 (self.outcome, self.job) = (Some(outcome), details.job);
             }
             Evidence::Refused(declaration, why) => {

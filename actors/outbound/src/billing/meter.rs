@@ -1,12 +1,15 @@
 //! Reads the usage from a reply while it passes.
 
 use super::endpoint::Endpoint;
+use super::estimate::{Progress, text_bytes};
 use super::tariff::Charge;
-use super::usage::{Reported, text};
+use super::usage::{Reading, Reported, text};
 use super::{Quote, contains};
 use crate::evidence::{Details, Job};
 use crate::message::{Outcome, Receipt};
+use crate::planted::Defect;
 use crate::short;
+use contract::Duration;
 use memchr::{memchr, memmem};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -15,6 +18,8 @@ use std::mem::take;
 /// The longest body or line that is parsed whole. Of a longer one only the end is read, where vendors put the usage.
 const KEPT_BYTES: usize = 32 << 20;
 const TAIL_BYTES: usize = 64 << 10;
+/// A proxy in front of the service gave up waiting, so the service may have done the work.
+const TIMEOUTS: [u16; 2] = [504, 524];
 
 /// A filter on the body of a reply.
 #[derive(Debug)]
@@ -34,11 +39,18 @@ pub struct Meter {
     /// The key of the job that the request has started.
     started: Option<u64>,
     is_complete: bool,
+    /// Whether the event that closes a stream has come.
+    has_last_event: bool,
+    /// Whether an error has come since the latest usage.
+    has_failed: bool,
+    /// The generated text that no usage has counted.
+    text_bytes: u64,
 }
 
 impl Meter {
     pub fn new(quote: Quote, status: u16, content_type: &str) -> Meter {
         let is_results = matches!(quote.endpoint, Endpoint::BatchResults(_));
+        let content_type = content_type.to_ascii_lowercase();
         Meter {
             status,
             has_lines: is_results || ["event-stream", "ndjson", "jsonl"].iter().any(|kind| content_type.contains(kind)),
@@ -50,6 +62,9 @@ impl Meter {
             charge: is_results.then(Charge::default),
             started: None,
             is_complete: false,
+            has_last_event: false,
+            has_failed: false,
+            text_bytes: 0,
             quote,
         }
     }
@@ -89,9 +104,11 @@ impl Meter {
     }
 
     /// The charge as it stands. A reply that broke off may have used more than it has reported.
-    pub fn receipt(&self) -> Receipt {
+    /// It keeps its reservation, unless the time since the request is known.
+    pub fn receipt(&self, elapsed: Option<Duration>) -> Receipt {
         let Quote { endpoint, fixed, bytes, .. } = &self.quote;
-        let (reported, free) = (self.charge.filter(|_| self.is_complete), Charge::default());
+        let is_final = (self.is_complete || self.has_last_event) && !self.has_failed && self.text_bytes == 0;
+        let (reported, free) = (self.charge.filter(|_| is_final), Charge::default());
         let (own, job) = match endpoint.job() {
             Some(id) => {
                 // A response that did not run in the background was charged when it was created.
@@ -101,9 +118,10 @@ impl Meter {
                 (Some(free.rough_if(!endpoint.is_free() && job.is_none() && self.status < 300)), job)
             }
             None if endpoint.is_free() => (Some(free), None),
-            None if self.status >= 300 => (reported.or(Some(free)), None),
+            None if self.status >= 300 => (reported.or(Some(free.rough_if(TIMEOUTS.contains(&self.status)))), None),
             None => {
-                let own = fixed.or(reported).filter(|_| *endpoint != Endpoint::Session);
+                let own =
+                    fixed.or(reported).or_else(|| self.estimate(elapsed?)).filter(|_| *endpoint != Endpoint::Session);
                 (own, self.started.filter(|_| own.is_none()).map(|key| Job::Started { key }))
             }
         };
@@ -112,6 +130,15 @@ impl Meter {
             cost: own.map(|it| it.amount(*bytes)),
             details: Details { is_rough: own.is_some_and(|it| it.is_rough), job, ..Details::default() },
         }
+    }
+
+    fn estimate(&self, elapsed: Duration) -> Option<Charge> {
+        let ended_early = self.has_lines && (self.has_failed || !self.has_last_event);
+        if !ended_early && self.charge.is_none() {
+            return None;
+        }
+        let reported = Reading::of(&self.latest.usage).map(|it| it.counts).unwrap_or_default();
+        self.quote.estimate(Progress { reported, text_bytes: self.text_bytes + self.unread.len() as u64, elapsed })
     }
 
     fn key(&self, id: &str) -> u64 {
@@ -123,7 +150,11 @@ impl Meter {
         let line = take(&mut self.unread);
         let json = line.strip_prefix(b"data:").unwrap_or(&line).trim_ascii();
         // Clients hang up at the last event, before the end of the stream reaches us.
-        self.is_complete |= json == b"[DONE]";
+        if self.quote.bound.is_some() {
+            self.text_bytes += text_bytes(json);
+            self.has_failed |= self.has_lines && is_error(json);
+        }
+        self.has_last_event |= json == b"[DONE]";
         let needs_id = self.quote.starts_job && self.started.is_none();
         let is_relevant = !self.has_lines || needs_id || has_usage(json) || contains(json, "\"message_stop\"");
         let reported = match take(&mut self.is_truncated) {
@@ -158,7 +189,7 @@ impl Meter {
         if self.quote.starts_job && self.started.is_none() {
             self.started = reported.id.as_str().map(|id| self.key(id));
         }
-        self.is_complete |= kind == "message_stop";
+        self.has_last_event |= kind == "message_stop";
         if self.has_lines && !reported.usage.is_object() {
             return;
         }
@@ -166,11 +197,25 @@ impl Meter {
             reported.duration.take();
         }
         let is_last = [".completed", ".incomplete", ".failed", ".done"].iter().any(|end| text(&kind).ends_with(end));
-        self.is_complete |= is_last || reported.choices.as_ref().is_some_and(Vec::is_empty);
+        self.has_last_event |= is_last || reported.choices.as_ref().is_some_and(Vec::is_empty);
+        if let Some(usage) = reported.usage.as_object_mut().filter(|_| self.quote.planted.has(Defect::IgnoresTotal)) {
+            usage.remove("total_tokens");
+        }
         self.latest = reported.after(take(&mut self.latest));
         // The first event has no count of the output, and an error may end the stream before the next one.
         self.charge = self.latest.charge(tariff, model.as_deref(), false).filter(|_| kind != "message_start");
+        // Some compatible services report zeros, whatever they have generated.
+        if self.charge.is_some_and(|charge| charge.amount(0).tokens > 0) {
+            self.text_bytes = 0;
+        }
+        self.has_failed &= self.charge.is_none();
     }
+}
+
+/// Whether an event reports an error.
+fn is_error(json: &[u8]) -> bool {
+    let is_set = |event: serde_json::Value| event["type"] == "error" || !event["error"].is_null();
+    contains(json, "\"error\"") && serde_json::from_slice(json).is_ok_and(is_set)
 }
 
 /// Every event of a chat stream has this field, but only the last one needs parsing.

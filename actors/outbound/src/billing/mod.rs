@@ -4,6 +4,7 @@
 //! reply. A *job*, such as a batch, reports its usage in the reply to a later request; see [`Job`](super::evidence::Job).
 
 mod endpoint;
+mod estimate;
 mod fields;
 mod meter;
 mod quote;

@@ -2,10 +2,12 @@
 
 use super::contains;
 use super::endpoint::Endpoint;
+use super::estimate::Bound;
 use super::fields::Fields;
 use super::tariff::{AUDIO_TOKENS, Charge, Counts, Rates, TRANSCRIPT_TOKENS, Tariff};
 use crate::cost::Account;
 use crate::evidence::Declaration;
+use crate::planted::Planted;
 use crate::policy::Destination;
 use crate::request::cut;
 use serde::de::IgnoredAny;
@@ -39,6 +41,8 @@ pub struct Quote {
     pub(super) bytes: u64,
     /// The charge, if the request alone determines it.
     pub(super) fixed: Option<Charge>,
+    pub(super) bound: Option<Bound>,
+    pub(crate) planted: Planted,
     pub(super) starts_job: bool,
     pub(crate) adds_usage: bool,
     /// Whether the reservation contains an allowance, and so is no strict bound.
@@ -84,7 +88,7 @@ impl Quote {
                 "the budget `{name}` counts tokens or money, and the payload has no `model` with readable limits: {remedy}"
             ));
         }
-        let Most { charge, is_fixed } =
+        let Most { charge, is_fixed, bound } =
             most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
         declared.most = charge.amount(declared.most.bytes);
         let is_job = matches!(endpoint, Endpoint::Job | Endpoint::Session | Endpoint::MessageBatch);
@@ -98,6 +102,8 @@ impl Quote {
             url: rules.url.0.clone(),
             bytes: declared.most.bytes,
             fixed: is_fixed.then_some(charge),
+            bound,
+            planted: Planted::default(),
             adds_usage: changed.is_some(),
             is_rough: charge.is_rough,
             gateway: None,
@@ -125,11 +131,12 @@ struct Most {
     charge: Charge,
     /// Whether a successful call costs just this.
     is_fixed: bool,
+    bound: Option<Bound>,
 }
 
 impl Most {
     fn up_to(charge: Charge) -> Most {
-        Most { charge, is_fixed: false }
+        Most { charge, is_fixed: false, bound: None }
     }
 }
 
@@ -167,19 +174,19 @@ impl Estimator<'_> {
         let rates = rates.unwrap_or(&unpriced);
         Ok(match self.endpoint {
             Endpoint::Text | Endpoint::Completions | Endpoint::Messages | Endpoint::MessageBatch => {
-                Some(Most::up_to(self.text(rates, fields, payload)))
+                Some(self.text(rates, fields, payload))
             }
             _ => self
                 .media(rates, fields, payload.len() as u64)
                 .or(allowance)
-                .or_else(|| Some(Most::up_to(self.text(rates, fields, payload).rough_if(true)))),
+                .or_else(|| Some(Most::up_to(self.text(rates, fields, payload).charge.rough_if(true)))),
         })
     }
 
     fn media(&self, rates: &Rates, fields: &Fields<'_>, bytes: u64) -> Option<Most> {
         let (none, prompt) = (Counts::default(), fields.prompt.0.len() as u64);
         let charge = |counts| rates.charge(counts, &[]);
-        let fixed = |charge| Most { charge, is_fixed: true };
+        let fixed = |charge| Most { charge, is_fixed: true, bound: None };
         let about = |counts| Most::up_to(charge(counts).rough_if(true));
         let characters = || fields.input.get::<String>().chars().count() as u64;
         let seconds = fields.audio_seconds();
@@ -211,7 +218,7 @@ impl Estimator<'_> {
         })
     }
 
-    fn text(&self, rates: &Rates, fields: &Fields<'_>, payload: &[u8]) -> Charge {
+    fn text(&self, rates: &Rates, fields: &Fields<'_>, payload: &[u8]) -> Most {
         let is_anthropic = matches!(self.endpoint, Endpoint::Messages | Endpoint::MessageBatch);
         let (images, hosted) = (fields.image_lengths(), fields.hosted());
         let image =
@@ -234,9 +241,22 @@ impl Estimator<'_> {
                 .then_some(Counts { cache_write_long: input, ..rest }),
             contains(payload, "\"input_audio\"").then_some(Counts { audio_input: input, ..rest }),
         ];
-        let plain = rates.charge(Counts { input, ..rest }, &tiers);
-        let money =
-            kinds.into_iter().flatten().map(|counts| rates.charge(counts, &tiers).money).fold(plain.money, u64::max);
-        Charge { money, ..plain }.rough_if(hosted.is_used || !images.is_empty() || (is_open && rates.context.is_none()))
+        let mut counts = Counts { input, ..rest };
+        let mut charge = rates.charge(counts, &tiers);
+        for kind in kinds.into_iter().flatten() {
+            let money = rates.charge(kind, &tiers).money;
+            if money > charge.money {
+                (counts, charge.money) = (kind, money);
+            }
+        }
+        let bound = Bound {
+            counts,
+            tiers: tiers.map(str::to_owned),
+            choices: fields.choices(),
+            has_tools: hosted.is_used,
+            is_stream: fields.stream == Some(true),
+        };
+        let is_rough = hosted.is_used || !images.is_empty() || (is_open && rates.context.is_none());
+        Most { charge: charge.rough_if(is_rough), is_fixed: false, bound: Some(bound) }
     }
 }

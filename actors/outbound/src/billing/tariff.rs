@@ -9,6 +9,8 @@ use std::sync::Arc;
 const MILLION: u64 = 1_000_000;
 /// `Money` has nine decimals, also where it holds a tier's factor.
 const FACTOR_ONE: u64 = crate::cost::MONEY_UNIT;
+/// Several vendors raise their prices above this much input.
+const LONG_TOKENS: u64 = 200_000;
 /// The tokens assumed for a second of speech, and for its transcript.
 pub(super) const AUDIO_TOKENS: u64 = 20;
 pub(super) const TRANSCRIPT_TOKENS: u64 = 10;
@@ -24,10 +26,24 @@ pub(super) struct Counts {
     pub image_input: u64,
     pub output: u64,
     pub audio_output: u64,
+    /// Tokens that a reply counts without saying of which kind they are.
+    pub unexplained: u64,
     pub millis: u64,
     pub characters: u64,
     pub images: u64,
     pub searches: u64,
+}
+
+impl Counts {
+    /// Input tokens of all kinds.
+    pub fn context(self) -> u64 {
+        sum([self.input, self.cached, self.cache_write, self.cache_write_long, self.audio_input, self.image_input])
+    }
+
+    /// All other tokens.
+    pub fn generated(self) -> u64 {
+        sum([self.output, self.audio_output, self.unexplained])
+    }
 }
 
 /// Priced quantities.
@@ -77,11 +93,32 @@ pub(super) struct Rates {
     tiers: BTreeMap<String, Money>,
     /// The model's context window, in tokens.
     pub context: Option<u64>,
+    long: Option<Long>,
+}
+
+/// The prices of all tokens of a call that has more than `above` tokens of input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Long {
+    above: u64,
+    input: Money,
+    output: Money,
+    cached: Option<Money>,
+    cache_write: Option<Money>,
+    cache_write_long: Option<Money>,
 }
 
 impl<'de> Deserialize<'de> for Rates {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Rates, D::Error> {
         let rates = Rates::deserialize(from)?;
+        // A reservation assumes that more input never costs less.
+        if rates.long.is_some_and(|long| Some(long.input) < rates.input || Some(long.output) < rates.output) {
+            let remedy = "`long` is cheaper than the basic price: write money for a million tokens, not a factor";
+            return Err(serde::de::Error::custom(remedy));
+        }
+        if rates.long.zip(rates.context).is_some_and(|(long, context)| long.above >= context) {
+            return Err(serde::de::Error::custom("`long` can never apply: set its `above` lower than `context`"));
+        }
         let remedy = "set `input` and `output`, or one of `minute`, `characters` and `image`";
         rates.is_priced().then_some(rates).ok_or_else(|| serde::de::Error::custom(remedy))
     }
@@ -98,8 +135,23 @@ impl Rates {
         Price { input, cached: each(self.cached.or(self.input)).min(input), output: each(self.output) }
     }
 
+    /// Whether the price of a long context may have been applied or left out wrongly.
+    /// `is_sum` says that the counts are those of several calls, whose lengths are unknown.
+    pub fn is_doubtful(&self, counts: Counts, is_sum: bool) -> bool {
+        match self.long {
+            Some(long) => is_sum && counts.context() > long.above,
+            None => !is_sum && counts.generated() > 0 && counts.context() > LONG_TOKENS,
+        }
+    }
+
     /// A quantity without a price of its own gets the nearest one, and makes the charge rough.
     pub fn charge(&self, counts: Counts, tiers: &[&str]) -> Charge {
+        if let Some(long) = self.long.filter(|long| counts.context() > long.above) {
+            let Long { cached, cache_write, cache_write_long, .. } = long;
+            let (input, output) = (Some(long.input), Some(long.output));
+            let rates = Rates { input, output, cached, cache_write, cache_write_long, long: None, ..self.clone() };
+            return rates.charge(counts, tiers);
+        }
         let mut is_rough = false;
         let mut item = |count: u64, per: u64, price: Option<Money>, nearest: Option<Money>| {
             is_rough |= count > 0 && price.is_none();
@@ -115,6 +167,7 @@ impl Rates {
             item(counts.image_input, MILLION, self.image_input, self.input),
             item(counts.output, MILLION, self.output, None),
             item(counts.audio_output, MILLION, self.audio_output, self.output),
+            item(counts.unexplained, MILLION, None, self.output.max(self.input)),
             item(counts.characters, MILLION, self.characters, None),
             item(counts.millis, 60_000, self.minute, Some(Money(self.price().of(0, spoken).money))),
             item(counts.images, 1, self.image, None),
@@ -132,7 +185,7 @@ impl Rates {
                 counts.image_input,
             ]),
             cached: counts.cached,
-            output: sum([counts.output, counts.audio_output]),
+            output: counts.generated(),
         };
         Charge { usage, money: sum([money, fees]), is_rough: is_rough && self.is_priced() }
     }
@@ -152,7 +205,12 @@ pub struct Tariff(Arc<BTreeMap<String, Rates>>);
 
 impl<'de> Deserialize<'de> for Tariff {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Tariff, D::Error> {
-        BTreeMap::deserialize(from).map(|rates| Tariff(Arc::new(rates)))
+        let rates = BTreeMap::<String, Rates>::deserialize(from)?;
+        if let Some(name) = rates.keys().find(|name| name.contains('*')) {
+            let remedy = "write the start of a name without `*`, or \"\" for all models";
+            return Err(serde::de::Error::custom(format!("the price of `{name}` matches no model: {remedy}")));
+        }
+        Ok(Tariff(Arc::new(rates)))
     }
 }
 

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 /// The statuses of a job whose usage is not final.
 const PENDING: &str = "queued pending validating validating_files in_progress running rescheduling paused \
     requires_action finalizing cancelling";
+/// The objects whose usage is the sum of several calls.
+const SUMS: [&str; 3] = ["batch", "thread.run", "eval.run"];
 /// Longer fields are ignored, because a parsed value takes many times its length in memory.
 const FIELD_BYTES: usize = 1 << 20;
 /// A line of batch results wraps a result, which wraps a message.
@@ -82,7 +84,7 @@ impl Reported {
         if let (Value::Object(usage), Value::Object(before)) = (&mut self.usage, earlier.usage) {
             for (name, value) in before {
                 let latest = usage.entry(name).or_insert(Value::Null);
-                if latest.is_null() || latest.as_u64() < value.as_u64() {
+                if latest.is_null() || count(latest) < count(&value) {
                     *latest = value;
                 }
             }
@@ -102,9 +104,13 @@ impl Reported {
         let model = requested.or_else(|| names.into_iter().find_map(Value::as_str));
         let tier = self.service_tier.as_str().unwrap_or(text(&self.usage["service_tier"]));
         let tiers = [if is_batch || self.object == "batch" { "batch" } else { tier }, text(&self.usage["speed"])];
+        let is_sum = SUMS.iter().any(|object| self.object == *object) || !self.agent.is_null();
         let price = |usage: &Value| {
             let model = usage["model"].as_str().or(usage["model_name"].as_str()).or(model);
-            Some(tariff.charge(model, counts(usage)?, &tiers))
+            let Reading { counts, is_consistent } = Reading::of(usage)?;
+            let rates = model.and_then(|model| tariff.rates(model));
+            let is_doubtful = rates.is_some_and(|rates| rates.is_doubtful(counts, is_sum));
+            Some(tariff.charge(model, counts, &tiers).rough_if(is_doubtful || !is_consistent))
         };
         let plain = |counts| tariff.charge(model, counts, &[]);
         // Anthropic's totals leave out compaction, advisors and declined attempts; the iterations have everything.
@@ -125,8 +131,9 @@ impl Reported {
         })?;
         let searches =
             [&self.usage["server_tool_use"]["web_search_requests"], &self.tool_usage["web_search"]["num_requests"]];
-        let searches = plain(Counts { searches: first(searches).unwrap_or(0), ..Counts::default() });
-        let images = counts(&self.tool_usage["image_gen"]).map(|counts| tariff.charge(Some(IMAGE_TOOL), counts, &[]));
+        let searches = plain(Counts { searches: largest(searches).unwrap_or(0), ..Counts::default() });
+        let images = Reading::of(&self.tool_usage["image_gen"])
+            .map(|it| tariff.charge(Some(IMAGE_TOOL), it.counts, &[]).rough_if(!it.is_consistent));
         // A session can continue, and an attempt that was declined before any output is only sometimes billed.
         let is_rough =
             !self.agent.is_null() || (has("fallback_message") && steps.iter().any(|step| step["output_tokens"] == 0));
@@ -134,17 +141,49 @@ impl Reported {
     }
 }
 
-fn first<const N: usize>(values: [&Value; N]) -> Option<u64> {
-    values.into_iter().find_map(Value::as_u64)
+/// Some compatible services write counts as `50.0` or `"50"`.
+fn count(value: &Value) -> Option<u64> {
+    let loose = || value.as_f64().or_else(|| value.as_str()?.parse().ok()).filter(|number| *number >= 0.0);
+    value.as_u64().or_else(|| Some(loose()?.ceil() as u64))
+}
+
+fn largest<const N: usize>(values: [&Value; N]) -> Option<u64> {
+    values.into_iter().filter_map(count).max()
+}
+
+/// The larger reading of a usage object: by its fields, or by its total.
+pub(super) struct Reading {
+    pub counts: Counts,
+    is_consistent: bool,
+}
+
+impl Reading {
+    pub fn of(usage: &Value) -> Option<Reading> {
+        let total = count(&usage["total_tokens"]);
+        let mut counts = counts(usage).or(total.map(|_| Counts::default()))?;
+        let sum = counts.context().saturating_add(counts.generated());
+        // A detail that exceeds its whole was counted beside it.
+        let reasoning = ["completion_tokens_details", "output_tokens_details"].map(|it| &usage[it]["reasoning_tokens"]);
+        let reasoning = largest(reasoning).max(count(&usage["reasoning_tokens"])).filter(|it| *it > counts.generated());
+        let cached = ["prompt_tokens_details", "input_tokens_details"].map(|it| &usage[it]["cached_tokens"]);
+        if let Some(cached) = largest(cached).filter(|cached| *cached > counts.context()) {
+            counts.input = counts.input.saturating_add(counts.cached);
+            counts.cached = cached;
+        }
+        counts.output = counts.output.saturating_add(reasoning.unwrap_or(0));
+        let explained = counts.context().saturating_add(counts.generated());
+        counts.unexplained = total.unwrap_or(0).saturating_sub(explained);
+        Some(Reading { counts, is_consistent: explained == sum && total.is_none_or(|total| total == sum) })
+    }
 }
 
 /// OpenAI counts cache reads, cache writes and audio as part of the input; Anthropic counts them beside it.
 fn counts(usage: &Value) -> Option<Counts> {
-    let input = first([&usage["prompt_tokens"], &usage["input_tokens"]]);
-    let output = first([&usage["completion_tokens"], &usage["output_tokens"]]);
+    let input = largest([&usage["prompt_tokens"], &usage["input_tokens"]]);
+    let output = largest([&usage["completion_tokens"], &usage["output_tokens"]]);
     input.or(output)?;
     let (mut input, mut output) = (input.unwrap_or(0), output.unwrap_or(0));
-    let number = |value: &Value| value.as_u64().unwrap_or(0);
+    let number = |value: &Value| count(value).unwrap_or(0);
     let take = |whole: &mut u64, part: &Value| {
         let part = number(part).min(*whole);
         *whole -= part;

@@ -1,6 +1,7 @@
 //! Reservations and charges. Money is written in millionths, so it equals tokens times the policy's price.
 
 use component::alone::Alone;
+use contract::Duration;
 use outbound::cost::{Account, Amount};
 use outbound::evidence::{EVIDENCE, Evidence, Job, Piece};
 use outbound::message::{Balances, Grant, Outcome, Receipt, Reserve, SettleJobs, Settlement};
@@ -163,9 +164,72 @@ fn odd_fields_do_not_hide_the_usage() {
 }
 
 #[test]
-fn a_stream_that_ends_in_an_error_keeps_its_reservation() {
+fn a_failed_stream_of_unknown_duration_keeps_its_reservation() {
     let start = json!({ "type": "message_start", "message": { "usage": { "input_tokens": 9, "output_tokens": 1 } } });
     assert_eq!(receipt("messages", PLAIN, &stream(&[start, json!({ "type": "error" })])).cost, None);
+}
+
+fn summary(Receipt { cost, details, .. }: Receipt) -> String {
+    let about = if details.is_rough { "about " } else { "" };
+    cost.map_or("reserved".to_owned(), |cost| format!("{} for {about}{}", cost.tokens, cost.money / 1_000))
+}
+
+#[test]
+fn usage_that_contradicts_itself_is_charged_by_the_larger_reading() {
+    for (rest, expected) in [
+        (r#""total_tokens":15,"completion_tokens_details":{"reasoning_tokens":5}"#, "15 for 70"),
+        (r#""total_tokens":18,"completion_tokens_details":{"reasoning_tokens":3}"#, "18 for about 100"),
+        (r#""total_tokens":"18""#, "18 for about 100"),
+        (r#""total_tokens":12"#, "15 for about 70"),
+        (r#""completion_tokens_details":{"reasoning_tokens":40}"#, "55 for about 470"),
+        (r#""total_tokens":45,"prompt_tokens_details":{"cached_tokens":30}"#, "45 for about 100"),
+    ] {
+        let body = format!(r#"{{"usage":{{"prompt_tokens":10,"completion_tokens":5.0,{rest}}}}}"#);
+        assert_eq!(summary(receipt("chat/completions", FULL, &body)), expected, "{rest}");
+    }
+}
+
+#[test]
+fn a_stream_that_ends_early_is_charged_for_what_it_can_have_used() {
+    let charged = |payload: &str, seconds, body: &str| {
+        let mut reply =
+            Reply::quoted(admitted("messages", payload).quote, 200, "text/event-stream", Default::default());
+        reply.push(body.as_bytes());
+        reply.finish();
+        summary(reply.receipt_after(Duration::from_secs(seconds)))
+    };
+    let start = stream(&[json!({ "type": "message_start", "message": { "usage": { "input_tokens": 9 } } })]);
+    let word = stream(&[json!({ "delta": { "text": "word" } })]);
+    let error = stream(&[json!({ "error": {} })]);
+    let usage = |tokens| stream(&[json!({ "usage": { "input_tokens": tokens, "output_tokens": tokens } })]);
+    assert_eq!(charged(PLAIN, 0, &word), "2021 for about 12074");
+    assert_eq!(charged(PLAIN, 0, &format!("{word}{error}data: [DONE]\n")), "2021 for about 12074");
+    assert_eq!(charged(PLAIN, 0, &format!("{word}{}", usage(0))), "2021 for about 12074");
+    assert_eq!(charged(PLAIN, 0, &format!("{}{error}", usage(1))), "1002 for about 10012");
+    assert_eq!(charged(PLAIN, 2, &format!("{start}{word}")), "2013 for about 20058");
+    assert_eq!(charged(r#"{"model":"plain","max_tokens":5}"#, 2, &start), "14 for about 68");
+    assert_eq!(charged(PLAIN, 600, &word), "reserved");
+    assert_eq!(charged(PLAIN, 0, &format!("{word}data: [DONE]\n")), "reserved");
+    let unanswered = |payload| summary(admitted("responses", payload).quote.unanswered(Duration::ZERO));
+    assert_eq!(unanswered(r#"{"model":"plain","stream":true}"#), "2031 for about 12062");
+    assert_eq!([PLAIN, r#"{"model":"plain","stream":true,"background":true}"#].map(unanswered), ["reserved"; 2]);
+}
+
+#[test]
+fn a_long_context_has_its_own_prices() {
+    let long = "long = { above = 100, input = 4, cached = 2, output = 15 }";
+    let policy = format!("{POLICY}prices.big = {{ input = 2, cached = 1, output = 10, {long} }}");
+    let examined = under(&policy, "messages", r#"{"model":"big","max_tokens":1}"#);
+    assert_eq!(examined.prepared.declaration.most.money / 1_000, 1_030 * 4 + 15);
+    for (cached, expected) in [(90, "101 for 120"), (91, "102 for 237")] {
+        let usage = json!({ "usage": { "input_tokens": 10, "cache_read_input_tokens": cached, "output_tokens": 1 } });
+        let mut reply = Reply::quoted(examined.quote.clone(), 200, "application/json", Default::default());
+        reply.push(usage.to_string().as_bytes());
+        reply.finish();
+        assert_eq!(summary(reply.receipt()), expected);
+    }
+    assert!(receipt("messages", PLAIN, r#"{"usage":{"input_tokens":200001,"output_tokens":1}}"#).details.is_rough);
+    assert!(Policy::read(&policy.replace("output = 15", "output = 1.5")).unwrap_err().message.contains("factor"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use data_encoding::BASE64;
 use outbound::placeholder::Naming;
 use outbound::policy::Policy;
+use outbound::reply::Reply;
 use outbound::request::{Examined, Request, examine};
 use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, Strategy, any, prop_oneof, proptest};
@@ -148,6 +149,51 @@ fn a_finding_leaves_other_messages_alone() {
     }
 }
 
+/// A text in UTF-16 and UTF-32, in both byte orders.
+fn wide(text: &str) -> [Vec<u8>; 4] {
+    [
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        text.chars().map(u32::from).flat_map(u32::to_le_bytes).collect(),
+        text.chars().map(u32::from).flat_map(u32::to_be_bytes).collect(),
+    ]
+}
+
+#[test]
+fn wide_text_is_redacted_in_its_own_encoding() {
+    let attached = |file: &[u8]| format!(r#"["data:text/plain;base64,{}"]"#, BASE64.encode(file));
+    for (mark, rules) in [("\u{feff}", ""), ("", CONTRACTED)] {
+        let files = |word: &str| wide(&format!("{mark}{}{word}\r\nend", "Grüße 😀 and so on\r\n".repeat(50)));
+        for (file, expected) in files(&key()).iter().zip(&files("[removed]")) {
+            assert!(under(rules, form("", file)).prepared.payload == form("", expected));
+            assert!(left(&attached(file)) == attached(expected));
+        }
+    }
+    let misread = json!([String::from_utf8_lossy(&wide(&format!("a {} b", key()))[0])]).to_string();
+    assert_eq!(left(&misread).replace("\\u0000", ""), r#"["a [removed] b"]"#);
+    let appended = |word: &str| [&wide("\u{feff}first line\n")[0], word.as_bytes()].concat();
+    assert_eq!(under("", appended(&key())).prepared.payload, appended("[removed]"));
+}
+
+#[test]
+fn the_content_of_a_stored_file_decides_how_it_is_restored() {
+    let (value, placeholder) = ("ü\"b", "REDACTED_0123456789abcdef0123");
+    let files = |word: &str| {
+        let line = |text: &str| json!({ "custom_id": "1", "response": { "content": text } });
+        let batch = format!("{}\n{}\n", line(word), line(&json!({ "a": word }).to_string())).repeat(20);
+        let texts =
+            [batch, format!("[section]\na={word}"), format!("PK\0{placeholder}"), format!("%PDF-{placeholder}")];
+        [texts.map(String::into_bytes), wide(&format!("\u{feff}a={word}"))].concat()
+    };
+    for (file, expected) in files(placeholder).iter().zip(files(value)) {
+        for packet in [1, 100, file.len()] {
+            let mut reply = Reply::new(200, "application/octet-stream", [(value.into(), placeholder.into())].into());
+            let early: Vec<u8> = file.chunks(packet).flat_map(|bytes| reply.push(bytes)).collect();
+            assert_eq!([early, reply.finish()].concat(), expected);
+        }
+    }
+}
+
 /// The inside of a JSON string without findings, with escapes that a printer would normalise.
 fn words() -> impl Strategy<Value = String> {
     let words = r#"word ü 語 😀 \u00FC \ud83d\ude00 \ud83d \udc00 \/ \\ \" \n \b \u0041 %41 { ] , :"#;
@@ -183,6 +229,16 @@ proptest! {
                 assert_eq!(named(Naming::new(&[7; 32], None, "up", "ci"), CONTRACTED, payload).prepared.payload, payload);
             }
         }
+    }
+
+    #[test]
+    fn damaged_wide_text_and_odd_paths_cause_no_panic(at: Index, noise in vec(any::<u8>(), 0..5), path in r#"[]\[.*/$'"?ü0a]{0,8}"#) {
+        for file in wide("\u{feff}😀 zoë@a.test password=Zq81vK27mW") {
+            let (before, after) = file.split_at(at.index(file.len()));
+            under(CONTRACTED, [before, &noise, after].concat());
+        }
+        let mut reducer = outbound::reduction::Reducer::new(Default::default(), None);
+        serde_json::from_slice::<Value>(&reducer.json(br#"{"a":["a",{"a":[1,2]},[]],"0":1}"#, &[path]).unwrap()).unwrap();
     }
 
     #[test]

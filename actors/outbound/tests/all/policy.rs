@@ -145,6 +145,60 @@ fn fields_are_dropped_and_the_others_keep_their_order() {
 }
 
 #[test]
+fn the_usual_spellings_of_a_path_work_and_others_are_refused() {
+    let policy = |path: &str| format!("version = 1\ndestinations.a = {{ url = 'http://a', drop = [{path:?}] }}");
+    let left =
+        |path: &str, json: &str| String::from_utf8(under(&policy(path), "a", "", json.as_bytes()).payload).unwrap();
+    let json = r#"{"a":[{"b":1},{"b":2,"c":3}],"b":4}"#;
+    for (paths, expected) in [
+        (r#"a.b a[].b a.*.b .a[]?.b $.a[*].b $['a'][*]["b"] ."a".[].b /a/*/b a/b a..b"#, r#"{"a":[{},{"c":3}],"b":4}"#),
+        ("a[1].b a.1.b /a/1/b", r#"{"a":[{"b":1},{"c":3}],"b":4}"#),
+        ("$..b **.b", r#"{"a":[{},{"c":3}]}"#),
+        ("a[0]", r#"{"a":[{"b":2,"c":3}],"b":4}"#),
+        ("a[1]", r#"{"a":[{"b":1}],"b":4}"#),
+        ("a[] a.*", r#"{"a":[],"b":4}"#),
+    ] {
+        for path in paths.split(' ') {
+            assert_eq!(left(path, json), expected, "{path}");
+        }
+    }
+    for name in ["$schema", "a.test/b", "first name"] {
+        assert_eq!(left(name, &json!({ name: 1 }).to_string()), "{}");
+    }
+    assert_eq!(left("user", r#"{"requests":[{"params":{"user":1}}]}"#), r#"{"requests":[{"params":{}}]}"#);
+    for path in ["", "$", ".", "a.", "a..", " a", "a,b", "a*", "a[", "a[-1]", "a[1:2]", "a[?(@.b)]", "del(.a)"] {
+        assert!(Policy::read(&policy(path)).unwrap_err().message.contains("messages.name"), "{path}");
+    }
+}
+
+#[test]
+fn a_budget_that_can_never_apply_is_refused() {
+    let read = |rest: &str| Policy::read(&format!("{POLICY}senders = ['ci']\n[budgets.b]\nbytes = 1\n{rest}"));
+    let sender = |name: &str| format!("[senders.{name}]\nkey_sha256 = '{:064}'\n", 0);
+    for (rest, why) in [
+        ("purposes = []", "empty list"),
+        ("destinations = ['few']\npurposes = ['review', 'Review']", "purpose `Review`"),
+        ("destinations = ['paid']\nsenders = ['CI']", "sender `CI`"),
+        (&format!("senders = ['b']\n{}", sender("a")), "[senders.b]"),
+        (&format!("senders = ['b']\n{}{}", sender("a"), sender("b")), "the key of `a`"),
+    ] {
+        assert!(read(rest).unwrap_err().message.contains(why), "{rest}");
+    }
+    read("purposes = ['Review']").unwrap();
+    read("destinations = ['closed']\nsenders = ['ci']").unwrap();
+}
+
+#[test]
+fn a_part_of_an_upload_leaves_unchanged_or_not_at_all() {
+    let part = |text: &str| {
+        let form = format!("--b\r\nContent-Disposition: form-data; name=data; filename=a\r\n\r\n{text}\r\n--b--");
+        under(POLICY, "any", "/v1/uploads/u/parts", form.as_bytes()).accounts
+    };
+    part("harmless").unwrap();
+    assert!(part("anna@a.test").unwrap_err().contains("/v1/files"));
+}
+
+#[test]
 fn a_policy_says_what_may_not_leave() {
     for (destination, path, payload, why) in [
         ("other", "", &b""[..], "no destination `other`"),

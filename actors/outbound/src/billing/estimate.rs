@@ -1,0 +1,87 @@
+//! What a call can have used if its final usage never arrived.
+//!
+//! A token of streamed text has at least one byte. Reasoning is not streamed, so only the time limits it.
+
+use super::Quote;
+use super::tariff::{Charge, Counts};
+use crate::cursor::Cursor;
+use crate::evidence::Details;
+use crate::layout::STREAMED;
+use crate::message::{Outcome, Receipt};
+use crate::planted::Defect;
+use contract::Duration;
+
+/// The allowance for output that the stream does not show, in tokens per second and choice.
+const UNSEEN_RATE: u64 = 500;
+/// How long a service is assumed to go on after its connection has closed.
+const OVERRUN: Duration = Duration::from_secs(2);
+
+/// The quantities behind the reservation of a call that generates text.
+#[derive(Clone, Debug)]
+pub(super) struct Bound {
+    pub counts: Counts,
+    pub tiers: [String; 2],
+    pub choices: u64,
+    /// Whether the vendor's tools may add input after the first report.
+    pub has_tools: bool,
+    pub is_stream: bool,
+}
+
+/// What a reply has shown so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Progress {
+    pub reported: Counts,
+    /// The bytes of text since that report.
+    pub text_bytes: u64,
+    pub elapsed: Duration,
+}
+
+impl Quote {
+    /// The receipt of a request that was given up `elapsed` after it left, before its reply began.
+    ///
+    /// Only a stream gets a part of its reservation back. A service may finish any other call without its client.
+    pub fn unanswered(&self, elapsed: Duration) -> Receipt {
+        let is_stream = self.bound.as_ref().is_some_and(|bound| bound.is_stream);
+        let charge = self.estimate(Progress { elapsed, ..Progress::default() }).filter(|_| is_stream);
+        let details = Details { is_rough: charge.is_some(), ..Details::default() };
+        Receipt { outcome: Outcome::Unknown, cost: charge.map(|it| it.amount(self.bytes)), details }
+    }
+
+    /// `None` if the call can have used its whole reservation.
+    pub(super) fn estimate(&self, Progress { reported, text_bytes, elapsed }: Progress) -> Option<Charge> {
+        // A job goes on without its stream.
+        if self.starts_job || self.planted.has(Defect::KeepsReservation) {
+            return None;
+        }
+        let bound = self.bound.as_ref()?;
+        let millis = u64::try_from(elapsed.saturating_add(OVERRUN).as_millis()).unwrap_or(u64::MAX);
+        let unseen = (millis.saturating_mul(UNSEEN_RATE) / 1_000).saturating_mul(bound.choices);
+        let room = bound.counts.generated().saturating_sub(reported.generated());
+        let output = reported.generated() + text_bytes.saturating_add(unseen).min(room);
+        let knows_input = reported.context() > if bound.has_tools { bound.counts.context() } else { 0 };
+        if !knows_input && output == bound.counts.generated() {
+            return None;
+        }
+        let input = if knows_input { reported } else { bound.counts };
+        let audio_output = output.min(bound.counts.audio_output);
+        let searches = bound.counts.searches;
+        let counts = Counts { output: output - audio_output, audio_output, unexplained: 0, searches, ..input };
+        let tiers = bound.tiers.each_ref().map(String::as_str);
+        Some(self.tariff.charge(self.model.as_deref(), counts, &tiers).rough_if(true))
+    }
+}
+
+/// The length of the generated text in an event or a reply.
+pub(super) fn text_bytes(json: &[u8]) -> u64 {
+    let Some(mut cursor) = Cursor::new(json) else { return 0 };
+    let (mut bytes, mut is_text) = (0, false);
+    cursor.skip(|mut at| {
+        let string = at.string().value;
+        if at.is_after_name() {
+            is_text = STREAMED.contains(&&*string);
+        } else if is_text {
+            bytes += string.len() as u64;
+        }
+    });
+    bytes
+}
