@@ -224,7 +224,7 @@ fn a_run_is_explained_in_which_a_later_copy_of_a_lost_message_meets_another_faul
         "explain",
         "scenarios/fast/edge_custody.toml",
         "--seed",
-        "8",
+        "11",
         "--text",
         "--out",
         out.to_str().unwrap(),
