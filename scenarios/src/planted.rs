@@ -15,6 +15,7 @@ pub fn defects() -> Vec<DefectInfo> {
     let mut titles: Vec<Title> = [
         archive::planted::Defect::ALL,
         archive::planted::leaks::Defect::ALL,
+        archive::planted::repairs::Defect::ALL,
         atproto::planted::Defect::ALL,
         atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,

@@ -26,3 +26,6 @@ component::facts! {
 
 /// An identifier as the facts have it.
 pub use atproto::fact::id;
+
+/// A further field of [`Fact::Took`]: the revision to which a repair brings the account.
+pub(crate) const REPAIRED_TO: &str = "repaired_to";

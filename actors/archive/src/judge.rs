@@ -7,7 +7,7 @@
 //! Each answer says which message the archive had last. The judge works out what must be visible at that point, from all
 //! messages in order, and compares everything.
 
-use crate::fact::Fact;
+use crate::fact::{Fact, REPAIRED_TO};
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
@@ -20,11 +20,19 @@ pub struct Archives {
     accounts: BTreeMap<String, Account>,
     /// What the archive had when each question was asked.
     asked: BTreeMap<u64, u64>,
-    /// Commits that the relay has sent, and whether the archive has them.
-    commits: BTreeMap<u64, bool>,
+    /// Commits that the relay has sent.
+    relayed: BTreeMap<u64, Relayed>,
+    /// Commits that the archive has.
+    archived: BTreeSet<u64>,
     has_missed: bool,
     /// What the last incomplete answer lacked.
     missing: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+struct Relayed {
+    did: String,
+    rev: String,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +55,8 @@ struct Account {
     tree: u64,
     /// What came before this message may be hidden: damaged files have kept the archive from knowing better.
     unsure: u64,
+    /// A fetched repository stands for the commits up to this revision.
+    repaired_to: String,
 }
 
 /// Which messages an answer may lack, as `first-last,first-last`.
@@ -184,9 +194,12 @@ impl Judge for Archives {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::Relayed { commit, .. } => _ = self.commits.entry(commit).or_default(),
+            Fact::Relayed { commit, did, rev, .. } => _ = self.relayed.insert(commit, Relayed { did, rev }),
             Fact::Took { seq, did, kind, commit, records, tree } => {
-                self.commits.insert(commit, true);
+                self.archived.insert(commit);
+                if let Some(rev) = seen.mark.text(REPAIRED_TO) {
+                    rev.clone_into(&mut self.accounts.entry(did.clone()).or_default().repaired_to);
+                }
                 match self.messages.get(&seq) {
                     None => self.take(seq, did, (&kind, commit), &records, tree),
                     // A restart tells of it again.
@@ -234,7 +247,12 @@ impl Judge for Archives {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let mut missing = self.commits.iter().filter(|(_, is_there)| !**is_there && !self.has_missed);
+        let is_repaired =
+            |it: &Relayed| self.accounts.get(&it.did).is_some_and(|account| it.rev <= account.repaired_to);
+        let mut missing = self
+            .relayed
+            .iter()
+            .filter(|(commit, it)| !self.has_missed && !self.archived.contains(commit) && !is_repaired(it));
         let (commit, _) = missing.next()?;
         Some(format!("{} commits are not in the archive, such as {commit}", 1 + missing.count()))
     }
@@ -356,6 +374,10 @@ mod tests {
             archive archive.took seq=4 did=anna kind=commit commit=99 records=[] tree=3
             relay relay.sent seq=9 did=anna rev=r commit=99
             pending nothing
+            relay relay.sent seq=10 did=anna rev=s commit=100
+            relay relay.sent seq=11 did=anna rev=u commit=102
+            archive archive.took seq=5 did=anna kind=commit commit=101 records=[] tree=3 repaired_to=t
+            pending 1 commits are not in the archive, such as 102
             reader reader.proved id=1 seq=2 is_valid=true
             reader reader.proved id=1 seq=2 is_valid=false      <- V2",
         );

@@ -3,7 +3,7 @@
 //! After a crash, the end of its log may be damaged, and with it the deletion of a record. Then readers have to wait until the relay
 //! has sent again what came last.
 
-use crate::fact::{Fact, id};
+use crate::fact::{Fact, REPAIRED_TO, id};
 use crate::message::Read;
 use crate::paging;
 use crate::planted::Planted;
@@ -11,11 +11,11 @@ use crate::rules;
 use crate::segment::Subject;
 use crate::store::{self, News, Store, StoreError};
 use atproto::message::{Batch, Subscribe};
-use atproto::stream::outlet::ARCHIVE;
+use atproto::stream::outlet::{ARCHIVE, BATCH};
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
-use component::{Answer, Ask, Ctx, Service, To, once};
-use contract::{Duration, Halt, mark};
+use component::{Answer, Ask, Ctx, Facts, Service, To, once};
+use contract::{Blob, Duration, Halt, Time, mark};
 use journal::Failure;
 use std::sync::Arc;
 
@@ -46,6 +46,8 @@ pub struct Keeper {
     connection: u64,
     joiner: Joiner,
     is_following: bool,
+    /// When the last batch came, if it seemed to reach the end of the stream.
+    pub(crate) caught_up: Option<Time>,
     pub(crate) store: Store,
 }
 
@@ -86,8 +88,14 @@ impl Keeper {
             .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
         tell(&news, ctx);
-        let mut keeper =
-            Keeper { config: Arc::clone(config), connection, joiner: Joiner::default(), is_following: false, store };
+        let mut keeper = Keeper {
+            config: Arc::clone(config),
+            connection,
+            joiner: Joiner::default(),
+            is_following: false,
+            caught_up: None,
+            store,
+        };
         keeper.tend(ctx)?;
         keeper.subscribe(ctx);
         Ok(keeper)
@@ -133,6 +141,12 @@ impl Keeper {
         Ok(())
     }
 
+    pub(crate) fn add_repair(&mut self, message: Blob, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
+        let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
+        tell(&self.store.add_repair(time_us, message, &mut ctx.disk())?, ctx);
+        self.tend(ctx)
+    }
+
     fn on_batch<S: Keeping>(
         &mut self,
         Answer { question, answer, .. }: Answer<Subscribe>,
@@ -144,6 +158,9 @@ impl Keeper {
             return Ok(());
         };
         let Batch { messages, .. } = self.joiner.join(batch);
+        let bytes: usize = messages.iter().map(|message| message.len()).sum();
+        let is_full = messages.len() >= BATCH || bytes > ctx.message_bytes_max() / 2 || self.joiner.is_joining();
+        self.caught_up = (!is_full).then(|| ctx.now());
         let mut is_refused = false;
         for message in &messages {
             match Frame::decode(message) {
@@ -225,7 +242,13 @@ fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let changes =
         rules::changes(&frame).into_iter().map(|(path, cid)| (path, cid.filter(|cid| present.contains(&(path, *cid)))));
     let records = changes.map(|(path, cid)| format!("{path}:{}", cid.map_or(0, |cid| id(&cid)))).collect();
-    ctx.state(Fact::Took { seq, did, kind: kind(&frame).to_owned(), commit, records, tree });
+    let took = Fact::Took { seq, did, kind: kind(&frame).to_owned(), commit, records, tree };
+    match &frame {
+        Frame::Commit(event) if rules::is_repair(&frame) => {
+            ctx.mark(took.into_mark().with(REPAIRED_TO, event.rev.to_owned()))
+        }
+        _ => ctx.state(took),
+    }
 }
 
 fn kind(frame: &Frame<'_>) -> &'static str {

@@ -13,6 +13,12 @@ pub const METRICS: &[Role] = &[Role {
             &["archive.lost", "archive.log_damaged"],
         ),
         count("archive_gaps", "times that events of the relay may have been missed", &["archive.events_lost"]),
+        count(
+            "archive_repairs",
+            "accounts that were brought to the state of their repositories",
+            &["archive.repaired"],
+        ),
+        count("archive_repairs_failed", "attempts at that which have failed", &["archive.repair_failed"]),
         count("archive_reads_delayed", "reads that waited for the archive to catch up", &["archive.behind"]),
         count(
             "archive_events_skipped",

@@ -1,18 +1,22 @@
-//! The process of the role `archive`: a [`Keeper`] that also serves long answers, and erases deleted records on a schedule.
+//! The process of the role `archive`: a [`Keeper`] that also serves long answers, erases deleted records, and repairs accounts.
 
 use crate::erasure::inspect;
 use crate::keeper::{self, Keeper, Keeping};
 use crate::message::Read;
 use crate::paging::{self, Fetch};
 use crate::planted::leaks;
+use crate::repair::{self, Repairs};
 use crate::replay;
-use atproto::message::{Replay, Subscribe};
+use atproto::message::{Replay, Repos, Resolve, Subscribe};
+use atproto::repair::ChunkRequest;
 use component::{Answer, Ask, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
 /// The pause between two steps of an erasure, which leaves most of the time to the stream.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The pause between two steps of the repairs.
+const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 
 component::config! {
     /// Configuration of an archive node.
@@ -36,6 +40,10 @@ component::hears! {
         Fetch(Ask<Fetch>),
         /// From the relay's fronts.
         Replay(Ask<Replay>),
+        /// From the relay, for a survey.
+        Repos(Answer<Repos>),
+        /// From the directory, for a repair.
+        Resolved(Answer<Resolve>),
     }
 }
 
@@ -47,9 +55,11 @@ pub enum Timer {
     Reconnect,
     /// Start or continue an erasure.
     Erase,
+    /// Start or continue repairs.
+    Repair,
 }
 
-/// An archive node.
+/// An archive node without repairs.
 #[derive(Clone, Debug)]
 pub struct Node {
     config: Arc<Config>,
@@ -82,6 +92,7 @@ impl Service for Node {
         match heard {
             Heard::Batch(answer) => self.keeper.handle(answer.into(), ctx)?,
             Heard::Read(ask) => self.keeper.handle(ask.into(), ctx)?,
+            Heard::Repos(_) | Heard::Resolved(_) => {}
             // Readers ask again.
             _ if self.keeper.store.is_behind() => ctx.mark(mark!("archive.behind")),
             Heard::Replay(Ask { call, question }) => {
@@ -97,6 +108,7 @@ impl Service for Node {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Reconnect => self.keeper.reconnect(ctx),
+            Timer::Repair => {}
             Timer::Erase => {
                 if !self.keeper.store.is_behind() {
                     self.erase(ctx)?;
@@ -120,5 +132,55 @@ impl Node {
             }
         }
         Ok(())
+    }
+}
+
+component::config! {
+    pub(crate) struct RepairingConfig {
+        node: Arc<Config> = part(),
+        repairs: Arc<repair::Config> = part(),
+    }
+}
+
+/// What the role runs. It has a type of its own, because programs construct [`Config`].
+#[derive(Clone, Debug)]
+pub(crate) struct RepairingNode {
+    node: Node,
+    repairs: Repairs,
+}
+
+impl Service for RepairingNode {
+    type Config = RepairingConfig;
+    type Heard = Heard;
+    type Timer = Timer;
+
+    fn boot(config: &Arc<RepairingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let mut node = Node::boot(&config.node, &mut ctx.lend())?;
+        Ok(RepairingNode { repairs: Repairs::new(&config.repairs, &mut node.keeper), node })
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let (keeper, ctx) = (&mut self.node.keeper, &mut ctx.lend());
+        match heard {
+            Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
+                self.repairs.on_chunk(reply, keeper, ctx)?
+            }
+            Heard::Repos(reply) => self.repairs.on_page(reply, keeper, ctx)?,
+            Heard::Resolved(reply) => self.repairs.on_home(reply, keeper, ctx)?,
+            heard => self.node.hear(heard, ctx)?,
+        }
+        // The relay replies at least once in each `keep_alive`, so the timer is set again and again.
+        let keeper = &self.node.keeper;
+        if self.repairs.has_work(keeper) && !keeper.store.is_behind() && !ctx.timer_is_set(Timer::Repair) {
+            ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match timer {
+            Timer::Repair => self.repairs.step(&mut self.node.keeper, &mut ctx.lend()),
+            timer => self.node.wake(timer, &mut ctx.lend()),
+        }
     }
 }

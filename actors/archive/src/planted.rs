@@ -23,3 +23,11 @@ pub mod leaks {
         P81 ProofOfDeleted = "a proof is served although its message has a deleted record",
     }
 }
+
+/// Defects that leave an account out of step.
+pub mod repairs {
+    component::defects! {
+        P205 IgnoresBrokenChains = "the archive does not repair an account whose commit does not follow from the last one",
+        P206 NoSurvey = "the archive does not look for the accounts that changed while it was away",
+    }
+}

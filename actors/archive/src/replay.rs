@@ -1,9 +1,11 @@
 //! Replays the relay's stream from a cursor of the relay.
 //!
-//! The archive has numbers of its own. Since its last gap they grow with the relay's, so a binary search finds the cursor.
-//! A replay never starts before that gap, because the missing events may have deleted earlier records.
+//! The archive has numbers of its own. They grow with the relay's, so a binary search finds the cursor.
+//! The events in a gap may have deleted earlier records. So a replay starts after the last gap until the affected accounts are
+//! known, and then leaves out their earlier events until they are repaired.
 
-use crate::segment::Message;
+use crate::rules;
+use crate::segment::{Message, Subject};
 use crate::store::{Store, StoreError};
 use atproto::message::{Replay, Replayed};
 use atproto::stream::parts;
@@ -25,12 +27,15 @@ pub(crate) fn page(
         return Ok(Replayed::Behind);
     }
     let cursor = parts::plain(request.cursor);
-    let hint = request.position.filter(|position| (store.last_gap()..=store.last()).contains(position));
+    let hint = request.position.filter(|position| (store.replay_start()..=store.last()).contains(position));
     let after = hint.map_or_else(|| search(store, cursor, disk), Ok)?;
     if after >= store.last() {
         return Ok(Replayed::End);
     }
-    let read = store.page(after, PAGE, bytes_max, disk)?;
+    let mut read = store.page(after, PAGE, bytes_max, disk)?;
+    let is_marked =
+        |message: &Message| Subject::of(&message.bytes).is_ok_and(|it| store.marks.accounts.contains_key(it.did));
+    read.messages.retain(|message| message.seq > store.last_gap() || !is_marked(message));
     let new: Vec<_> = read.messages.iter().map(|it| (relay_seq(it), it)).filter(|(seq, _)| *seq > cursor).collect();
     let batch = parts::page(request.cursor, new.iter().map(|(seq, it)| (*seq, it.bytes[..].into())), bytes_max);
     let (sent, unsent) = new.split_at(new.partition_point(|(seq, _)| *seq <= parts::plain(batch.cursor)));
@@ -43,13 +48,13 @@ pub(crate) fn page(
 
 /// A position that no event after `cursor` precedes.
 fn search(store: &mut Store, cursor: u64, disk: &mut Disk<'_>) -> Result<u64, StoreError> {
-    let (mut below, mut above) = (store.last_gap(), store.last());
+    let (mut below, mut above) = (store.replay_start(), store.last());
     while below < above {
         let middle = below + (above - below) / 2;
         let (mut after, mut found) = (middle, None);
         // Hidden messages tell nothing. If a whole page is hidden, the replay starts too early and skips ahead.
         while found.is_none() && after < above.min(middle + u64::from(PAGE)) {
-            found = store.messages(after, PROBE, disk)?.0.into_iter().next();
+            found = store.messages(after, PROBE, disk)?.0.into_iter().find(|message| relay_seq(message) > 0);
             after += u64::from(PROBE);
         }
         match found {
@@ -60,8 +65,13 @@ fn search(store: &mut Store, cursor: u64, disk: &mut Disk<'_>) -> Result<u64, St
     Ok(below)
 }
 
+/// It is 0 for a repair.
 fn relay_seq(message: &Message) -> u64 {
-    Frame::decode(&message.bytes).ok().and_then(|frame| frame.seq()).unwrap_or(0)
+    Frame::decode(&message.bytes)
+        .ok()
+        .filter(|frame| !rules::is_repair(frame))
+        .and_then(|frame| frame.seq())
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -112,5 +122,10 @@ mod tests {
         let notice = Frame::Info(Notice { name: "OutdatedCursor", message: None }).encode().into();
         store.add(0, vec![notice, event(150)], disk).unwrap();
         assert_eq!(replay(&mut store, 135, disk), (vec![150], true));
+        store.finish_survey(disk).unwrap();
+        assert_eq!(replay(&mut store, 139, disk), (vec![140, 150], true));
+        let mark = crate::store::Mark { did: "did:plc:a".to_owned(), rev: String::new(), is_urgent: true };
+        store.mark(vec![mark], disk).unwrap();
+        assert_eq!(replay(&mut store, 129, disk), (vec![130, 150], true));
     }
 }

@@ -7,8 +7,16 @@
 //! | `#account`, switched off for another reason | anything from the account but `#account`, until it is switched on |
 //! | `#sync` of another tree than the last commit's | anything that came before: nobody can say which records are left |
 
-use atproto::wire::frame::{Action, CommitEvent, SyncEvent};
+use atproto::wire::frame::{Action, CommitEvent, SEQ_LIMIT, SyncEvent};
 use atproto::wire::{Blocks, Cid, Commit, Frame};
+
+/// The `seq` of messages that a repair has made. The store takes no event of that number from a stream.
+pub(crate) const REPAIR_SEQ: u64 = SEQ_LIMIT - 1;
+
+/// Whether the archive has made this message to repair an account. It has no place in the relay's stream.
+pub fn is_repair(frame: &Frame<'_>) -> bool {
+    frame.seq() == Some(REPAIR_SEQ)
+}
 
 /// What a message does to earlier messages of its account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +38,11 @@ pub enum Effect {
 /// What a message does to earlier ones.
 pub fn effect(frame: &Frame<'_>) -> Effect {
     match frame {
-        Frame::Commit(event) => Effect::Replace(event.ops.iter().map(|op| op.path.to_owned()).collect()),
+        Frame::Commit(event) => {
+            // A repair knows which paths are new. Searching for each would take quadratic time.
+            let replacing = event.ops.iter().filter(|op| op.action != Action::Create || !is_repair(frame));
+            Effect::Replace(replacing.map(|op| op.path.to_owned()).collect())
+        }
         Frame::Account(event) if event.active => Effect::SwitchOn,
         Frame::Account(event) if event.status == Some("deleted") => Effect::Delete,
         Frame::Account(_) => Effect::SwitchOff,

@@ -29,6 +29,8 @@ pub const METRICS: &[Role] = &[
                 "servers and events beyond the limits on servers and accounts",
                 &["relay.servers_full", "relay.accounts_full"],
             ),
+            count("relay_resyncs", "events that made up for lost ones", &["relay.resynced"]),
+            count("relay_resyncs_failed", "failed comparisons of an account with its server", &["relay.resync_failed"]),
             count("relay_held", "times that an account was overtaken during a lookup", &["intake.held"]),
             count("relay_silent", "times that a server did not answer", &["intake.silent"]),
         ],

@@ -23,6 +23,7 @@ pub mod trust {
         P201 PageMeansNoAccount = "an error page from the directory counts as proof that there is no such account",
         P202 ResumesUnchecked = "a stream is resumed without a look at the event at the cursor",
         P203 KeepsCarriedRecords = "the relay keeps records that a commit carries but does not write",
+        P204 IgnoresGaps = "the relay does not ask a server what was lost in a gap of its stream",
     }
 }
 

@@ -15,11 +15,14 @@ use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
 use crate::planted::trust;
+use crate::repair::ChunkRequest;
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
 use crate::stream::standing::{CommitRequest, THROTTLED};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
-use crate::wire::{Cid, Frame, without_carried_records};
+use crate::wire::car::write_car;
+use crate::wire::frame::SyncEvent;
+use crate::wire::{Blocks, Cid, Frame, without_carried_records};
 use component::{Answer, Ask, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use entry::Event;
@@ -105,6 +108,7 @@ impl Service for Relay {
         let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog };
         relay.intake.attach(ctx)?;
         relay.intake.record_omissions(relay.window.next() > 1, ctx)?;
+        relay.intake.enable_resync(ctx)?;
         for entry in entries {
             match entry {
                 Recovered::Event(event, progress) => {
@@ -148,7 +152,7 @@ impl Service for Relay {
                 return Ok(());
             }
             Heard::Batch(answer) => {
-                if answer.answer.is_some() {
+                if answer.answer.is_some() && ChunkRequest::of(&answer.question).is_none() {
                     self.watchdog.progress(ctx);
                 }
                 self.intake.on_batch(answer, ctx)
@@ -164,6 +168,9 @@ impl Service for Relay {
         match timer {
             Timer::KeepAlive => {
                 self.intake.repeat_lookups(ctx);
+                for arrival in self.intake.resync(ctx)? {
+                    self.pass_on(arrival, ctx);
+                }
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
                 self.pace(ctx);
@@ -184,16 +191,43 @@ impl Service for Relay {
     }
 }
 
+component::config! {
+    pub(crate) struct ConfigV2 {
+        relay: Arc<Config> = part(),
+        archive_outage: Duration = millis(window::ARCHIVE_OUTAGE_MS, 4_000..=2_592_000_000, "time for which events beyond the window are kept for an archive that is away"),
+    }
+}
+
+/// A relay with the settings that [`Config`] cannot take, because programs construct it.
+#[derive(Clone, Debug)]
+pub(crate) struct RelayV2(Relay);
+
+impl Service for RelayV2 {
+    type Config = ConfigV2;
+    type Heard = Heard;
+    type Timer = Timer;
+
+    fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let mut relay = Relay::boot(&config.relay, &mut ctx.lend())?;
+        relay.window.archive_outage = config.archive_outage;
+        Ok(RelayV2(relay))
+    }
+
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.hear(heard, &mut ctx.lend())
+    }
+
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.wake(timer, &mut ctx.lend())
+    }
+}
+
 impl Relay {
     /// Takes in an event, and everything after it that is ready.
     fn take(&mut self, mut arrival: Option<Arrival>, ctx: &mut Ctx<'_, Self>) {
         while let Some(it) = arrival {
             let server = it.server.0;
-            if self.passes(&it, ctx) {
-                self.intake.note(server, &it.did, &it.what);
-                let event = self.event(it, self.window.next() + self.unwritten.len() as u64);
-                self.unwritten.push((event, self.intake.advance(server)));
-            }
+            self.pass_on(it, ctx);
             arrival = self.intake.go_on(server as usize, ctx);
         }
         for (server, wait) in self.intake.paused() {
@@ -203,6 +237,32 @@ impl Relay {
         if !self.unwritten.is_empty() || self.intake.is_unsettled() {
             ctx.set_timer(Timer::Write, Duration::ZERO);
         }
+    }
+
+    /// Queues an event for the next write, if the policy allows it.
+    fn pass_on(&mut self, arrival: Arrival, ctx: &mut Ctx<'_, Self>) {
+        if !self.passes(&arrival, ctx) {
+            return;
+        }
+        let server = arrival.server.0;
+        let sync = self.sync_after(&arrival);
+        for arrival in [arrival].into_iter().chain(sync) {
+            self.intake.note(server, &arrival.did, &arrival.what);
+            let event = self.event(arrival, self.window.next() + self.unwritten.len() as u64);
+            self.unwritten.push((event, self.intake.advance(server)));
+        }
+    }
+
+    /// The `#sync` that tells consumers to fetch a repository, if this commit does not follow from the last one.
+    fn sync_after(&self, arrival: &Arrival) -> Option<Arrival> {
+        let Ok(Frame::Commit(event)) = Frame::decode(&arrival.message) else { return None };
+        if event.prev_data? == self.intake.head(&arrival.did)?.data {
+            return None;
+        }
+        let block = Blocks::read(event.blocks).ok()?.get(&event.commit)?;
+        let blocks = write_car(&event.commit, [(&event.commit, block)]);
+        let sync = SyncEvent { seq: event.seq, did: event.repo, blocks: &blocks, rev: event.rev, time: event.time };
+        Some(Arrival { what: What::Restated, message: Frame::Sync(sync).encode().into(), ..arrival.clone() })
     }
 
     /// Back-pressure: while the archive lags, events stay on their servers.

@@ -5,10 +5,11 @@ use crate::crawler::Crawler;
 use crate::directory::DirectoryV2;
 use crate::mesh::Mesh;
 use crate::metrics::METRICS;
-use crate::relay::Relay;
+use crate::relay::RelayV2;
 use crate::server::ServerV2;
 use crate::stream::worker::Worker;
 use crate::workload::Author;
+use crate::workload::comparison::Comparison;
 use crate::workload::consumer::Consumer;
 use crate::workload::mishaps::Mishaps;
 use crate::workload::watcher::Watcher;
@@ -20,7 +21,7 @@ component::roles! {
         "server" => ServerV2,
     }
     system "relay": "passes on the events of all servers, except those that it bars or hides" only 1 node, ready METRICS, {
-        "relay" => Relay,
+        "relay" => RelayV2,
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
     system "mesh": "follows all servers itself, which it finds through the directory" only 1 node, ready METRICS, {
@@ -32,5 +33,6 @@ component::roles! {
     client "author": "people who write, change their accounts, and move" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
     client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Mishaps }
+    client "comparison": "switches the oracle `repositories` on" { "comparison" => Comparison }
     system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

@@ -15,6 +15,7 @@ fuzz_target!(|bytes: &[u8]| {
         assert_eq!(Blocks::read(&again).as_ref(), Ok(&blocks));
     }
     let _ = Commit::read(bytes);
+    let _ = atproto::repair::Export::read(bytes, "did:web:example.com");
     let mut len = 0;
     let rows = atproto::stream::store::rows(bytes, |key, value| len += 8 + key.len() + value.len());
     assert_eq!(rows.is_some(), len == bytes.len());

@@ -137,6 +137,16 @@ impl Folder {
         self.skipped
     }
 
+    /// See [`Store::out_of_step`].
+    pub fn out_of_step(&self) -> impl Iterator<Item = &str> {
+        self.store.out_of_step()
+    }
+
+    /// See [`Store::is_surveyed`].
+    pub fn is_surveyed(&self) -> bool {
+        self.store.is_surveyed()
+    }
+
     /// See [`Store::last_gap`].
     pub fn last_gap(&self) -> u64 {
         self.store.last_gap()

@@ -1,6 +1,7 @@
 //! The entries of `archive.log`. Long messages and tables span several entries, and count once their last entry is written.
 
 use super::Standing;
+use super::marks::{Mark, Survey};
 use super::shelf::Loss;
 use contract::codec::BODY_MAX;
 use contract::{Blob, Disk};
@@ -36,6 +37,12 @@ pub(super) enum Entry {
     Lost(Loss),
     /// Completes a checkpoint.
     End(Standing),
+    /// An account is out of step. Checkpoints repeat it.
+    Marked(Mark),
+    /// It is no longer marked.
+    Unmarked(String),
+    /// What remains to be compared with the relay. Checkpoints repeat it.
+    Survey(Survey),
 }
 
 /// The last erasure.
@@ -60,7 +67,8 @@ impl Entry {
     fn len_max(&self) -> usize {
         let contents = match self {
             Entry::Message(_, bytes) | Entry::Part { bytes, .. } => bytes.len(),
-            Entry::Off(did) => did.len(),
+            Entry::Off(did) | Entry::Unmarked(did) => did.len(),
+            Entry::Marked(mark) => mark.did.len() + mark.rev.len(),
             Entry::Lost(loss) => loss.shards.as_ref().map_or(0, |shards| shards.len() * size_of::<u64>()),
             _ => 0,
         };
@@ -112,6 +120,7 @@ pub(super) struct Recovered {
     pub has_leftovers: bool,
     pending_off: BTreeSet<String>,
     pending_lost: Vec<Loss>,
+    pending_marks: Vec<Entry>,
     pending_message: Vec<u8>,
 }
 
@@ -125,14 +134,18 @@ impl Recovered {
                 self.has_leftovers = true;
                 self.tail.clear();
             }
-            Entry::Begin => (self.pending_off, self.pending_lost) = (BTreeSet::new(), Vec::new()),
+            Entry::Begin => (self.pending_off, self.pending_lost, self.pending_marks) = Default::default(),
             Entry::Off(did) => _ = self.pending_off.insert(did),
             Entry::Lost(loss) => self.pending_lost.push(loss),
             Entry::End(standing) => {
                 self.standing = Some(Standing { off: std::mem::take(&mut self.pending_off), ..standing });
                 self.lost = std::mem::take(&mut self.pending_lost);
-                self.has_leftovers |= !self.tail.is_empty();
-                self.tail.clear();
+                self.has_leftovers |= self.tail.len() > self.pending_marks.len();
+                self.tail = std::mem::take(&mut self.pending_marks);
+            }
+            Entry::Marked(_) | Entry::Survey(_) => {
+                self.pending_marks.push(entry.clone());
+                self.tail.push(entry);
             }
             Entry::Part { time_us, offset, len, bytes } => {
                 // A crash may have left the first parts of a message.
@@ -143,7 +156,9 @@ impl Recovered {
                     self.tail.push(Entry::Message(time_us, std::mem::take(&mut self.pending_message).into()));
                 }
             }
-            Entry::Message(..) | Entry::Anew | Entry::Gap | Entry::Erased(_) => self.tail.push(entry),
+            Entry::Message(..) | Entry::Anew | Entry::Gap | Entry::Erased(_) | Entry::Unmarked(_) => {
+                self.tail.push(entry)
+            }
         }
     }
 }

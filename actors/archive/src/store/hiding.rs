@@ -26,6 +26,9 @@ impl Store {
             Effect::SwitchOn => _ = self.standing.off.remove(did),
             Effect::Replace(_) | Effect::Restart(_) | Effect::Nothing => {}
         }
+        if effect == Effect::Delete {
+            self.marks.accounts.remove(did);
+        }
         let paths = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
         for path in paths {
@@ -93,7 +96,7 @@ impl Store {
     }
 
     /// How an account stood before a message. `None` if it had written nothing, or if only a segment knows that is set aside.
-    pub(super) fn head(&mut self, did: &str, before: u64, disk: &mut Disk<'_>) -> Result<Option<Head>, StoreError> {
+    pub(crate) fn head(&mut self, did: &str, before: u64, disk: &mut Disk<'_>) -> Result<Option<Head>, StoreError> {
         if let Some(head) = self.window.head(did, before) {
             return Ok(Some(head));
         }

@@ -72,6 +72,7 @@ fn revision<'f>(frame: &Frame<'f>) -> Option<&'f str> {
 
 fn date(frame: &Frame<'_>) -> Option<i64> {
     let time = match frame {
+        _ if rules::is_repair(frame) => return None,
         Frame::Commit(event) => event.time,
         Frame::Sync(event) => event.time,
         Frame::Identity(event) => event.time,

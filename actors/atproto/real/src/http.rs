@@ -4,9 +4,9 @@ use crate::admission::{Waits, wall};
 use crate::dial::Dialer;
 use atproto::wire::retry_after;
 use http_body_util::{BodyExt, Collected, Empty, Limited};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::header::RETRY_AFTER;
-use hyper::{StatusCode, Uri};
+use hyper::{Response, StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use std::time::{Duration, Instant};
@@ -47,28 +47,9 @@ impl Http {
         is_proof: fn(StatusCode, &[u8]) -> bool,
     ) -> Result<Option<Bytes>, String> {
         let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let uri: Uri = url.parse().map_err(|error| failed(&error))?;
-        // The crawler finds the export's limit by exceeding it, which must not stop lookups.
-        let is_export = uri.path() == "/export";
-        let host =
-            format!("{}{}", uri.authority().map_or("", |it| it.as_str()), if is_export { "/export" } else { "" });
-        let began = Instant::now();
-        while let Some(wait) = self.waits.left(&host, Instant::now()) {
-            if is_export || began.elapsed() + wait > PATIENCE {
-                return Err(failed(&StatusCode::TOO_MANY_REQUESTS));
-            }
-            sleep(wait).await;
-        }
+        let reply = self.open(url).await?;
         let get = async {
-            let reply = self.client.get(uri).await.map_err(|error| failed(&cause(&error)))?;
             let status = reply.status();
-            let named = reply.headers().get(RETRY_AFTER).and_then(|header| retry_after(header.to_str().ok()?, wall()));
-            let wait = match status {
-                StatusCode::TOO_MANY_REQUESTS if !is_export => named.or(Some(DEFAULT_WAIT)),
-                StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => named,
-                _ => None,
-            };
-            wait.into_iter().for_each(|wait| self.waits.extend(&host, wait, Instant::now()));
             let body = Limited::new(reply.into_body(), bytes_max).collect().await;
             match status {
                 StatusCode::OK => Ok(Some(body.map_err(|error| failed(&error))?.to_bytes())),
@@ -81,6 +62,34 @@ impl Http {
             }
         };
         timeout(PATIENCE, get).await.map_err(|_| failed(&"no answer"))?
+    }
+
+    /// Returns the response before its body is read.
+    pub(crate) async fn open(&self, url: &str) -> Result<Response<Incoming>, String> {
+        let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
+        let uri: Uri = url.parse().map_err(|error| failed(&error))?;
+        // The crawler finds the export's limit by exceeding it, which must not stop lookups.
+        let is_export = uri.path() == "/export";
+        let host =
+            format!("{}{}", uri.authority().map_or("", |it| it.as_str()), if is_export { "/export" } else { "" });
+        let began = Instant::now();
+        while let Some(wait) = self.waits.left(&host, Instant::now()) {
+            if is_export || began.elapsed() + wait > PATIENCE {
+                return Err(failed(&StatusCode::TOO_MANY_REQUESTS));
+            }
+            sleep(wait).await;
+        }
+        let reply = timeout(PATIENCE, self.client.get(uri)).await.map_err(|_| failed(&"no answer"))?;
+        let reply = reply.map_err(|error| failed(&cause(&error)))?;
+        let status = reply.status();
+        let named = reply.headers().get(RETRY_AFTER).and_then(|header| retry_after(header.to_str().ok()?, wall()));
+        let wait = match status {
+            StatusCode::TOO_MANY_REQUESTS if !is_export => named.or(Some(DEFAULT_WAIT)),
+            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => named,
+            _ => None,
+        };
+        wait.into_iter().for_each(|wait| self.waits.extend(&host, wait, Instant::now()));
+        Ok(reply)
     }
 }
 

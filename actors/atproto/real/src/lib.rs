@@ -27,6 +27,7 @@ mod batches;
 pub mod cli;
 pub mod dial;
 pub mod directory;
+mod downloads;
 pub mod engine;
 pub mod follow;
 pub mod front;

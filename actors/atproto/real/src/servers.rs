@@ -6,10 +6,12 @@
 use crate::admission::{Pools, wall};
 use crate::batches::Batches;
 use crate::dial::{Dialer, Reach};
+use crate::downloads::Downloads;
 use crate::http::{Http, is_status};
 use crate::upstream::{Pauses, Server, Upstream, connect};
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
+use atproto::repair::ChunkRequest;
 use atproto::stream::parts;
 use atproto::stream::status::StatusRequest;
 use component::{Answered, Asked};
@@ -109,9 +111,14 @@ pub(crate) async fn follow(
     // Two readers, such as a relay and the mesh, each have a connection of their own.
     let mut readers = BTreeMap::new();
     let (http, pools) = (Http::new(dialer.clone()), Pools::default());
+    let mut downloads = Downloads::default();
     while let Some(mut asked) = questions.recv().await {
         if let Some(only) = &only {
             asked.question.server.clone_from(only);
+        }
+        if ChunkRequest::of(&asked.question).is_some() {
+            downloads.serve(asked, &http, &door);
+            continue;
         }
         if let Some(request) = StatusRequest::of(&asked.question) {
             let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };

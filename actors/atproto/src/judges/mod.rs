@@ -6,6 +6,7 @@ use component::oracle::OracleKind;
 pub(crate) mod accounts;
 pub mod audits;
 pub(crate) mod replays;
+pub(crate) mod repositories;
 pub mod streams;
 #[cfg(test)]
 mod tests;
@@ -17,5 +18,6 @@ pub fn judges() -> Vec<OracleKind> {
         judge::<audits::Audits>(),
         judge::<replays::Replays>(),
         judge::<accounts::Accounts>(),
+        judge::<repositories::Repositories>(),
     ]
 }

@@ -41,7 +41,12 @@ impl Deletions {
             Ok(Frame::Commit(event)) => {
                 // The relay passes on commits of active accounts only.
                 self.activate(event.repo);
-                self.heads.insert(event.repo.to_owned(), Head { seq: event.seq, tree: tree(event.blocks) });
+                let before =
+                    self.heads.insert(event.repo.to_owned(), Head { seq: event.seq, tree: tree(event.blocks) });
+                // The missing commits may have deleted any record.
+                if event.prev_data.is_some() && before.is_some_and(|before| before.tree != event.prev_data) {
+                    self.delete(event.repo, Some(ALL_RECORDS), event.seq);
+                }
                 for op in event.ops.iter().filter(|op| op.action == Action::Delete) {
                     self.delete(event.repo, Some(op.path), event.seq);
                 }

@@ -216,6 +216,29 @@ fn the_relay_waits_for_an_archive_while_that_advances_and_also_after_a_restart()
     assert_eq!([1, 1, 1, 2, 3].map(|cursor| waits_at(&mut rig, 15, cursor)), [true, true, false, true, false]);
 }
 
+#[test]
+fn events_beyond_the_window_are_kept_for_an_archive_that_is_away_for_up_to_a_day() {
+    let mut rig = Rig::new();
+    rig.ask(Subscribe { server: outlet::ARCHIVE.to_owned(), connection: 1, cursor: Some(0) });
+    rig.write("a", Some("oldest"));
+    for (hours, is_kept) in [(23, true), (25, false)] {
+        rig.erase_and_restart();
+        rig.host.now = rig.host.now + Duration::from_secs(hours * 3_600);
+        (0..20).for_each(|_| rig.set_status(None));
+        assert_eq!(rig.replays("oldest"), is_kept);
+    }
+}
+
+#[test]
+fn a_commit_that_does_not_follow_removes_earlier_records() {
+    let mut rig = Rig::new();
+    let empty = rig.account.repository.clone();
+    rig.write("a", Some("secret"));
+    rig.account.repository = empty;
+    rig.write("b", Some("current"));
+    assert!(!rig.replays("secret") && rig.replays("current"));
+}
+
 /// Serves as the relay's server, directory and worker.
 const PEER: ProcessId = ProcessId(1);
 const SERVER: &str = "https://a.test";

@@ -25,6 +25,7 @@ const PARTS_PER_MESSAGE: usize = 4;
 const COPY_MESSAGES: usize = 16;
 /// How long the relay waits for an archive that makes no progress. It covers a restart or the sealing of a segment.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const ARCHIVE_OUTAGE_MS: u64 = 86_400_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct Window {
@@ -36,6 +37,8 @@ pub(super) struct Window {
     cut: Option<Cut>,
     planned: Option<Erasure>,
     archive: Option<Archive>,
+    /// After so long without progress, no more events are kept for the archive.
+    pub(super) archive_outage: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -95,6 +98,7 @@ impl Window {
         let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });
         let (mut outlet, mut deletions) = (Outlet::default(), Deletions::default());
         outlet.forget(base.gone);
+        outlet.archived = base.has_archive.then_some(base.gone);
         if !messages.is_empty() {
             // The servers' backlog arrives before the archive and the fronts have reconnected.
             outlet.retain_for(0, Some(base.gone), config, ctx.now());
@@ -106,8 +110,17 @@ impl Window {
         }
         base.undone.iter().for_each(|seqs| outlet.skip(seqs.clone()));
         let archive = base.has_archive.then(|| Archive { cursor: outlet.seq(), advanced: ctx.now() });
-        let mut window =
-            Window { config: Arc::clone(config), log, base, outlet, deletions, cut: None, planned: None, archive };
+        let mut window = Window {
+            config: Arc::clone(config),
+            log,
+            base,
+            outlet,
+            deletions,
+            cut: None,
+            planned: None,
+            archive,
+            archive_outage: Duration::from_millis(ARCHIVE_OUTAGE_MS),
+        };
         window.skip_undone(ctx)?;
         Ok(window)
     }
@@ -168,6 +181,7 @@ impl Window {
             && (cursor >= self.seq() || self.archive.is_none_or(|archive| archive.cursor != cursor))
         {
             self.archive = Some(Archive { cursor, advanced: ctx.now() });
+            self.outlet.archived = Some(cursor);
         }
         if ask.question.server == outlet::REPLAY {
             let visible = |message: &_| self.deletions.visible(message);
@@ -227,7 +241,10 @@ impl Window {
         ctx: &mut Ctx<'_, S>,
         checkpoint: impl FnOnce(&mut Ctx<'_, S>) -> Result<(), Halt>,
     ) -> Result<(), Halt> {
-        if self.base.has_archive != self.live_archive(ctx.now()).is_some() {
+        if self.archive.is_some_and(|archive| ctx.now().since(archive.advanced) > self.archive_outage) {
+            (self.archive, self.outlet.archived) = (None, None);
+        }
+        if self.base.has_archive != self.archive.is_some() {
             self.base.has_archive ^= true;
             self.write_base(ctx)?;
         }

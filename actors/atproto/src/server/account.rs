@@ -155,6 +155,11 @@ impl Account {
         }
     }
 
+    /// An empty repository that the account has not signed.
+    pub(super) fn forged_export(&self, rev: Tid) -> Vec<u8> {
+        Repository::new(&self.did, rev, &signer(&self.master)).export()
+    }
+
     /// A commit that nobody must accept: signed with a key that is no longer the account's, or never was.
     pub fn forge(&self, writes: &Writes, rev: Tid, envelope: Envelope<'_>) -> Option<Vec<u8>> {
         let old = self.keys.len().checked_sub(2).map_or(self.master, |last| self.keys[last]);

@@ -1,13 +1,15 @@
 //! What the workload `mishaps` does to a server, and what consumers need to recover from it.
 
 use super::account::Status;
-use super::{Entry, ServerV2, address, date};
+use super::repository::Envelope;
+use super::{Entry, ServerV2, address, date, encode};
 use crate::fact::{self, BY_SERVER, id};
 use crate::identity::syntax::Datetime;
 use crate::judges::accounts::{Fact, Notice};
 use crate::message::{Batch, Change, Subscribe, Write};
-use crate::stream::parts;
+use crate::repair::ChunkRequest;
 use crate::stream::status::StatusRequest;
+use crate::stream::{outlet, parts};
 use crate::wire::car::write_car;
 use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, IdentityEvent};
 use crate::wire::{Blocks, Frame};
@@ -27,6 +29,12 @@ pub(super) struct Aftermath {
     pub(super) closed: BTreeSet<u64>,
     /// Whether commits carry the records that they replace or delete.
     carries: bool,
+    /// How many of the next events expire unread.
+    pub(super) expiring: u64,
+    /// Whether the next event is left out silently.
+    pub(super) is_omitting: bool,
+    /// How many of the next HTTP responses are errors, cut off or forged.
+    pub(super) bad_responses: u64,
 }
 
 impl ServerV2 {
@@ -77,9 +85,53 @@ impl ServerV2 {
                 }
             }
             Mishap::Carry => self.aftermath.carries = true,
+            Mishap::Gap => self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?,
+            Mishap::BrokenChain => self.break_chain(&own, ctx)?,
+            Mishap::BadResponses => self.aftermath.bad_responses = 1 + ctx.random_below(3),
             _ => {}
         }
         Ok(Some(own))
+    }
+
+    /// Makes two commits. Either consumers miss the first one, or the repository loses it as in a restore.
+    fn break_chain(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let is_omitted = ctx.random_below(2) == 0;
+        let (key, _) = self.account(did).signer();
+        let mut repository = self.accounts[did].repository.clone();
+        let (time, mut rev) = (date(ctx), repository.rev());
+        let mut entries = Vec::from_iter(is_omitted.then_some(Entry::Omitting));
+        for seq in self.outlet.seq() + 1..=self.outlet.seq() + 2 {
+            let mut writes = Vec::new();
+            for text in [None, Some(format!("{:016x}", ctx.random()))] {
+                writes.push((format!("app.bsky.feed.post/{}", ctx.random_below(4)), text));
+            }
+            rev = self.rev(Some(rev), ctx);
+            let prepared = repository.prepare(&encode(writes), rev, &key, Envelope { seq, did, time: &time });
+            let (message, _) = prepared.unwrap_or_else(|error| unreachable!("the paths are valid: {error}"));
+            if is_omitted && let Ok(Frame::Commit(event)) = Frame::decode(&message) {
+                repository.take(&event);
+            }
+            entries.push(Entry::Sent(message.into()));
+        }
+        self.write(entries, ctx)
+    }
+
+    /// Puts an event on the stream, unless a mishap loses it.
+    pub(super) fn publish(&mut self, seq: u64, message: Blob, ctx: &mut Ctx<'_, Self>) {
+        let is_omitted = std::mem::take(&mut self.aftermath.is_omitting);
+        // An event that is not in the log must not count, or a restart would lose other events.
+        if !is_omitted && self.aftermath.expiring == 0 || self.backup.is_some() {
+            return self.outlet.add(seq, message, &self.config.outlet);
+        }
+        let server = address(self.config.index);
+        if let Ok(Frame::Commit(event)) = Frame::decode(&message) {
+            ctx.state(withdrawn(&server, &event, "lost"));
+        }
+        if !is_omitted {
+            self.aftermath.expiring -= 1;
+            ctx.state(Fact::WentBack { server });
+            self.outlet.add(seq, outlet::outdated(outlet::TOO_OLD), &self.config.outlet);
+        }
     }
 
     /// Sends events to the consumers that wait, and loses them, so that their numbers are used again.
@@ -101,7 +153,9 @@ impl ServerV2 {
 
     /// Serves the stream, or reports a lost connection as the gateway to real servers does.
     pub(super) fn serve(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, Self>) {
-        if self.aftermath.closed.contains(&ask.question.connection) {
+        if let Some(request) = ChunkRequest::of(&ask.question) {
+            ask.call.answer(self.chunk(request, ctx).into(), ctx);
+        } else if self.aftermath.closed.contains(&ask.question.connection) {
             let cursor = ask.question.cursor.map_or(0, parts::plain);
             ask.call.answer(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
         } else {
@@ -141,9 +195,7 @@ impl ServerV2 {
         let server = address(self.config.index);
         self.outlet.retain(|message| match Frame::decode(message) {
             Ok(Frame::Commit(event)) if event.repo == did => {
-                let (by, server, why) = (BY_SERVER.to_owned(), server.clone(), "deleted".to_owned());
-                let (did, rev, commit) = (did.to_owned(), event.rev.to_owned(), id(&event.commit));
-                ctx.state(fact::Fact::Refused { by, server, did, rev, commit, why });
+                ctx.state(withdrawn(&server, &event, "deleted"));
                 false
             }
             _ => true,
@@ -170,5 +222,17 @@ impl ServerV2 {
         if let Some(Notice { did, what, .. }) = Notice::of(event) {
             ctx.state(Fact::Announced { server: address(self.config.index), seq, did, what });
         }
+    }
+}
+
+/// The fact that a commit is not on its server's stream.
+fn withdrawn(server: &str, event: &CommitEvent<'_>, why: &str) -> fact::Fact {
+    fact::Fact::Refused {
+        by: BY_SERVER.to_owned(),
+        server: server.to_owned(),
+        did: event.repo.to_owned(),
+        rev: event.rev.to_owned(),
+        commit: id(&event.commit),
+        why: why.to_owned(),
     }
 }

@@ -9,20 +9,23 @@
 
 pub mod account;
 mod mishaps;
+mod plans;
 pub mod repository;
+mod xrpc;
 
 use crate::fact::{Fact, id};
 use crate::identity::syntax::{Datetime, Tid};
+use crate::judges::repositories;
 use crate::message::{self, Activate, Adopt, Crawl, Submit, Subscribe, Write};
 use crate::stream::outlet::{self, Outlet};
 use crate::stream::status::StatusRequest;
-use crate::wire::frame::{AccountEvent, IdentityEvent};
+use crate::wire::frame::AccountEvent;
 use crate::wire::{Cid, Frame};
 use crate::workload::mishaps::Mishap;
 use account::{Account, Change, Secret, Status};
 use component::{Answer, Ask, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
-use contract::{Blob, Halt, codec, mark};
+use contract::{Blob, Halt, codec};
 use journal::Log;
 use repository::{Envelope, Writes};
 use serde::{Deserialize, Serialize};
@@ -123,6 +126,10 @@ enum Entry {
     Purged(String),
     /// These connections have ended in a rollback.
     Closed(BTreeSet<u64>),
+    /// So many of the next events expire before any consumer reads them.
+    Expiring(u64),
+    /// The next event is left out of the stream without a notice.
+    Omitting,
 }
 
 /// A server.
@@ -291,8 +298,9 @@ impl ServerV2 {
             Entry::Settled(did) => self.account(&did).settle(),
             Entry::Activated(did) => {
                 if std::mem::replace(&mut self.account(&did).status, Status::Active) == Status::Deactivated {
-                    self.revived.insert(did);
+                    self.revived.insert(did.clone());
                 }
+                self.report_status(&did, ctx);
             }
             Entry::Part { offset, bytes } => {
                 self.parts.truncate(offset);
@@ -303,6 +311,8 @@ impl ServerV2 {
                 self.sent(message.into(), is_true, ctx);
             }
             Entry::Closed(connections) => self.aftermath.closed.extend(connections),
+            Entry::Expiring(events) => self.aftermath.expiring = events,
+            Entry::Omitting => self.aftermath.is_omitting = true,
             Entry::Purged(did) => self.purge(&did, ctx),
             Entry::Sent(message) => self.sent(message, true, ctx),
             Entry::Noise(message) => self.sent(message, false, ctx),
@@ -322,9 +332,10 @@ impl ServerV2 {
             Frame::Commit(event) if is_true => {
                 let (did, rev, commit) = (event.repo.to_owned(), event.rev.to_owned(), id(&event.commit));
                 let account = self.account(event.repo);
-                if !event.ops.is_empty() {
+                if event.since.is_some() {
                     account.repository.take(event);
                 }
+                ctx.state(repositories::wrote(event, &account.repository.data()));
                 let (_, key) = account.signer();
                 ctx.state(Fact::Sent { server, seq, did, rev, commit, key });
             }
@@ -341,10 +352,16 @@ impl ServerV2 {
                     (false, Some("deleted")) => Status::Deleted,
                     (false, _) => Status::Deactivated,
                 };
+                self.report_status(event.did, ctx);
             }
             _ => {}
         }
-        self.outlet.add(seq, message, &self.config.outlet);
+        self.publish(seq, message, ctx);
+    }
+
+    fn report_status(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
+        let Account { moves, status, .. } = self.accounts[did];
+        ctx.state(repositories::Fact::Status { did: did.to_owned(), moves, is_active: status == Status::Active });
     }
 }
 
@@ -453,98 +470,6 @@ impl ServerV2 {
         let event = AccountEvent { seq: self.outlet.seq() + 1, did, time: &date(ctx), active, status };
         self.write(vec![Entry::Sent(Frame::Account(event).encode().into())], ctx)?;
         Ok(true)
-    }
-}
-
-/// Changes that the directory has to accept.
-impl ServerV2 {
-    /// Goes on with an account's plan, if it has one.
-    fn carry_out(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
-        let Some(account) = self.accounts.get(did) else { return };
-        match &account.plan {
-            Some(account::Plan { change: Change::Server(to), cid, .. }) => {
-                let mut moved = account.clone();
-                (moved.status, moved.moves, moved.plan) = (Status::Arriving, account.moves + 1, None);
-                moved.operation = *cid;
-                let account = codec::encode(&moved).unwrap_or_else(|error| unreachable!("it has a form: {error}"));
-                ctx.ask(self.config.servers[*to as usize], Adopt { account: account.into() }, self.retry(ctx));
-            }
-            Some(_) => self.submit(did, ctx),
-            None if account.status == Status::Gone => self.hand_over(did, ctx),
-            None => {}
-        }
-    }
-
-    fn submit(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
-        let Some(plan) = self.accounts.get(did).and_then(|account| account.plan.as_ref()) else { return };
-        let question = Submit { did: did.to_owned(), operation: Blob::from(&plan.operation[..]) };
-        ctx.ask(self.config.directory, question, self.retry(ctx));
-    }
-
-    /// The directory has accepted an operation.
-    fn settle(&mut self, Submit { did, operation }: &Submit, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let is_this = |plan: &&account::Plan| plan.operation == operation[..];
-        let Some(plan) = self.accounts.get(did).and_then(|account| account.plan.as_ref()).filter(is_this) else {
-            return Ok(());
-        };
-        let (did, seq, time) = (did.clone(), self.outlet.seq() + 1, date(ctx));
-        let identity = |handle| Frame::Identity(IdentityEvent { seq, did: &did, time: &time, handle }).encode();
-        match &plan.change {
-            Change::Begin => return self.arrive(&did, Entry::Settled, ctx),
-            Change::Server(_) => {
-                // The other server speaks for the account from now on. Real servers say once more that it is off here, and
-                // nobody must take that for the account's status.
-                let (active, status) = (false, Some("deactivated"));
-                let event = AccountEvent { seq, did: &did, time: &time, active, status };
-                let message = Frame::Account(event).encode().into();
-                self.write(vec![Entry::Settled(did.clone()), Entry::Noise(message)], ctx)?;
-                self.hand_over(&did, ctx);
-            }
-            Change::Handle(handle) => {
-                let message = identity(Some(handle)).into();
-                self.write(vec![Entry::Settled(did.clone()), Entry::Sent(message)], ctx)?;
-            }
-            Change::Key(_) => {
-                let message = identity(None).into();
-                self.write(vec![Entry::Settled(did.clone()), Entry::Sent(message)], ctx)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// An account is here from now on: consumers learn its identity, its status and where its repository is.
-    fn arrive(&mut self, did: &str, how: fn(String) -> Entry, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let (seq, time) = (self.outlet.seq(), date(ctx));
-        let account = &self.accounts[did];
-        let (handle, is_new) = (Some(&*account.handle), account.moves == 0);
-        let envelope = |number| Envelope { seq: seq + number, did, time: &time };
-        let mut messages = vec![
-            Frame::Identity(IdentityEvent { seq: seq + 1, did, time: &time, handle }).encode(),
-            Frame::Account(AccountEvent { seq: seq + 2, did, time: &time, active: true, status: None }).encode(),
-        ];
-        messages.extend(is_new.then(|| account.repository.first(envelope(3))));
-        messages.push(account.repository.sync(envelope(1 + messages.len() as u64)));
-        let sent = messages.into_iter().map(|message| Entry::Sent(message.into()));
-        self.write([how(did.to_owned())].into_iter().chain(sent).collect(), ctx)
-    }
-
-    /// Another server has our account now, and must know it.
-    fn hand_over(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
-        let Some(Account { moves, home: Some(home), .. }) = self.accounts.get(did) else { return };
-        let question = Activate { did: did.to_owned(), moves: moves + 1 };
-        ctx.ask(self.config.homes[*home as usize], question, self.retry(ctx));
-    }
-
-    /// Takes an account in, unless this is an old request.
-    fn adopt(&mut self, account: &[u8], ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Ok(account) = codec::decode::<Account>(account) else {
-            ctx.mark(mark!("server.unreadable_account"));
-            return Ok(());
-        };
-        if self.accounts.get(&account.did).is_some_and(|known| known.moves >= account.moves) {
-            return Ok(());
-        }
-        self.write(vec![Entry::Account(Box::new(account))], ctx)
     }
 }
 

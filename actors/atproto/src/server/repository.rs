@@ -4,10 +4,11 @@ use crate::identity::key::SigningKey;
 use crate::identity::syntax::Tid;
 use crate::wire::car::{Store, write_car};
 use crate::wire::frame::{Action, CommitEvent, NoBlobs, RecordOp, SyncEvent};
-use crate::wire::mst::{MstError, Tree, get, proof};
+use crate::wire::mst::{MstError, Tree, entries, get, proof};
 use crate::wire::{Blocks, Cid, Commit, Frame};
 use contract::Blob;
 use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// All blocks that the repository ever had, and its last commit.
@@ -122,6 +123,16 @@ impl Repository {
         (self.commit, self.data, self.rev) = (event.commit, data, rev);
     }
 
+    /// The current commit, tree and records, as `getRepo` returns them.
+    pub fn export(&self) -> Vec<u8> {
+        let visited = Visited { blocks: &self.blocks, cids: RefCell::new([self.commit].into()) };
+        let records =
+            entries(&visited, &self.data).unwrap_or_else(|error| unreachable!("its own tree is whole: {error}"));
+        let mut cids = visited.cids.into_inner();
+        cids.extend(records.into_iter().map(|(_, cid)| cid));
+        write_car(&self.commit, cids.iter().map(|cid| (cid, &self.blocks[cid][..])))
+    }
+
     /// The event of the first commit, which has nothing before it.
     pub fn first(&self, envelope: Envelope<'_>) -> Vec<u8> {
         let archive = write_car(&self.commit, self.blocks.iter().map(|(cid, block)| (cid, &block[..])));
@@ -168,5 +179,18 @@ struct Both<'a>(&'a BTreeMap<Cid, Blob>, &'a BTreeMap<Cid, Blob>);
 impl Store for Both<'_> {
     fn block(&self, cid: &Cid) -> Option<&[u8]> {
         self.0.get(cid).or_else(|| self.1.get(cid)).map(|block| &block[..])
+    }
+}
+
+/// Notes the blocks that are read.
+struct Visited<'a> {
+    blocks: &'a BTreeMap<Cid, Blob>,
+    cids: RefCell<BTreeSet<Cid>>,
+}
+
+impl Store for Visited<'_> {
+    fn block(&self, cid: &Cid) -> Option<&[u8]> {
+        self.cids.borrow_mut().insert(*cid);
+        self.blocks.block(cid)
     }
 }

@@ -31,7 +31,7 @@ pub(crate) const TOO_OLD: &str = "the events after this cursor are no longer kep
 const UNDONE: &str = "the relay was restored from a backup: events may come again under new numbers";
 
 /// Messages in one answer.
-const BATCH: usize = 500;
+pub const BATCH: usize = 500;
 /// The kept events may have so many bytes on average, or [`WINDOW_BYTES`] in all if that is more.
 const EVENT_BYTES: usize = 8 << 10;
 const WINDOW_BYTES: usize = 256 << 20;
@@ -72,6 +72,8 @@ pub struct Outlet {
     skipped: Vec<Range<u64>>,
     /// Connections that a burst must not overtake.
     readers: BTreeMap<u64, Reader>,
+    /// The archive's cursor. Later events are kept beyond `window`, but within the limit in bytes.
+    pub(crate) archived: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -125,7 +127,8 @@ impl Outlet {
     fn trim(&mut self, config: &Config) {
         let bytes_max = window_bytes(config);
         while let Some((seq, message)) = self.events.front() {
-            let is_read = || self.readers.values().all(|reader| reader.cursor >= *seq);
+            let is_read =
+                || self.readers.values().map(|reader| reader.cursor).chain(self.archived).all(|at| at >= *seq);
             if self.bytes <= bytes_max && !(self.events.len() > config.window && is_read()) {
                 break;
             }

@@ -7,6 +7,8 @@ use crate::message::{Batch, Subscribe};
 use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
 
+/// The status of an account that its own server no longer knows.
+pub(crate) const DESYNCHRONIZED: &str = "desynchronized";
 const PATH: &str = "/xrpc/com.atproto.sync.getRepoStatus?did=";
 
 /// A request for the status of an account.

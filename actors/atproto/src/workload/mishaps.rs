@@ -31,6 +31,9 @@ component::config! {
         error_page: u64 = count(0, 0..=100, "weight of times in which the directory answers lookups with an error page"),
         rollback: u64 = count(0, 0..=100, "weight of servers that lose their last events, and may pass those numbers before consumers return"),
         carry: u64 = count(0, 0..=100, "weight of servers whose commits begin to carry the records that they replace or delete"),
+        gap: u64 = count(0, 0..=100, "weight of servers whose next events expire before anybody reads them"),
+        broken_chain: u64 = count(0, 0..=100, "weight of commits that the stream leaves out, or that the repository loses again"),
+        bad_responses: u64 = count(0, 0..=100, "weight of servers whose next HTTP responses are errors, cut off or forged"),
     }
 }
 
@@ -51,6 +54,9 @@ pub enum Mishap {
     ErrorPage(Duration),
     Rollback,
     Carry,
+    Gap,
+    BrokenChain,
+    BadResponses,
 }
 // A server replies with one of its accounts.
 component::question!(Mishap => Option<String> = "atproto.mishap/1");
@@ -113,6 +119,9 @@ impl Mishaps {
             (config.error_page, Mishap::ErrorPage(lasts)),
             (config.rollback, Mishap::Rollback),
             (config.carry, Mishap::Carry),
+            (config.gap, Mishap::Gap),
+            (config.broken_chain, Mishap::BrokenChain),
+            (config.bad_responses, Mishap::BadResponses),
         ];
         let mut lots = Vec::new();
         for (weight, mishap) in all.iter().chain(&optional) {

@@ -1,5 +1,6 @@
 //! People who write, change their accounts, and move.
 
+pub(crate) mod comparison;
 pub(crate) mod consumer;
 
 pub mod mishaps;

@@ -221,7 +221,7 @@ fn ingest(args: &Ingest) -> Result<Outcome, Error> {
             "\nwarning: skipped {skipped} messages that are invalid or beyond the protocol's limits"
         ));
     }
-    text.push_str(&show::gap_warning(folder.last_gap()));
+    text.push_str(&show::warnings(&folder));
     if let Some(why) = folder.damage() {
         text.push_str(&format!(
             "\nwarning: {why}. Restore the file from a copy; what is deleted meanwhile is hidden then."

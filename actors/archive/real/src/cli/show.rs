@@ -1,7 +1,7 @@
 //! The commands that only look.
 
 use super::{Common, Get, Outcome, Scan};
-use crate::folder::Error;
+use crate::folder::{Error, Folder};
 use archive::rules;
 use archive::segment::{Message, Subject};
 use atproto::wire::{Blocks, Frame};
@@ -10,7 +10,11 @@ use serde_json::{Value, json};
 use std::io::Write;
 
 pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
-    let found = args.common.open()?.record(&args.did, &args.path)?;
+    let mut folder = args.common.open()?;
+    if !args.common.json && folder.out_of_step().any(|did| did == args.did) {
+        eprintln!("warning: {} awaits repair, so this may be out of date", args.did);
+    }
+    let found = folder.record(&args.did, &args.path)?;
     let record = found.as_deref().and_then(|message| record(message, &args.path));
     let Some((cid, record)) = record else {
         let text = format!("{} has no record {}", args.did, args.path);
@@ -102,18 +106,26 @@ pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {
         stats.message_bytes
     );
     Outcome::of(
-        text + &gap_warning(folder.last_gap()),
+        text + &warnings(&folder),
         json!({
             "cursor": stats.cursor, "segments": stats.segments, "damaged": stats.lost, "messages": stats.messages, "waiting": stats.waiting, "records": stats.records,
             "deleted": stats.hidden, "disk_bytes": stats.disk_bytes, "message_bytes": stats.message_bytes, "last_gap": folder.last_gap(),
+            "out_of_step": folder.out_of_step().count(),
         }),
     )
 }
 
-/// A further line of output if the stream has a gap.
-pub(super) fn gap_warning(last_gap: u64) -> String {
-    if last_gap == 0 {
-        return String::new();
+/// Further lines of output if the archive may differ from the repositories.
+pub(super) fn warnings(folder: &Folder) -> String {
+    let mut text = String::new();
+    let last_gap = folder.last_gap();
+    if last_gap > 0 && !folder.is_surveyed() {
+        text += &format!(
+            "\nwarning: events may be missing after message {last_gap}, and with them deletions of earlier records"
+        );
     }
-    format!("\nwarning: events may be missing after message {last_gap}, and with them deletions of earlier records")
+    if let Some(did) = folder.out_of_step().next() {
+        text += &format!("\nwarning: accounts that await repair: {}, such as {did}", folder.out_of_step().count());
+    }
+    text
 }

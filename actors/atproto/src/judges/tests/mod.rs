@@ -3,4 +3,5 @@
 mod accounts;
 mod audits;
 mod replays;
+mod repositories;
 mod streams;

@@ -122,7 +122,7 @@ impl Intake {
         self.accounts.failure.is_none()
     }
 
-    pub(super) fn head(&self, did: &str) -> Option<Head> {
+    pub(crate) fn head(&self, did: &str) -> Option<Head> {
         self.accounts.get(did)?.head
     }
 
@@ -212,6 +212,7 @@ impl Intake {
             (Some(omissions), Some(store)) => omissions.rows(store, &mut ctx.disk())?,
             _ => Vec::new(),
         };
+        rows.extend(self.marked_rows());
         for did in std::mem::take(&mut self.accounts.resolved) {
             let known = self.accounts.known_mut(&did);
             let trust = Trust::new(known.identity.as_ref(), ctx.wall());

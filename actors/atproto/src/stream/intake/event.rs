@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::mem::{Discriminant, discriminant};
 
 /// Longer reasons are cut, because they are stored with the account. The protocol's have at most 14 characters.
-const STATUS_CHARS: usize = 64;
+pub(super) const STATUS_CHARS: usize = 64;
 
 #[derive(Clone, Debug)]
 pub(super) struct Event {
@@ -123,6 +123,10 @@ impl Event {
             status: None,
             check: None,
         }
+    }
+
+    pub(super) fn is_status(&self) -> bool {
+        matches!(self.kind, Kind::Account(_))
     }
 
     pub(super) fn stamp(&self) -> Stamp {

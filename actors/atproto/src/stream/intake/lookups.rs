@@ -180,6 +180,7 @@ impl Intake {
             if matches!(resolved, Resolved::GivenUp) {
                 source.lose(&format!("{did} cannot be resolved"), ctx);
                 source.held.close(did);
+                self.resync.mark_account(server, did, ctx.now());
             }
             source.held.want(did);
             source.held.wake(did);

@@ -10,7 +10,7 @@ use crate::planted::{Defect, trust};
 use crate::wire::Frame;
 use crate::wire::frame::IdentityEvent;
 use component::Ctx;
-use contract::mark;
+use contract::{Time, mark};
 
 pub(super) enum Next {
     Pass(What),
@@ -87,6 +87,10 @@ impl Intake {
                 if may_be_move && self.lookups.expect_move(server, &event.did, ctx.now()) {
                     return Next::Lookup;
                 }
+                // The new server's side of a move may have been lost, or the directory may show it even later.
+                if may_be_move || self.last_server(&event.did) == Some(&self.sources[server].address) {
+                    self.resync.mark_account(server, &event.did, ctx.now());
+                }
                 self.switch(server as u32, &event.did, off.as_deref());
                 return Next::Drop;
             }
@@ -103,12 +107,21 @@ impl Intake {
                 Some(Status::Inactive) => {}
             }
         }
-        self.switch(server as u32, &event.did, off.as_deref());
+        self.accept_status(server, &event.did, off.as_deref(), ctx.now());
         Next::Pass(What::Account(off))
     }
 
+    fn accept_status(&mut self, server: usize, did: &str, off: Option<&str>, now: Time) {
+        self.resync.restart_checks(did, now);
+        // While the account was inactive, its server did not show what the relay had missed.
+        if off.is_none() && self.announced(did).is_some() {
+            self.resync.mark_account(server, did, now);
+        }
+        self.switch(server as u32, did, off);
+    }
+
     /// Whether this is the last server that the account is known to have had.
-    fn was_home(&self, server: usize, did: &str) -> bool {
+    pub(super) fn was_home(&self, server: usize, did: &str) -> bool {
         let named = self.identity(did).map(|(_, home)| &**home).filter(|home| !home.is_empty());
         named.or(self.last_server(did)).is_some_and(|home| is_same(home, &self.sources[server].address))
     }
@@ -213,7 +226,7 @@ impl Intake {
                 // If the account is deactivated again, the server is asked again.
                 self.sources[server].events(&event.did).for_each(|later| later.status = None);
                 ctx.mark(mark!("intake.reactivated", did = event.did.clone()));
-                self.switch(server as u32, &event.did, None);
+                self.accept_status(server, &event.did, None, ctx.now());
                 let (server, did) = ((server as u32, event.seq - 1), event.did.clone());
                 event.has_activated = true;
                 Some(Next::Insert(Box::new(Arrival { server, did, what: What::Account(None), message })))
@@ -306,6 +319,9 @@ impl Intake {
         why: &str,
         ctx: &mut Ctx<'_, S>,
     ) -> Next {
+        if !matches!(why, "known" | "server") {
+            self.resync.mark_account(server, &event.did, ctx.now());
+        }
         let source = &mut self.sources[server];
         let (by, server, did) = (self.owner.to_owned(), source.address.clone(), event.did.clone());
         let (rev, commit) = (signed.rev.to_string(), id(&signed.commit));
@@ -320,6 +336,6 @@ impl Intake {
     }
 }
 
-fn is_same(address: &str, other: &str) -> bool {
+pub(super) fn is_same(address: &str, other: &str) -> bool {
     without_default_port(address) == without_default_port(other)
 }

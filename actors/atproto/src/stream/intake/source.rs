@@ -37,6 +37,10 @@ pub(super) struct Source {
     /// Whether the last request got a reply.
     pub(super) has_replied: bool,
     pub(super) is_asking: bool,
+    /// How often the end of its stream was reached.
+    pub(super) idle_replies: u64,
+    /// Whether the last reply has shown that events are missing.
+    pub(super) has_gap: bool,
     /// The last event that was processed or is held.
     pub(super) seq: u64,
     /// The latest event up to there.
@@ -160,6 +164,7 @@ impl Intake {
         }
         omissions.iter_mut().for_each(|it| it.skip(&source.address, before, cursor, ctx));
         let is_idle = messages.is_empty() && !source.joiner.is_joining();
+        source.idle_replies += u64::from(is_idle && source.reread.is_none());
         source.is_replaying &= !(is_idle && source.queue.is_empty());
         if cursor >= source.seq || is_idle || source.held.bytes >= SERVER_MESSAGES * ctx.message_bytes_max() {
             source.was_doubted &= source.reread.is_none();
@@ -184,6 +189,7 @@ impl Source {
         if let Frame::Info(notice) = frame {
             ctx.mark(mark!("intake.notice", name = notice.name.to_owned()));
             if notice.name == "OutdatedCursor" {
+                self.has_gap = true;
                 self.lose(notice.name, ctx);
             } else if notice.name == SKIPPED {
                 self.skip(notice.message.unwrap_or_default(), ctx);
@@ -213,6 +219,7 @@ impl Source {
 
     fn skip<S: Service>(&mut self, why: &str, ctx: &mut Ctx<'_, S>) {
         self.refused += 1;
+        self.has_gap = true;
         ctx.mark(mark!("intake.broken", why = why.to_owned()));
         // Operators see this one, so a flood of invalid events must not repeat it.
         if self.refused.is_power_of_two() {
@@ -246,6 +253,7 @@ impl Source {
     /// The server has gone back, so its whole stream is read again.
     pub(super) fn rewind<S: Service>(&mut self, why: &str, ctx: &mut Ctx<'_, S>) {
         self.lose(why, ctx);
+        self.has_gap = true;
         // Logs of 0.1.0 have no dates.
         let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
         self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };

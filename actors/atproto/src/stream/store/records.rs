@@ -150,6 +150,19 @@ impl Record for Skipped {
     const TAG: u8 = b'g';
 }
 
+/// The accounts of a server that may be out of step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Marked {
+    #[default]
+    None,
+    Some(Vec<String>),
+    All,
+}
+
+impl Record for Marked {
+    const TAG: u8 = b'm';
+}
+
 impl Record for Account {
     const TAG: u8 = b'a';
 }

@@ -1,0 +1,114 @@
+//! Repairs of a store on a test disk.
+
+use super::diff::Target;
+use crate::message::{Read, What};
+use crate::planted::Planted;
+use crate::store::Store;
+use atproto::identity::key::SigningKey;
+use atproto::identity::syntax::Tid;
+use atproto::repair::{Export, FetchError};
+use atproto::server::repository::{Envelope, Repository};
+use atproto::wire::{Blocks, Commit, Frame, mst};
+use contract::{Blob, Disk, Wall};
+use kit::FakeDisk;
+use std::ops::Range;
+
+const DID: &str = "did:web:example.com";
+
+fn key() -> SigningKey {
+    SigningKey::k256(&[7; 32]).unwrap()
+}
+
+struct Rig {
+    disk: FakeDisk,
+    store: Store,
+    repository: Repository,
+}
+
+fn open(disk: &mut FakeDisk) -> Store {
+    disk.power_loss();
+    let config = component::config::defaults().unwrap();
+    let (mut store, _) = Store::open(&config, [1, 2], Planted::default(), &mut Disk::new(disk)).unwrap();
+    store.marks.is_checking = true;
+    store
+}
+
+impl Rig {
+    fn new() -> Rig {
+        let mut disk = FakeDisk::default();
+        Rig { store: open(&mut disk), disk, repository: Repository::new(DID, Tid::new(0, 0).unwrap(), &key()) }
+    }
+
+    /// Writes records of that length on the server, or deletes them.
+    fn commit(&mut self, keys: Range<u32>, len: Option<usize>) -> Blob {
+        let seq = self.repository.rev().microseconds() + 1;
+        let writes = keys.map(|nth| (format!("a.b.c/{nth}"), len.map(|len| vec![nth as u8; len]))).collect();
+        let envelope = Envelope { seq, did: DID, time: "" };
+        let (message, _) = self.repository.prepare(&writes, Tid::new(seq, 0).unwrap(), &key(), envelope).unwrap();
+        let Ok(Frame::Commit(event)) = Frame::decode(&message) else { unreachable!() };
+        self.repository.take(&event);
+        message.into()
+    }
+
+    fn stream(&mut self, keys: Range<u32>, len: Option<usize>) {
+        let message = self.commit(keys, len);
+        self.store.add(0, vec![message], &mut Disk::new(&mut self.disk)).unwrap();
+    }
+
+    fn repair(&mut self, car: &[u8]) -> Result<(), FetchError> {
+        let disk = &mut Disk::new(&mut self.disk);
+        let (export, holdings) = (Export::read(car, DID)?, self.store.holdings(DID, disk).unwrap());
+        for message in Target::new(&export, &holdings, &key().public().to_did_key(), Wall(0))?.messages("")? {
+            self.store.add_repair(0, message, disk).unwrap();
+        }
+        assert!(self.store.holdings(DID, disk).unwrap().is_in_step(export.commit.rev));
+        Ok(())
+    }
+
+    /// The length of a record, after checking its proof.
+    fn get(&mut self, nth: u32) -> Option<usize> {
+        let path = format!("a.b.c/{nth}");
+        let read = Read::Record { did: DID.to_owned(), path: path.clone() };
+        let shown = self.store.read(&read, &mut Disk::new(&mut self.disk)).unwrap();
+        let What::Message(Some(message)) = shown.what else { return None };
+        let Ok(Frame::Commit(event)) = Frame::decode(&message) else { unreachable!() };
+        let blocks = Blocks::read(event.blocks).unwrap();
+        let commit = Commit::read(blocks.get(&event.commit).unwrap()).unwrap();
+        commit.verify(&key().public()).unwrap();
+        Some(blocks.get(&mst::get(&blocks, &commit.data, &path).unwrap().unwrap()).unwrap().len())
+    }
+}
+
+#[test]
+fn a_mark_outlasts_seals_and_a_large_repair_keeps_later_commits() {
+    let mut rig = Rig::new();
+    rig.stream(0..3, Some(1));
+    assert_eq!(rig.store.out_of_step().count(), 0);
+    rig.commit(0..1, None);
+    rig.commit(2..202, Some(2));
+    (202..205).for_each(|nth| drop(rig.commit(nth..nth + 1, Some(1_000_000))));
+    rig.commit(205..405, Some(2));
+    let car = rig.repository.export();
+    rig.stream(3..4, None);
+    rig.stream(4..5, Some(3));
+    rig.store.seal(&mut Disk::new(&mut rig.disk)).unwrap();
+    rig.store = open(&mut rig.disk);
+    assert!(rig.store.out_of_step().eq([DID]));
+    rig.repair(&car).unwrap();
+    rig.store = open(&mut rig.disk);
+    let lens = [0, 1, 2, 3, 4, 203, 404].map(|nth| rig.get(nth));
+    assert_eq!(lens, [None, Some(1), Some(2), None, Some(3), Some(1_000_000), Some(2)]);
+    assert_eq!(rig.store.cursor(), 9);
+}
+
+#[test]
+fn neither_an_old_repository_nor_an_overtaken_commit_brings_back_a_record() {
+    let mut rig = Rig::new();
+    let late = rig.commit(0..2, Some(1));
+    let old = rig.repository.export();
+    rig.commit(0..1, None);
+    rig.repair(&rig.repository.export()).unwrap();
+    assert!(rig.repair(&old).is_err());
+    rig.store.add(0, vec![late], &mut Disk::new(&mut rig.disk)).unwrap();
+    assert_eq!([0, 1].map(|nth| rig.get(nth)), [None, Some(1)]);
+}

@@ -1,0 +1,176 @@
+//! Which accounts are out of step with their repositories. A mark is logged before the message that causes it.
+
+use super::entries::Entry;
+use super::{Store, StoreError};
+use crate::rules::{self, Head};
+use crate::segment::Subject;
+use atproto::wire::Frame;
+use atproto::wire::mst::Tree;
+use contract::Disk;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Marked accounts, at most. A survey finds the others later.
+const MARKED_MAX: usize = 100_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    pub did: String,
+    /// The account has reached at least this revision.
+    pub rev: String,
+    /// Whether deleted records may be in view. Otherwise, only records from before the archive's time are missing.
+    pub is_urgent: bool,
+}
+
+/// What must be compared for all accounts of the relay.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Survey {
+    #[default]
+    Nothing,
+    /// Revision and status, after a gap.
+    Heads,
+    /// Also the records, after a mark found no room.
+    Records,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Marks {
+    /// Only a node that repairs accounts checks their chains.
+    pub is_checking: bool,
+    pub accounts: BTreeMap<String, Mark>,
+    pub survey: Survey,
+    /// The owner takes these three: new marks, and whether there was a gap or a mark without room.
+    pub added: Vec<Mark>,
+    pub had_gap: bool,
+    pub had_overflow: bool,
+    /// Accounts with an `#account`, since the owner has set it to `Some`.
+    pub switched: Option<BTreeSet<String>>,
+}
+
+/// What the earlier messages of a batch will change once they are applied.
+#[derive(Default)]
+pub(super) struct Unapplied {
+    heads: BTreeMap<String, Head>,
+    off: BTreeSet<String>,
+}
+
+impl Marks {
+    /// The state of a checkpoint without entries about marks.
+    pub(super) fn implied(gap: u64) -> Marks {
+        Marks { survey: if gap > 0 { Survey::Heads } else { Survey::Nothing }, ..Marks::default() }
+    }
+
+    pub(super) fn checkpoint(&self, gap: u64) -> impl Iterator<Item = Entry> {
+        let survey = (self.survey != Marks::implied(gap).survey).then_some(Entry::Survey(self.survey));
+        self.accounts.values().cloned().map(Entry::Marked).chain(survey)
+    }
+
+    /// Half of the room is reserved for urgent marks.
+    pub fn is_crowded(&self) -> bool {
+        self.accounts.len() >= MARKED_MAX / 2
+    }
+
+    pub(super) fn add(&mut self, mut mark: Mark) {
+        if let Some(earlier) = self.accounts.remove(&mark.did) {
+            mark.rev = mark.rev.max(earlier.rev);
+            mark.is_urgent |= earlier.is_urgent;
+        }
+        self.added.push(mark.clone());
+        self.accounts.insert(mark.did.clone(), mark);
+    }
+
+    pub(super) fn note_gap(&mut self) {
+        self.survey = self.survey.max(Survey::Heads);
+        self.had_gap = true;
+    }
+
+    fn entry(&mut self, mark: Mark) -> Entry {
+        let has_room = if mark.is_urgent { self.accounts.len() < MARKED_MAX } else { !self.is_crowded() };
+        if has_room || self.accounts.contains_key(&mark.did) { Entry::Marked(mark) } else { self.overflow() }
+    }
+
+    fn overflow(&mut self) -> Entry {
+        self.had_overflow = true;
+        Entry::Survey(Survey::Records)
+    }
+}
+
+impl Store {
+    /// The accounts whose records may differ from their repositories, because their repair is pending.
+    pub fn out_of_step(&self) -> impl Iterator<Item = &str> {
+        self.marks.accounts.keys().map(String::as_str)
+    }
+
+    /// Whether all accounts that [gaps](Store::last_gap) have affected are repaired or [known](Store::out_of_step).
+    pub fn is_surveyed(&self) -> bool {
+        self.marks.survey == Survey::Nothing
+    }
+
+    /// The message after which a replay may start. Before a new beginning, the relay's numbers meant other events.
+    pub(crate) fn replay_start(&self) -> u64 {
+        if self.is_surveyed() && !self.standing.is_anew { 0 } else { self.standing.gap }
+    }
+
+    pub(crate) fn mark(&mut self, marks: Vec<Mark>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let entries = marks.into_iter().map(|mark| self.marks.entry(mark)).collect();
+        self.commit(entries, disk)
+    }
+
+    pub(crate) fn unmark(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.commit(vec![Entry::Unmarked(did.to_owned())], disk)
+    }
+
+    /// Frees the room of a mark, and leaves its account to a later survey.
+    pub(crate) fn evict(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let entries = vec![self.marks.overflow(), Entry::Unmarked(did.to_owned())];
+        self.commit(entries, disk)
+    }
+
+    pub(crate) fn finish_survey(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.commit(vec![Entry::Survey(Survey::Nothing)], disk)
+    }
+
+    /// Adds a mark to `entries` if the event does not follow from its account's last one. Returns whether the event is new.
+    pub(super) fn check_chain(
+        &mut self,
+        bytes: &[u8],
+        unapplied: &mut Unapplied,
+        entries: &mut Vec<Entry>,
+        disk: &mut Disk<'_>,
+    ) -> Result<bool, StoreError> {
+        let Some(Ok(frame)) = self.marks.is_checking.then(|| Frame::decode(bytes)) else { return Ok(true) };
+        let did = Subject::in_frame(&frame).did.to_owned();
+        if let Frame::Account(event) = frame {
+            self.marks.switched.iter_mut().for_each(|switched| _ = switched.insert(did.clone()));
+            if !event.active {
+                unapplied.off.insert(did);
+            } else if self.is_off(&did) || unapplied.off.contains(&did) {
+                // It may return from a deletion, and its repository could not be fetched meanwhile.
+                entries.push(self.marks.entry(Mark { did, rev: String::new(), is_urgent: true }));
+            }
+            return Ok(true);
+        }
+        let Some(head) = rules::head(&frame) else { return Ok(true) };
+        let last = match unapplied.heads.get(&did) {
+            Some(last) => Some(last.clone()),
+            None => self.head(&did, u64::MAX, disk)?,
+        };
+        // A repair may have overtaken the stream, and a restored relay repeats commits. They would bring back deleted records.
+        let is_commit = matches!(frame, Frame::Commit(_));
+        if last.as_ref().is_some_and(|last| head.rev < last.rev || head.rev == last.rev && is_commit) {
+            return Ok(false);
+        }
+        let tree = last.as_ref().map_or_else(|| Tree::empty().seal(|_, _| ()), |last| last.tree);
+        let follows = match &frame {
+            Frame::Commit(event) if event.too_big => false,
+            Frame::Commit(event) if event.prev_data.is_some() => event.prev_data == Some(tree),
+            Frame::Commit(event) => event.since == last.as_ref().map(|last| &*last.rev),
+            _ => head.tree == tree,
+        };
+        if !follows {
+            entries.push(self.marks.entry(Mark { did: did.clone(), rev: head.rev.clone(), is_urgent: last.is_some() }));
+        }
+        unapplied.heads.insert(did, head);
+        Ok(true)
+    }
+}

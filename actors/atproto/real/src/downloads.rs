@@ -1,0 +1,100 @@
+//! Streams HTTP responses to the relay and the archive. Each download keeps one chunk, and reads on when the next is requested.
+
+use crate::admission::wall;
+use crate::http::Http;
+use crate::servers::Done;
+use atproto::identity::syntax::Datetime;
+use atproto::message::Subscribe;
+use atproto::repair::{Chunk, ChunkRequest};
+use component::{Answered, Asked};
+use host::Door;
+use http_body_util::BodyExt;
+use hyper::Response;
+use hyper::body::Incoming;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Downloads at a time. Further requests are dropped, and come again.
+const DOWNLOADS_MAX: usize = 256;
+/// How long a chunk may take to fill.
+const FILL: Duration = Duration::from_secs(2);
+/// How long a download waits for the next request.
+const IDLE: Duration = Duration::from_secs(15);
+
+/// The running downloads, by connection.
+#[derive(Default)]
+pub(crate) struct Downloads(BTreeMap<u64, Sender<Asked<Subscribe>>>);
+
+impl Downloads {
+    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, door: &Door) {
+        self.0.retain(|_, download| !download.is_closed());
+        let connection = asked.question.connection;
+        if !self.0.contains_key(&connection) && self.0.len() < DOWNLOADS_MAX {
+            let (sender, requests) = channel(1);
+            tokio::spawn(run(requests, http.clone(), door.clone()));
+            self.0.insert(connection, sender);
+        }
+        if let Some(download) = self.0.get(&connection) {
+            drop(download.try_send(asked));
+        }
+    }
+}
+
+async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, door: Door) {
+    let mut download = Download::default();
+    let mut last: Option<Answered<Subscribe>> = None;
+    while let Ok(Some(asked)) = timeout(IDLE, requests.recv()).await {
+        // A late copy of an earlier request has had its reply.
+        let Some(request) = ChunkRequest::of(&asked.question).filter(|it| it.offset >= download.offset) else {
+            continue;
+        };
+        // The reply to a repeated request is usually ignored, so it must not be the one that ends the download.
+        if let Some(last) = last.as_ref().filter(|last| last.id == asked.id) {
+            door.put(Done::Answered(asked.reply_to, last.clone()));
+            continue;
+        }
+        let chunk = download.chunk(request, &http).await.unwrap_or_else(Chunk::Failed);
+        let has_more = matches!(chunk, Chunk::Body { status: 200, is_last: false, .. });
+        let reply = last.insert(Answered { id: asked.id, answer: chunk.into() });
+        door.put(Done::Answered(asked.reply_to, reply.clone()));
+        if !has_more {
+            return;
+        }
+    }
+}
+
+#[derive(Default)]
+struct Download {
+    response: Option<Response<Incoming>>,
+    /// The body from `offset` on, as far as it was read.
+    buffer: Vec<u8>,
+    offset: usize,
+}
+
+impl Download {
+    async fn chunk(&mut self, request: ChunkRequest<'_>, http: &Http) -> Result<Chunk, String> {
+        if request.offset > self.offset + self.buffer.len() {
+            return Err("the download was interrupted".to_owned());
+        }
+        self.buffer.drain(..request.offset - self.offset);
+        self.offset = request.offset;
+        let response = match &mut self.response {
+            Some(response) => response,
+            None => self.response.insert(http.open(request.url).await?),
+        };
+        let (deadline, mut is_last) = (Instant::now() + FILL, false);
+        while !is_last && self.buffer.len() < request.bytes_max {
+            match timeout_at(deadline, response.frame()).await {
+                Ok(Some(Ok(frame))) => self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default()),
+                Ok(Some(Err(error))) => return Err(error.to_string()),
+                Ok(None) => is_last = true,
+                Err(_) => break,
+            }
+        }
+        let date = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
+        let bytes = self.buffer[..self.buffer.len().min(request.bytes_max)].into();
+        Ok(Chunk::Body { status: response.status().as_u16(), date, bytes, is_last })
+    }
+}

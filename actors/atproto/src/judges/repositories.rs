@@ -1,0 +1,155 @@
+//! Compares the archive with the servers' repositories, behind a relay that bars and hides nothing. Needs the workload `comparison`.
+//!
+//! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
+//! - **V4** Some record was written. Otherwise the comparison would pass for a system that does nothing.
+//! - **V5** The archive takes no tree that no server had.
+//!
+//! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
+
+use crate::fact::id;
+use crate::wire::Cid;
+use crate::wire::frame::CommitEvent;
+use component::Judge;
+use component::oracle::Violation;
+use contract::Observed;
+use std::collections::BTreeMap;
+
+component::facts! {
+    /// Each of the `records` is `path:contents`, with 0 for a deletion.
+    pub(crate) enum Fact {
+        Requested {} = "comparison.requested",
+        Wrote { did: String, rev: String, before: u64, tree: u64, records: Vec<String> } = "server.wrote",
+        Status { did: String, moves: u32, is_active: bool } = "server.status",
+        Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
+    }
+}
+
+pub(crate) fn wrote(event: &CommitEvent<'_>, tree: &Cid) -> Fact {
+    Fact::Wrote {
+        did: event.repo.to_owned(),
+        rev: event.rev.to_owned(),
+        before: event.prev_data.as_ref().map_or(0, id),
+        tree: id(tree),
+        records: event.ops.iter().map(|op| format!("{}:{}", op.path, op.cid.as_ref().map_or(0, id))).collect(),
+    }
+}
+
+/// Contents by path.
+type Records = BTreeMap<String, String>;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Repositories {
+    is_requested: bool,
+    trees: BTreeMap<u64, Records>,
+    hosted: BTreeMap<String, Hosted>,
+    /// Each account's state after each of its messages.
+    archived: BTreeMap<String, BTreeMap<u64, Archived>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Hosted {
+    rev: String,
+    tree: u64,
+    moves: u32,
+    is_active: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Archived {
+    records: Records,
+    tree: u64,
+    is_off: bool,
+}
+
+fn apply(records: &mut Records, changes: &[String]) {
+    for (path, contents) in changes.iter().filter_map(|change| change.rsplit_once(':')) {
+        if contents == "0" {
+            records.remove(path);
+        } else {
+            records.insert(path.to_owned(), contents.to_owned());
+        }
+    }
+}
+
+impl Repositories {
+    fn take(&mut self, seq: u64, did: String, kind: &str, changes: &[String], tree: u64) {
+        // After a restart or a restore, the archive goes on from an earlier message.
+        for history in self.archived.values_mut() {
+            history.split_off(&seq);
+        }
+        let history = self.archived.entry(did).or_default();
+        let mut account = history.values().next_back().cloned().unwrap_or_default();
+        if kind == "deleted" || kind == "sync" && tree != account.tree {
+            account.records.clear();
+        }
+        match kind {
+            "commit" | "sync" => account.tree = tree,
+            "on" | "off" | "deleted" => account.is_off = kind != "on",
+            _ => {}
+        }
+        apply(&mut account.records, changes);
+        history.insert(seq, account);
+    }
+}
+
+impl Judge for Repositories {
+    type Fact = Fact;
+    const NAME: &'static str = "repositories";
+    const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";
+    const INVARIANTS: &'static [&'static str] = &["V4", "V5", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        match fact {
+            Fact::Requested {} => self.is_requested = true,
+            Fact::Wrote { did, rev, before, tree, records } => {
+                let mut all = self.trees.get(&before).cloned().unwrap_or_default();
+                apply(&mut all, &records);
+                self.trees.insert(tree, all);
+                let account = self.hosted.entry(did).or_default();
+                if rev > account.rev {
+                    (account.rev, account.tree) = (rev, tree);
+                }
+            }
+            Fact::Status { did, moves, is_active } => {
+                let account = self.hosted.entry(did).or_default();
+                if moves >= account.moves {
+                    (account.moves, account.is_active) = (moves, is_active);
+                }
+            }
+            Fact::Took { seq, did, tree, .. } if self.is_requested && tree != 0 && !self.trees.contains_key(&tree) => {
+                return Err(Self::broken("V5", "the archive has a forged tree", format!("message {seq} of {did}")));
+            }
+            Fact::Took { seq, did, kind, records, tree } => self.take(seq, did, &kind, &records, tree),
+        }
+        Ok(())
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        self.is_requested && matches!(fact, Fact::Took { .. })
+    }
+
+    fn at_rest(&mut self) -> Result<(), Violation> {
+        if self.is_requested && self.trees.values().all(Records::is_empty) {
+            return Err(Self::broken("V4", "no record was written", "all repositories stayed empty"));
+        }
+        Ok(())
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        if !self.is_requested {
+            return None;
+        }
+        let none = Records::new();
+        for (did, hosted) in &self.hosted {
+            let expected = self.trees.get(&hosted.tree).filter(|_| hosted.is_active).unwrap_or(&none);
+            let archived = self.archived.get(did).and_then(|history| history.values().next_back());
+            let shown = archived.filter(|account| !account.is_off).map_or(&none, |account| &account.records);
+            if let Some(path) = expected.keys().chain(shown.keys()).find(|it| expected.get(*it) != shown.get(*it)) {
+                let fault = if expected.contains_key(path) { "lacks" } else { "still shows" };
+                // A DID would give each failure a signature of its own.
+                return Some(format!("the archive {fault} {path} of the account with tree {}", hosted.tree));
+            }
+        }
+        None
+    }
+}

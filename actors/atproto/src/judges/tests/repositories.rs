@@ -1,0 +1,31 @@
+use crate::judges::repositories::Repositories;
+use component::judge::judge;
+use component::trial::check;
+
+#[test]
+fn the_archive_must_come_to_equal_the_repositories() {
+    check(
+        judge::<Repositories>(),
+        "
+        client comparison.requested
+        pds server.status did=anna moves=0 is_active=true
+        pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5 a/2:6]
+        pending the archive lacks a/1
+        archive archive.took seq=1 did=anna kind=commit records=[a/1:5 a/2:6] tree=1
+        pending nothing
+        pds server.wrote did=anna rev=b before=1 tree=2 records=[a/1:0]
+        pending the archive still shows a/1
+        archive archive.took seq=2 did=anna kind=sync records=[] tree=2
+        pending the archive lacks a/2
+        archive archive.took seq=3 did=anna kind=commit records=[a/2:6] tree=2
+        pending nothing
+        pds server.status did=anna moves=0 is_active=false
+        pending the archive still shows a/2
+        archive archive.took seq=4 did=anna kind=commit records=[] tree=9      <- V5",
+    );
+}
+
+#[test]
+fn a_run_without_records_fails() {
+    check(judge::<Repositories>(), "client comparison.requested\nfinish      <- V4");
+}

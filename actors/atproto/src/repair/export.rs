@@ -1,0 +1,53 @@
+//! A whole repository, as `com.atproto.sync.getRepo` returns it.
+
+use super::FetchError;
+use crate::identity::key::PublicKey;
+use crate::identity::syntax::Tid;
+use crate::stream::intake::FUTURE_MICROSECONDS;
+use crate::wire::frame::SYNC_BLOCKS_BYTES_MAX;
+use crate::wire::mst::entries;
+use crate::wire::{Blocks, Cid, Commit};
+use contract::Wall;
+
+/// A repository whose tree is valid and complete.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Export<'a> {
+    /// All blocks. Their root is the commit.
+    pub blocks: Blocks<'a>,
+    /// The commit. [`Export::verify`] checks its signature.
+    pub commit: Commit<'a>,
+    /// Its revision.
+    pub rev: Tid,
+}
+
+impl<'a> Export<'a> {
+    /// Reads the repository of an account. Every error is transient, because a download may have been cut off.
+    pub fn read(car: &'a [u8], did: &str) -> Result<Export<'a>, FetchError> {
+        let blocks = Blocks::read(car).map_err(invalid)?;
+        let block = |cid: &Cid| blocks.get(cid).ok_or_else(|| invalid(format!("the block {cid} is missing")));
+        let commit = Commit::read(block(&blocks.root())?).map_err(invalid)?;
+        if block(&blocks.root())?.len() > SYNC_BLOCKS_BYTES_MAX / 2 {
+            return Err(invalid("its commit is too long"));
+        }
+        if commit.did != did {
+            return Err(invalid("it belongs to another account"));
+        }
+        for (_, record) in entries(&blocks, &commit.data).map_err(invalid)? {
+            block(&record)?;
+        }
+        Ok(Export { rev: Tid::parse(commit.rev).map_err(invalid)?, blocks, commit })
+    }
+
+    /// Checks that this `did:key` has signed it, and that its revision would not block later commits.
+    pub fn verify(&self, key: &str, now: Wall) -> Result<(), FetchError> {
+        if self.rev.microseconds() > u64::try_from(now.0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS {
+            return Err(invalid("its revision is in the future"));
+        }
+        self.commit.verify(&PublicKey::from_did_key(key).map_err(invalid)?).map_err(invalid)
+    }
+}
+
+fn invalid(why: impl std::fmt::Display) -> FetchError {
+    FetchError::Transient(format!("the repository is invalid: {why}"))
+}
