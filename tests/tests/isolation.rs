@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 /// The number of runs to compare: at least one of each scenario.
-const RUNS: usize = 220;
+const RUNS: usize = 230;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Nothing;

@@ -165,7 +165,7 @@ impl Keeper {
         for message in &messages {
             match Frame::decode(message) {
                 Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor" => {
-                    missed("the relay no longer has them: raise its `window`", ctx);
+                    missed("the relay no longer has them: raise its `window` or `archive_outage`", ctx);
                 }
                 // Waiting would only let it fall further behind.
                 Ok(Frame::Error(error)) if error.error == "ConsumerTooSlow" => {

@@ -98,3 +98,41 @@ impl Download {
         Ok(Chunk::Body { status: response.status().as_u16(), date, bytes, is_last })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dial::{Dialer, Reach};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    /// Downloads ten bytes in chunks of three, from a server that announces `length`.
+    async fn download(length: usize) -> Result<Vec<u8>, String> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = format!("#get/1 3 http://{}/", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 1_000]).await.unwrap() > 0);
+            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n0123456789");
+            stream.write_all(response.as_bytes()).await.unwrap();
+        });
+        let http = Http::new(Dialer::new(Reach::Everywhere).unwrap());
+        let (mut download, mut body) = (Download::default(), Vec::new());
+        loop {
+            let request = Subscribe { server: server.clone(), connection: 1, cursor: Some(body.len() as u64) };
+            let chunk = download.chunk(ChunkRequest::of(&request).unwrap(), &http).await?;
+            let Chunk::Body { bytes, is_last, .. } = chunk else { panic!("{chunk:?}") };
+            assert!(bytes.len() <= 3);
+            body.extend_from_slice(&bytes);
+            if is_last {
+                return Ok(body);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_response_arrives_in_chunks_and_fails_if_it_is_cut_off() {
+        assert_eq!(download(10).await.unwrap(), b"0123456789");
+        assert!(download(11).await.is_err());
+    }
+}

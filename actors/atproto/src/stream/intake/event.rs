@@ -125,10 +125,6 @@ impl Event {
         }
     }
 
-    pub(super) fn is_status(&self) -> bool {
-        matches!(self.kind, Kind::Account(_))
-    }
-
     pub(super) fn stamp(&self) -> Stamp {
         Stamp { time: self.time, seq: self.seq }
     }

@@ -79,6 +79,10 @@ impl Held {
         self.lanes.contains_key(did)
     }
 
+    pub(super) fn accounts(&self) -> impl Iterator<Item = &String> {
+        self.lanes.keys()
+    }
+
     /// The first event that waits.
     pub(super) fn first(&self) -> Option<u64> {
         self.lanes.values().filter_map(Lane::first).min()

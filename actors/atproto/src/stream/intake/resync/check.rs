@@ -160,6 +160,11 @@ impl Intake {
         date: String,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Outcome, FetchError> {
+        // Events from before the gap may still wait, and would change what is compared here.
+        let source = &self.sources[server];
+        if source.held.has(did) || source.queue.iter().any(|event| event.did == did) {
+            return Ok(Outcome::Later);
+        }
         let reply = match body {
             // The server may have started without its data, so this hides the account's records and deletes none.
             Err(FetchError::Refused(error)) if error == "RepoNotFound" => {
@@ -174,11 +179,6 @@ impl Intake {
         let status = Status { reason: (!reply.active).then_some(reason), date };
         let rev = reply.rev.and_then(|rev| Tid::parse(&rev).ok());
         let has_head = matches!((rev, self.head(did)), (Some(rev), Some(head)) if rev <= head.rev);
-        // Events from before the gap may still wait, and would change what is compared here.
-        let source = &self.sources[server];
-        if source.held.has(did) || source.queue.iter().any(|event| event.did == did && event.is_status()) {
-            return Ok(Outcome::Later);
-        }
         if self.is_announced(server, did, &status) && (has_head || !reply.active) {
             return Ok(Outcome::Done);
         }

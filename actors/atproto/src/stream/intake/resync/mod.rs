@@ -221,6 +221,12 @@ impl Intake {
             if backlog.scan_from.is_none() && std::mem::take(&mut backlog.has_gap) {
                 backlog.scan_from = Some(String::new());
                 backlog.schedule.add(Task::List(String::new()), ctx.now());
+                // Their events from before the gap may bring them to this server after the scan has passed them.
+                let source = &self.sources[*server];
+                let waiting = source.queue.iter().map(|event| &event.did).chain(source.held.accounts());
+                for did in waiting.filter(|did| !did.is_empty()) {
+                    backlog.schedule.add(Task::Account(did.clone()), ctx.now());
+                }
             }
             starts.extend(backlog.scan_from.clone().map(|from| (*server, from)));
         }
