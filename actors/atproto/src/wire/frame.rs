@@ -6,7 +6,7 @@ use serde::de::{IgnoredAny, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_ipld_dagcbor::de::Deserializer as Decoder;
 
-use crate::wire::Cid;
+use crate::wire::{Cid, usual_commit};
 
 /// The longest message that a consumer accepts.
 pub const FRAME_BYTES_MAX: usize = 5_000_000;
@@ -194,6 +194,15 @@ impl<'a> Frame<'a> {
         if message.len() > FRAME_BYTES_MAX {
             return Err(FrameError::Length);
         }
+        let frame = match usual_commit::read(message) {
+            Some(event) => Frame::Commit(event),
+            None => Frame::decode_any(message)?,
+        };
+        frame.check_limits()?;
+        Ok(frame)
+    }
+
+    pub(super) fn decode_any(message: &'a [u8]) -> Result<Frame<'a>, FrameError> {
         let mut decoder = Decoder::from_slice(message);
         let header = Header::deserialize(&mut decoder).map_err(|error| FrameError::Header(error.to_string()))?;
         let frame = match (header.op, header.t) {
@@ -206,7 +215,6 @@ impl<'a> Frame<'a> {
             _ => body(&mut decoder).map(|IgnoredAny| Frame::Unknown(message)),
         }?;
         decoder.end().map_err(|_| FrameError::Trailing)?;
-        frame.check_limits()?;
         Ok(frame)
     }
 

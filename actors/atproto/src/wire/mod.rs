@@ -17,6 +17,7 @@ pub mod frame;
 pub mod inversion;
 pub mod mst;
 mod retry_after;
+mod usual_commit;
 pub mod verify;
 
 pub use car::{Blocks, Store};
