@@ -145,6 +145,11 @@ impl Layout<'_> {
     }
 }
 
+/// Whether a piece of JSON names a signed block.
+pub(super) fn may_be_signed(piece: &[u8]) -> bool {
+    SIGNED.iter().any(|kind| memchr::memmem::find(piece, format!("\"{kind}\"").as_bytes()).is_some())
+}
+
 /// Whether a string contains a JSON object.
 fn contains_object(string: &RawValue) -> bool {
     let text: String = serde_json::from_str(string.get()).unwrap_or_default();

@@ -44,6 +44,7 @@ pub mod request;
 mod restorer;
 mod roles;
 mod schema;
+pub mod upload;
 mod walk;
 mod wide;
 pub mod workload;

@@ -166,7 +166,8 @@ impl Values {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
         self.by_placeholder.is_empty()
     }
 

@@ -57,6 +57,12 @@ impl Reply {
         self.restorer.is_active() || self.meter.edits()
     }
 
+    /// Whether a value could not be put back, because the answer is too large to parse.
+    /// Check this before you pass on what [`Reply::push`] or [`Reply::finish`] has returned.
+    pub fn has_unrestored_values(&self) -> bool {
+        self.restorer.has_failed
+    }
+
     /// Takes the next bytes, and returns those for the sender.
     pub fn push(&mut self, bytes: &[u8]) -> Vec<u8> {
         self.restorer.push(&self.meter.push(bytes))

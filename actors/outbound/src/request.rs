@@ -7,11 +7,11 @@ use super::chunks::Sample;
 use super::cost::Account;
 use super::evidence::{Declaration, Details};
 use super::message::{Declare, Release, Transmit};
-use super::multipart;
 use super::opaque::Uninspected;
 use super::placeholder::Naming;
 use super::policy::{Destination, NAME_BYTES, Policy};
 use super::reduction::Reducer;
+use super::upload::check_part;
 use component::To;
 use contract::Wall;
 use edge_protocol::planted::{Defect, Planted};
@@ -139,20 +139,6 @@ impl Examined {
         (self.prepared.payload, self.prepared.placeholders) = (payload, reducer.placeholders);
         Ok(accounts)
     }
-}
-
-/// An upload in parts has declared its length, and perhaps its checksum. The service would reject it at the end.
-fn check_part(request: &Request<'_>, reduced: &[u8]) -> Result<(), String> {
-    fn contents(form: &[u8]) -> Vec<&[u8]> {
-        multipart::parts(form).into_iter().flatten().map(|part| &form[part.content]).collect()
-    }
-    let mut segments = request.path.split('?').next().unwrap_or_default().trim_end_matches('/').rsplit('/');
-    let is_part = segments.next() == Some("parts") && segments.nth(1) == Some("uploads");
-    if is_part && contents(request.payload) != contents(reduced) {
-        let remedy = "upload the file in one request to /v1/files, or remove its secrets and addresses first";
-        return Err(format!("redacting this part would change the length that its upload has declared: {remedy}"));
-    }
-    Ok(())
 }
 
 fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<String, String> {

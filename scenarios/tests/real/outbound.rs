@@ -255,13 +255,70 @@ fn a_proxy_is_used_unless_the_destination_is_exempt() {
     assert!(site.next().0.ends_with("direct"));
 }
 
+/// Plays the destination at the end of a tunnel, and returns the request's head.
+fn tunnelled(tunnel: impl Read + Write) -> String {
+    let stream = rustls::StreamOwned::new(rustls::ServerConnection::new(tls()).unwrap(), tunnel);
+    until(&mut BufReader::new(stream), "\r\n\r\n")
+}
+
+#[test]
+fn the_gateway_starts_behind_any_proxy_and_never_goes_around_it() {
+    let site = Site::new("outbound-proxies", &ONE, "");
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = proxy.local_addr().unwrap().port();
+    for scheme in ["https", "socks5", "ftp"] {
+        let gateway = site.gateway_behind(&ONE, &format!("{scheme}://a:b@localhost:{port}"), "");
+        let mut answer = gateway.post("/model/v1", "", "text");
+        if scheme == "ftp" {
+            assert!(until(&mut answer, "HTTPS_PROXY").contains("nothing was sent"));
+            continue;
+        }
+        let mut near = proxy.accept().unwrap().0;
+        if scheme == "https" {
+            let mut near = Secure::new(rustls::ServerConnection::new(tls()).unwrap(), near);
+            assert!(until(&mut BufReader::new(&mut near), "\r\n\r\n").starts_with("CONNECT localhost:"));
+            near.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+            assert!(tunnelled(near).starts_with("POST /v1 "));
+            continue;
+        }
+        // The method, the login and the destination (RFC 1928 and 1929).
+        let mut step = |length: usize, start: &[u8], reply: &[u8]| {
+            let mut message = vec![0; length];
+            near.read_exact(&mut message).unwrap();
+            assert!(message.starts_with(start), "{message:?}");
+            near.write_all(reply).unwrap();
+        };
+        step(3, &[5, 1, 2], &[5, 2]);
+        step(5, b"\x01\x01a\x01b", &[1, 0]);
+        step(16, b"\x05\x01\x00\x03\x09localhost", &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+        assert!(tunnelled(near).starts_with("POST /v1 "));
+    }
+    assert!(site.arrived.try_recv().is_err());
+}
+
+#[test]
+fn a_part_that_completes_a_secret_is_refused_by_any_gateway() {
+    let site = Site::new("outbound-parts", &[&ONE[..], &["boundary-1"]].concat(), "");
+    let (first, second) = (site.gateway(&ONE), site.gateway(&["boundary-1"]));
+    let post = |gateway: &Gateway, upload: &str, text: &str| {
+        let form = format!("--b\r\nContent-Disposition: form-data; name=data; filename=a\r\n\r\n{text}\r\n--b--");
+        gateway.post(&format!("/model/v1/uploads/{upload}/parts"), "", &form)
+    };
+    let _open = (post(&first, "a", "the password="), site.next());
+    assert!(until(&mut post(&second, "a", "Zq81vK27mW"), "/v1/files").contains(" 403 "));
+    let _open = post(&second, "b", "Zq81vK27mW");
+    assert!(site.next().0.starts_with("POST /v1/uploads/b/"));
+}
+
 #[test]
 fn a_compressed_reply_is_restored_or_refused() {
-    let site = Site::new("outbound-compressed", &ONE, "");
+    let site = Site::new("outbound-compressed", &ONE, "headers = ['accept-encoding', 'range']");
     let gateway = site.gateway(&ONE);
     for (encoding, expected) in [("deflate", "bob@b.test"), ("br", "cannot be restored")] {
-        let mut answer = gateway.post("/model", "", "bob@b.test");
+        let mut answer = gateway.post("/model", "accept-encoding: br, zstd\r\nrange: bytes=5-\r\n", "bob@b.test");
         let (request, mut stream) = site.next();
+        assert_eq!(header(&request, "accept-encoding"), "identity");
+        assert_eq!(header(&request, "range").is_empty(), encoding == "br", "a client with values gets whole files");
         let text = request.split_once("\r\n\r\n").unwrap().1.as_bytes();
         // One stored block (RFC 1951, 3.2.4).
         let body = [&[1, text.len() as u8, 0, !(text.len() as u8), 0xff], text].concat();

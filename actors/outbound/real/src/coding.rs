@@ -1,7 +1,7 @@
 //! Decompresses a reply while it arrives. The gateway asks for no compression, but proxies may ignore that.
 
+use bytes::{Buf, Bytes};
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
-use hyper::body::{Buf, Bytes};
 use std::io::{self, BufRead, ErrorKind, Read};
 
 /// The most that is decompressed at once, so that a small reply cannot fill the memory.

@@ -5,22 +5,24 @@ use super::headers::{self, ID};
 use super::now;
 use super::passing::{Call, Passing, Stage};
 use super::permits::{Permit, Permits};
-use super::proxy::Connector;
+use super::proxy::{Connector, with_tls};
 use super::vault::{Owner, Vault};
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use outbound::billing::Quote;
 use outbound::message::Refusal;
 use outbound::placeholder::{Naming, Values};
 use outbound::policy::Policy;
+use outbound::reduction::Reducer;
 use outbound::reply::{Reply, asks_for_json};
 use outbound::request::{self, Examined, examine};
+use outbound::upload::Part;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -90,20 +92,16 @@ impl From<Refusal> for Rejection {
 }
 
 impl Gateway {
-    /// Trusts the certificates that this machine trusts, or those in `SSL_CERT_FILE`.
     pub(super) fn new(
         policy: watch::Receiver<Arc<Policy>>,
         permits: Arc<Permits>,
         vault: Vault,
         tcp: Connector,
     ) -> std::io::Result<Gateway> {
-        let tls =
-            HttpsConnectorBuilder::new().with_provider_and_native_roots(rustls::crypto::ring::default_provider())?;
-        let connector = tls.https_or_http().enable_http1().wrap_connector(tcp);
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE)
-            .build(connector);
+            .build(with_tls(tcp)?);
         Ok(Gateway { policy, permits, client, vault, room: Arc::new(Semaphore::new(ROOM_BYTES)) })
     }
 
@@ -137,6 +135,10 @@ impl Gateway {
                 &policy.destinations[&*prepared.declaration.destination],
                 &head.headers,
             );
+            // Restoring moves the offsets of a file, so the client gets all of it (RFC 9110, 14.2).
+            if !replacement.earlier.is_empty() {
+                outgoing.headers_mut().remove(header::RANGE);
+            }
             *outgoing.method_mut() = head.method;
         }
         let quote = examined.quote.clone().reached_at(headers::text(&head.headers, "host"));
@@ -175,7 +177,10 @@ impl Gateway {
         room: OwnedSemaphorePermit,
     ) -> Result<Answer, Rejection> {
         let Replacement { owner, earlier, placeholders, is_structured, .. } = replacement;
-        if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
+        if quote.is_stored() && !placeholders.is_empty() {
+            tokio::task::block_in_place(|| self.vault.keep(owner, &placeholders, now()))
+                .map_err(|error| unkept(&error))?;
+        } else if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
             tracing::warn!("some values will be restored in this reply only: {error}");
         }
         let outgoing = outgoing.map(|()| Full::from(permit.payload.to_vec()));
@@ -226,6 +231,15 @@ fn too_long() -> Rejection {
     Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the payload is longer than {} MiB", PAYLOAD_BYTES >> 20))
 }
 
+fn unkept(error: &std::io::Error) -> Rejection {
+    if error.kind() == std::io::ErrorKind::FileTooLarge {
+        let remedy = "send fewer secrets and addresses, or use another sender or API key";
+        let why = format!("later replies would lack values, because {error}: {remedy}");
+        return Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, why);
+    }
+    Rejection::new(StatusCode::SERVICE_UNAVAILABLE, format!("the folder `placeholders` cannot be written: {error}"))
+}
+
 /// Rejects what no policy allows.
 fn screen(head: &Parts) -> Result<(), Rejection> {
     // Any web page could otherwise use a gateway on localhost, with its keys and budgets.
@@ -255,10 +269,19 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
     let naming = Naming::new(&vault.key, policy.salt.as_deref(), destination, sender).remembering(Arc::clone(&earlier));
     let prepare = || {
         let mut examined = examine(policy, &request, naming.clone(), Default::default());
+        if examined.prepared.accounts.is_ok()
+            && let Some(part) = Part::of(&request)
+        {
+            let trust = policy.destinations[&*examined.prepared.declaration.destination].trust;
+            let others = vault.add_part(owner, &part, request.at).map_err(|error| unkept(&error))?;
+            if let Err(why) = part.check(&others, &mut Reducer::with_naming(trust, naming.clone())) {
+                (examined.prepared.accounts, examined.prepared.payload) = (Err(why), Vec::new());
+            }
+        }
         let placeholders = std::mem::take(&mut examined.prepared.placeholders);
-        (examined, Replacement { owner, naming, earlier, placeholders, is_structured: asks_for_json(payload) })
+        Ok((examined, Replacement { owner, naming, earlier, placeholders, is_structured: asks_for_json(payload) }))
     };
-    Ok(if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() })
+    if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() }
 }
 
 pub(super) fn cause<'e>(error: &'e (dyn Error + 'static)) -> &'e dyn Error {

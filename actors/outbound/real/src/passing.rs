@@ -73,6 +73,10 @@ impl Reading {
         if self.has_ended {
             passed.extend(reply.finish());
         }
+        // The status has been sent, so only an incomplete body can tell the client.
+        if reply.has_unrestored_values() {
+            return Poll::Ready(Err(io::Error::other("it is too large to restore: ask for less in one request")));
+        }
         Poll::Ready(Ok(passed))
     }
 
@@ -103,7 +107,10 @@ impl Body for Passing {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         while let Some(reading) = self.0.as_mut().filter(|reading| !reading.has_ended) {
-            let bytes = ready!(reading.poll_step(cx)).inspect_err(|_| self.0 = None)?;
+            let bytes = ready!(reading.poll_step(cx)).inspect_err(|error| {
+                tracing::warn!("a reply is broken off: {error}");
+                self.0 = None;
+            })?;
             if !bytes.is_empty() {
                 return Poll::Ready(Some(Ok(Frame::data(bytes.into()))));
             }

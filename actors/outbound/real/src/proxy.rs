@@ -2,8 +2,9 @@
 
 use hyper::Uri;
 use hyper::header::HeaderValue;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::rt::TokioIo;
 use std::error::Error;
 use std::net::IpAddr;
@@ -16,26 +17,39 @@ use tower_service::Service;
 /// How long a connection to a destination may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 const HTTPS_PORT: u16 = 443;
+const SOCKS_PORT: u16 = 1_080;
+/// The value is not quoted, because it may hold a password.
+const UNUSABLE: &str = "its address is not SCHEME://[USER:PASSWORD@]HOST:PORT with the scheme http, https or socks5";
+
+type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
+type Failure = Box<dyn Error + Send + Sync>;
 
 #[derive(Clone)]
 pub(super) struct Connector {
     direct: HttpConnector,
-    tunnel: Option<Tunnel<HttpConnector>>,
+    proxy: Option<Proxy>,
     /// `NO_PROXY`.
     exempt: String,
 }
 
 impl Connector {
-    pub fn from_environment() -> Result<Connector, String> {
+    pub fn from_environment() -> Connector {
         let mut direct = HttpConnector::new();
         direct.enforce_http(false);
         direct.set_nodelay(true);
         direct.set_connect_timeout(Some(CONNECT_PATIENCE));
-        // The value is not quoted, because it may hold a password.
-        let unusable = "HTTPS_PROXY cannot be used: write http://HOST:PORT or http://USER:PASSWORD@HOST:PORT";
-        let tunnel = variable("https_proxy").map(|url| tunnel(url.trim(), direct.clone()).ok_or(unusable));
-        Ok(Connector { tunnel: tunnel.transpose()?, direct, exempt: variable("no_proxy").unwrap_or_default() })
+        let proxy = variable("https_proxy").map(|url| Proxy::at(url.trim(), direct.clone()).unwrap_or(Proxy::Unusable));
+        if matches!(proxy, Some(Proxy::Unusable)) {
+            tracing::warn!("requests that need HTTPS_PROXY will be refused: {UNUSABLE}");
+        }
+        Connector { proxy, direct, exempt: variable("no_proxy").unwrap_or_default() }
     }
+}
+
+/// Trusts the certificates that this machine trusts, or those in `SSL_CERT_FILE`.
+pub(super) fn with_tls<C>(connector: C) -> std::io::Result<HttpsConnector<C>> {
+    let tls = HttpsConnectorBuilder::new().with_provider_and_native_roots(rustls::crypto::ring::default_provider())?;
+    Ok(tls.https_or_http().enable_http1().wrap_connector(connector))
 }
 
 /// The name in lower case comes first.
@@ -44,21 +58,49 @@ fn variable(name: &str) -> Option<String> {
     read(name).or_else(|| read(&name.to_ascii_uppercase()))
 }
 
-fn tunnel(url: &str, direct: HttpConnector) -> Option<Tunnel<HttpConnector>> {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
-    let (login, address) = rest.rsplit_once('@').unwrap_or(("", rest));
-    let uri: Uri = format!("http://{address}").parse().ok().filter(|_| scheme.eq_ignore_ascii_case("http"))?;
-    // An invalid port would silently become 80.
-    if uri.port().is_none() && uri.host()? != uri.authority()?.as_str() {
-        return None;
+#[derive(Clone)]
+enum Proxy {
+    Http(Tunnel<HttpsConnector<HttpConnector>>),
+    Socks(SocksV5<HttpConnector>),
+    /// The gateway still serves the destinations that need no proxy.
+    Unusable,
+}
+
+impl Proxy {
+    fn at(url: &str, direct: HttpConnector) -> Option<Proxy> {
+        let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
+        let (login, address) = rest.rsplit_once('@').unwrap_or(("", rest));
+        let uri: Uri = format!("{}://{address}", scheme.to_ascii_lowercase()).parse().ok()?;
+        // An invalid port would silently become the default.
+        if uri.port().is_none() && uri.host()? != uri.authority()?.as_str() {
+            return None;
+        }
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+        let [user, password] = [user, password].map(|it| Vec::from_iter(percent_encoding::percent_decode_str(it)));
+        match uri.scheme_str()? {
+            "http" | "https" => {
+                let tunnel = Tunnel::new(uri, with_tls(direct).ok()?);
+                let basic = format!("Basic {}", data_encoding::BASE64.encode(&[user, password].join(&b':')));
+                let basic = HeaderValue::try_from(basic).ok()?;
+                Some(Proxy::Http(if login.is_empty() { tunnel } else { tunnel.with_auth(basic) }))
+            }
+            "socks" | "socks5" | "socks5h" => {
+                let uri = format!("socks5://{}:{}", uri.host()?, uri.port_u16().unwrap_or(SOCKS_PORT));
+                let socks = SocksV5::new(uri.parse().ok()?, direct);
+                let [user, password] = [user, password].map(|it| String::from_utf8(it).ok());
+                Some(Proxy::Socks(if login.is_empty() { socks } else { socks.with_auth(user?, password?) }))
+            }
+            _ => None,
+        }
     }
-    let tunnel = Tunnel::new(uri, direct);
-    if login.is_empty() {
-        return Some(tunnel);
+
+    async fn connect(self, destination: Uri) -> Result<Stream, Failure> {
+        match self {
+            Proxy::Http(mut tunnel) => Ok(tunnel.call(destination).await?),
+            Proxy::Socks(mut socks) => Ok(Stream::Http(socks.call(destination).await?)),
+            Proxy::Unusable => Err(UNUSABLE.into()),
+        }
     }
-    let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let login = Vec::from_iter(percent_encoding::percent_decode_str(&format!("{user}:{password}")));
-    Some(tunnel.with_auth(HeaderValue::try_from(format!("Basic {}", data_encoding::BASE64.encode(&login))).ok()?))
 }
 
 fn is_exempt(list: &str, destination: &Uri) -> bool {
@@ -89,8 +131,8 @@ fn is_in_network(address: IpAddr, network: &str) -> Option<bool> {
 }
 
 impl Service<Uri> for Connector {
-    type Response = TokioIo<TcpStream>;
-    type Error = Box<dyn Error + Send + Sync>;
+    type Response = Stream;
+    type Error = Failure;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
@@ -99,15 +141,15 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, destination: Uri) -> Self::Future {
         let is_proxied = destination.scheme_str() == Some("https") && !is_exempt(&self.exempt, &destination);
-        let Some(tunnel) = self.tunnel.as_mut().filter(|_| is_proxied) else {
+        let Some(proxy) = self.proxy.clone().filter(|_| is_proxied) else {
             let connecting = self.direct.call(destination);
-            return Box::pin(async { Ok(connecting.await?) });
+            return Box::pin(async { Ok(Stream::Http(connecting.await?)) });
         };
-        let connecting = tokio::time::timeout(CONNECT_PATIENCE, tunnel.call(destination));
+        let connecting = tokio::time::timeout(CONNECT_PATIENCE, proxy.connect(destination));
         Box::pin(async {
             let why = match connecting.await {
                 Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) => super::gateway::cause(&error).to_string(),
+                Ok(Err(error)) => super::gateway::cause(&*error).to_string(),
                 Err(_) => "no answer".to_owned(),
             };
             Err(format!("the proxy failed ({why}): check HTTPS_PROXY, or add the destination to NO_PROXY").into())
@@ -133,9 +175,9 @@ mod tests {
 
     #[test]
     fn an_unusable_proxy_is_refused() {
-        for url in ["socks5://a.test", "https://a.test", "http://", "a.test:port", "a b"] {
-            assert!(tunnel(url, HttpConnector::new()).is_none(), "{url}");
+        for url in ["ftp://a.test", "http://", "a.test:port", "a b"] {
+            assert!(Proxy::at(url, HttpConnector::new()).is_none(), "{url}");
         }
-        assert!(tunnel("a.test:3128", HttpConnector::new()).is_some());
+        assert!(Proxy::at("SOCKS5://a.test", HttpConnector::new()).is_some());
     }
 }

@@ -63,13 +63,12 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
     let (policy, permits) = (watch::Sender::new(Arc::new(load(&args.policy)?)), Arc::new(Permits::default()));
-    let connector = Connector::from_environment().map_err(|why| failure(USAGE, why, ""))?;
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
     let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
     let (cluster, nodes) = cluster(args, catalog, Arc::clone(&permits))?;
     let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
-    let gateway = Gateway::new(policy.subscribe(), permits, vault, connector);
+    let gateway = Gateway::new(policy.subscribe(), permits, vault, Connector::from_environment());
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let nodes = Embedded::launch_nodes(cluster, &nodes, catalog).map_err(|error| ended(error.into()))?;
     let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));

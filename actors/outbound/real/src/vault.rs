@@ -1,14 +1,17 @@
 //! The key of the placeholders, and the values behind them, in a folder that gateways can share.
 //!
 //! Each client has one append-only file per period, with one encrypted value per line. The file's key is derived from
-//! the folder's key and the client's credentials, which are not stored. Values are not synced: losing one leaves its
-//! placeholder unresolved until the client sends it again, and never resolves it wrongly.
+//! the folder's key and the client's credentials, which are not stored. Values are synced before a request leaves that
+//! the service stores. The client sends any other value again when it needs it.
+//!
+//! Each upload in parts has such a file too, with the ends of its parts.
 
 use super::failure;
 use client::cli::{Failure, USAGE};
 use contract::Wall;
 use data_encoding::BASE64;
 use outbound::placeholder::Values;
+use outbound::upload::Part;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File};
@@ -24,11 +27,11 @@ const FORMAT: &str = "placeholders/1";
 /// A value is kept for the period in which it was last sent, and the next.
 const PERIOD_NANOS: i64 = 30 * 86_400 * 1_000_000_000;
 /// A client's file stops growing at this size.
-const FILE_BYTES: u64 = 4 << 20;
-/// The most that one request adds, so that a single address list does not fill the file.
+const FILE_BYTES: u64 = 32 << 20;
+/// The most that one request adds unless the service stores it, so that a single address list does not fill the file.
 const REQUEST_BYTES: usize = 256 << 10;
 /// The cache is emptied when it has read so much.
-const CACHE_BYTES: u64 = 64 << 20;
+const CACHE_BYTES: u64 = 4 * FILE_BYTES;
 /// What a client without values counts towards [`CACHE_BYTES`].
 const CLIENT_BYTES: u64 = 1_024;
 
@@ -82,11 +85,22 @@ impl Vault {
 
     /// Stores the new values of a request, or as many as fit.
     pub(super) fn remember(&self, owner: Owner, placeholders: &BTreeMap<String, String>, now: Wall) -> io::Result<()> {
+        self.add(owner, placeholders, now, false)
+    }
+
+    /// Stores all values of a request durably. If they exceed the quota, it stores none.
+    pub(super) fn keep(&self, owner: Owner, placeholders: &BTreeMap<String, String>, now: Wall) -> io::Result<()> {
+        self.add(owner, placeholders, now, true)?;
+        self.sync(&self.path(owner, now.0 / PERIOD_NANOS))
+    }
+
+    fn add(&self, owner: Owner, placeholders: &BTreeMap<String, String>, now: Wall, needs_all: bool) -> io::Result<()> {
         if placeholders.is_empty() {
             return Ok(());
         }
         self.with(owner, now, |loaded| {
-            let room = REQUEST_BYTES.min(FILE_BYTES.saturating_sub(loaded.offsets[1]) as usize);
+            let left = FILE_BYTES.saturating_sub(loaded.offsets[1]) as usize;
+            let room = if needs_all { left } else { left.min(REQUEST_BYTES) };
             let (mut lines, mut skipped) = (String::new(), 0);
             for (value, placeholder) in placeholders.iter().filter(|(_, it)| !loaded.current.contains(*it)) {
                 match lines.len() + value.len() < room {
@@ -94,14 +108,36 @@ impl Vault {
                     false => skipped += 1,
                 }
             }
-            if !lines.is_empty() {
-                let path = self.path(owner, now.0 / PERIOD_NANOS);
-                // The first line break ends a line that a crash has torn.
-                let mut file = File::options().append(true).create(true).mode(0o600).open(path)?;
-                file.write_all(format!("\n{lines}").as_bytes())?;
+            if !lines.is_empty() && (skipped == 0 || !needs_all) {
+                append(&self.path(owner, now.0 / PERIOD_NANOS), &lines)?;
             }
-            if skipped == 0 { Ok(()) } else { Err(io::Error::other(format!("{skipped} exceed the client's quota"))) }
+            match skipped {
+                0 => Ok(()),
+                _ => Err(io::Error::new(ErrorKind::FileTooLarge, format!("{skipped} exceed the client's quota"))),
+            }
         })
+    }
+
+    /// Stores the ends of a part, and returns those of its upload's other parts.
+    pub(super) fn add_part(&self, client: Owner, part: &Part<'_>, now: Wall) -> io::Result<Vec<Vec<u8>>> {
+        let (upload, period) = (self.owner([&client.0[..], part.upload.as_bytes()]), now.0 / PERIOD_NANOS);
+        // Writing comes first, so that of two simultaneous parts at least one sees the other.
+        append(&self.path(upload, period), &upload.encrypt(&BASE64.encode(&part.ends), "part")?)?;
+        self.sync(&self.path(upload, period))?;
+        let mut others = Vec::new();
+        for written in [period - 1, period] {
+            for line in lines_after(&self.path(upload, written), 0)?.split(|byte| *byte == b'\n') {
+                others.extend(upload.decrypt(line).and_then(|(ends, _)| BASE64.decode(ends.as_bytes()).ok()));
+            }
+        }
+        // A part that is sent again does not follow itself.
+        others.retain(|ends| *ends != part.ends);
+        Ok(others)
+    }
+
+    fn sync(&self, path: &Path) -> io::Result<()> {
+        File::open(path)?.sync_data()?;
+        File::open(&self.folder)?.sync_all()
     }
 
     /// Deletes the files of past periods, once in each period.
@@ -214,6 +250,12 @@ fn read_key(folder: &Path) -> io::Result<[u8; 32]> {
     fs::read(folder.join("key"))?.try_into().map_err(|_| io::Error::other(damaged))
 }
 
+fn append(path: &Path, lines: &str) -> io::Result<()> {
+    let mut file = File::options().append(true).create(true).mode(0o600).open(path)?;
+    // The first line break ends a line that a crash has torn.
+    file.write_all(format!("\n{lines}").as_bytes())
+}
+
 /// The whole lines after an offset. Another gateway may still be writing the last one.
 fn lines_after(path: &Path, offset: u64) -> io::Result<Vec<u8>> {
     let mut lines = Vec::new();
@@ -287,6 +329,20 @@ mod tests {
                 assert_eq!(data.restored(5), "REDACTED_a b");
             }
         }
+    }
+
+    #[test]
+    fn the_values_of_a_stored_request_are_kept_whole_or_not_at_all() {
+        let data = Data::new("stored");
+        let vault = Vault::open(&data.0).unwrap();
+        let keep = |bytes: usize| {
+            let values = [("a".repeat(bytes), "REDACTED_a".to_owned()), ("b".to_owned(), "REDACTED_b".to_owned())];
+            vault.keep(OWNER, &values.into(), Wall(0))
+        };
+        assert_eq!(keep(FILE_BYTES as usize).unwrap_err().kind(), ErrorKind::FileTooLarge);
+        assert_eq!(data.restored(0), "REDACTED_a REDACTED_b");
+        keep(REQUEST_BYTES).unwrap();
+        assert!(data.restored(0).ends_with("aa b"));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::endpoint::Endpoint;
 use super::estimate::{Progress, text_bytes};
 use super::tariff::Charge;
-use super::usage::{Reading, Reported, text};
+use super::usage::{INPUT, OUTPUT, Reading, Reported, text};
 use super::{Quote, contains};
 use crate::evidence::{Details, Job};
 use crate::message::{Outcome, Receipt};
@@ -43,6 +43,8 @@ pub struct Meter {
     has_last_event: bool,
     /// Whether an error has come since the latest usage.
     has_failed: bool,
+    /// Whether the latest usage came with a choice that had not finished.
+    is_interim: bool,
     /// The generated text that no usage has counted.
     text_bytes: u64,
 }
@@ -64,6 +66,7 @@ impl Meter {
             is_complete: false,
             has_last_event: false,
             has_failed: false,
+            is_interim: false,
             text_bytes: 0,
             quote,
         }
@@ -107,7 +110,10 @@ impl Meter {
     /// It keeps its reservation, unless the time since the request is known.
     pub fn receipt(&self, elapsed: Option<Duration>) -> Receipt {
         let Quote { endpoint, fixed, bytes, .. } = &self.quote;
-        let is_final = (self.is_complete || self.has_last_event) && !self.has_failed && self.text_bytes == 0;
+        let has_ended = self.has_last_event || (self.is_complete && !self.is_interim && self.back > 0);
+        // Without the time there is no estimate, and the reported count stands.
+        let omits_input = elapsed.is_some() && self.quote.bound.is_some() && self.latest.counts_only(OUTPUT, INPUT);
+        let is_final = has_ended && !self.has_failed && self.text_bytes == 0 && !omits_input;
         let (reported, free) = (self.charge.filter(|_| is_final), Charge::default());
         let (own, job) = match endpoint.job() {
             Some(id) => {
@@ -156,7 +162,12 @@ impl Meter {
         }
         self.has_last_event |= json == b"[DONE]";
         let needs_id = self.quote.starts_job && self.started.is_none();
-        let is_relevant = !self.has_lines || needs_id || has_usage(json) || contains(json, "\"message_stop\"");
+        let is_result = matches!(self.quote.endpoint, Endpoint::BatchResults(_)) && !json.is_empty();
+        let has_count = self.has_lines && has_usage(json);
+        if has_count && !is_result {
+            self.is_interim = contains(json, "\"finish_reason\":null") || contains(json, "\"finish_reason\": null");
+        }
+        let is_relevant = !self.has_lines || needs_id || is_result || has_count || contains(json, "\"message_stop\"");
         let reported = match take(&mut self.is_truncated) {
             true => last_usage(json),
             false => is_relevant.then(|| Reported::read(json)).flatten(),
@@ -164,9 +175,8 @@ impl Meter {
         let is_only_usage =
             reported.as_ref().is_some_and(|it| it.usage.is_object() && it.choices.as_ref().is_none_or(Vec::is_empty));
         match reported {
+            _ if is_result => self.add_result(reported, json),
             Some(reported) => self.note(reported),
-            // Without this line the sum would be too low.
-            None if is_relevant && matches!(self.quote.endpoint, Endpoint::BatchResults(_)) => self.charge = None,
             None => {}
         }
         match &self.quote.gateway {
@@ -176,12 +186,16 @@ impl Meter {
         }
     }
 
+    /// Adds a line of a batch's results. If its cost is unknown the sum would be too low, so the reservation stays.
+    fn add_result(&mut self, reported: Option<Reported>, json: &[u8]) {
+        let is_free = || ["\"errored\"", "\"canceled\"", "\"expired\""].iter().any(|kind| contains(json, kind));
+        let charge = reported
+            .and_then(|it| it.charge(&self.quote.tariff, None, true).or_else(|| is_free().then(Charge::default)));
+        self.charge = self.charge.zip(charge).map(|(sum, charge)| sum.plus(charge));
+    }
+
     fn note(&mut self, mut reported: Reported) {
         let (kind, Quote { endpoint, tariff, model, .. }) = (reported.r#type.take(), &self.quote);
-        if matches!(endpoint, Endpoint::BatchResults(_)) {
-            self.charge = self.charge.map(|sum| sum.plus(reported.charge(tariff, None, true).unwrap_or_default()));
-            return;
-        }
         // The stream of an assistant's run also has its thread, messages and steps.
         if text(&reported.object).starts_with("thread") && reported.object != "thread.run" {
             return;
@@ -204,8 +218,8 @@ impl Meter {
         self.latest = reported.after(take(&mut self.latest));
         // The first event has no count of the output, and an error may end the stream before the next one.
         self.charge = self.latest.charge(tariff, model.as_deref(), false).filter(|_| kind != "message_start");
-        // Some compatible services report zeros, whatever they have generated.
-        if self.charge.is_some_and(|charge| charge.amount(0).tokens > 0) {
+        // Some compatible services report zeros or only the input, whatever they have generated.
+        if self.charge.is_some_and(|charge| charge.amount(0).tokens > 0) && !self.latest.counts_only(INPUT, OUTPUT) {
             self.text_bytes = 0;
         }
         self.has_failed &= self.charge.is_none();

@@ -44,6 +44,7 @@ pub struct Quote {
     pub(super) bound: Option<Bound>,
     pub(crate) planted: Planted,
     pub(super) starts_job: bool,
+    is_stored: bool,
     pub(crate) adds_usage: bool,
     /// Whether the reservation contains an allowance, and so is no strict bound.
     pub(crate) is_rough: bool,
@@ -92,7 +93,9 @@ impl Quote {
             most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
         declared.most = charge.amount(declared.most.bytes);
         let is_job = matches!(endpoint, Endpoint::Job | Endpoint::Session | Endpoint::MessageBatch);
+        let is_response = path.split('?').next().is_some_and(|path| path.trim_end_matches('/').ends_with("/responses"));
         let quote = Quote {
+            is_stored: is_response || matches!(endpoint, Endpoint::Free | Endpoint::Continuation(_)),
             starts_job: is_job || (endpoint == Endpoint::Text && fields.background.get()),
             endpoint,
             // A model that the policy gives no price costs no money.
@@ -112,6 +115,11 @@ impl Quote {
             *payload = changed;
         }
         Ok(quote)
+    }
+
+    /// Whether the service may store the request, so that its placeholders can come back in a later reply.
+    pub fn is_stored(&self) -> bool {
+        self.is_stored || self.starts_job
     }
 
     /// Names the host and port at which the client reaches the gateway.

@@ -17,6 +17,9 @@ const FIELD_BYTES: usize = 1 << 20;
 const WRAPPERS: usize = 2;
 /// The entry of `prices` for the image tool of the Responses API, whose usage names no model.
 const IMAGE_TOOL: &str = "gpt-image";
+/// The names of the two main counts.
+pub(super) const INPUT: [&str; 2] = ["prompt_tokens", "input_tokens"];
+pub(super) const OUTPUT: [&str; 2] = ["completion_tokens", "output_tokens"];
 
 /// What a reply or an event says about its cost. The types are loose, so that one odd field hides no other.
 #[derive(Debug, Default)]
@@ -93,6 +96,12 @@ impl Reported {
             self.service_tier = earlier.service_tier;
         }
         self
+    }
+
+    /// Whether the usage has one count, and neither the other nor a total that includes it.
+    pub fn counts_only(&self, one: [&str; 2], other: [&str; 2]) -> bool {
+        let read = |names: [&str; 2]| largest(names.map(|name| &self.usage[name]));
+        read(one).is_some() && read(other).is_none() && count(&self.usage["total_tokens"]).is_none()
     }
 
     /// `None` if there is no final usage. `requested` is the model that the request named.
@@ -179,8 +188,8 @@ impl Reading {
 
 /// OpenAI counts cache reads, cache writes and audio as part of the input; Anthropic counts them beside it.
 fn counts(usage: &Value) -> Option<Counts> {
-    let input = largest([&usage["prompt_tokens"], &usage["input_tokens"]]);
-    let output = largest([&usage["completion_tokens"], &usage["output_tokens"]]);
+    let input = largest(INPUT.map(|name| &usage[name]));
+    let output = largest(OUTPUT.map(|name| &usage[name]));
     input.or(output)?;
     let (mut input, mut output) = (input.unwrap_or(0), output.unwrap_or(0));
     let number = |value: &Value| count(value).unwrap_or(0);

@@ -36,7 +36,8 @@ struct Generation {
 pub(super) fn answer(interface: Interface, payload: &[u8], draw: Draw<'_>) -> Option<Answer> {
     if interface == Interface::Files {
         let body = payload[multipart::parts(payload)?.pop()?.content].to_vec();
-        let media_type = "application/octet-stream";
+        let kinds = if body.starts_with(b"{") { 3 } else { 2 };
+        let media_type = ["application/octet-stream", "text/plain", "application/json"][draw(kinds) as usize];
         return Some(Answer { media_type, body, is_cut: false, millis: 0, bill: Amount::default() });
     }
     let request: Value = serde_json::from_slice(payload).ok()?;

@@ -208,11 +208,27 @@ fn a_stream_that_ends_early_is_charged_for_what_it_can_have_used() {
     assert_eq!(charged(PLAIN, 0, &format!("{}{error}", usage(1))), "1002 for about 10012");
     assert_eq!(charged(PLAIN, 2, &format!("{start}{word}")), "2013 for about 20058");
     assert_eq!(charged(r#"{"model":"plain","max_tokens":5}"#, 2, &start), "14 for about 68");
+    let only = |name: &str| stream(&[json!({ "usage": { name: 7 } })]) + "data: [DONE]\n";
+    assert_eq!(charged(PLAIN, 0, &format!("{word}{}", only("input_tokens"))), "1011 for about 10054");
+    assert_eq!(charged(PLAIN, 0, &format!("{word}{}", only("output_tokens"))), "2024 for about 12104");
+    let counts = json!({ "prompt_tokens": 1, "completion_tokens": 1 });
+    let running = |reason: Value| stream(&[json!({ "choices": [{ "finish_reason": reason }], "usage": counts })]);
+    assert_eq!(charged(PLAIN, 0, &running(Value::Null)), "1002 for about 10012");
+    assert_eq!(charged(PLAIN, 0, &running("stop".into())), "2 for 12");
     assert_eq!(charged(PLAIN, 600, &word), "reserved");
     assert_eq!(charged(PLAIN, 0, &format!("{word}data: [DONE]\n")), "reserved");
     let unanswered = |payload| summary(admitted("responses", payload).quote.unanswered(Duration::ZERO));
     assert_eq!(unanswered(r#"{"model":"plain","stream":true}"#), "2031 for about 12062");
     assert_eq!([PLAIN, r#"{"model":"plain","stream":true,"background":true}"#].map(unanswered), ["reserved"; 2]);
+}
+
+#[test]
+fn unreadable_results_do_not_refund_a_batch() {
+    let job = |body| receipt("GET messages/batches/b/results", "", body).details.job;
+    for body in ["", "<html>Sign in</html>", "{}", r#"{"result":{"type":"succeeded","message":{}}}"#] {
+        assert_eq!(job(body), None, "{body}");
+    }
+    assert!(job(r#"{"result":{"type":"expired"}}"#).is_some());
 }
 
 #[test]

@@ -3,8 +3,10 @@
 use data_encoding::BASE64;
 use outbound::placeholder::Naming;
 use outbound::policy::Policy;
+use outbound::reduction::Reducer;
 use outbound::reply::Reply;
 use outbound::request::{Examined, Request, examine};
+use outbound::upload::Part;
 use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, Strategy, any, prop_oneof, proptest};
 use proptest::sample::{Index, select};
@@ -175,6 +177,37 @@ fn wide_text_is_redacted_in_its_own_encoding() {
     assert_eq!(under("", appended(&key())).prepared.payload, appended("[removed]"));
 }
 
+/// Whether all of these parts of one upload may leave.
+fn uploads<'p>(parts: impl IntoIterator<Item = &'p [u8]>) -> bool {
+    let mut earlier = Vec::new();
+    for data in parts {
+        let payload = &[b"--b\r\nContent-Disposition: form-data; name=data\r\n\r\n", data, b"\r\n--b--"].concat();
+        let part = Part::of(&Request { path: "/v1/uploads/u/parts", payload, ..Request::default() }).unwrap();
+        let is_changed = under(CONTRACTED, payload).prepared.payload != *payload;
+        if is_changed || part.check(&earlier, &mut Reducer::new(Default::default(), None)).is_err() {
+            return false;
+        }
+        earlier.push(part.ends);
+    }
+    true
+}
+
+#[test]
+fn a_secret_is_found_wherever_an_upload_is_cut() {
+    let filler = "and so on\n".repeat(110);
+    for word in [&*key(), "password=Zq81vK27mW", "anna@firm.example", "harmless"] {
+        let (text, passes) = (format!("{filler}{word}\n{filler}"), word == "harmless");
+        for (file, width) in [(text.as_bytes(), 1), (&wide(&text)[0], 2)] {
+            for at in 0..width * word.len() {
+                let (first, second) = file.split_at(width * filler.len() + at);
+                assert_eq!(uploads([first, second]), passes, "{word} at {at}");
+                assert_eq!(uploads([second, filler.as_bytes(), first]), passes, "{word} at {at}");
+            }
+        }
+        assert_eq!(uploads(word.as_bytes().chunks(3)), passes, "{word}");
+    }
+}
+
 #[test]
 fn the_content_of_a_stored_file_decides_how_it_is_restored() {
     let (value, placeholder) = ("ü\"b", "REDACTED_0123456789abcdef0123");
@@ -237,7 +270,7 @@ proptest! {
             let (before, after) = file.split_at(at.index(file.len()));
             under(CONTRACTED, [before, &noise, after].concat());
         }
-        let mut reducer = outbound::reduction::Reducer::new(Default::default(), None);
+        let mut reducer = Reducer::new(Default::default(), None);
         serde_json::from_slice::<Value>(&reducer.json(br#"{"a":["a",{"a":[1,2]},[]],"0":1}"#, &[path]).unwrap()).unwrap();
     }
 
