@@ -17,7 +17,7 @@ COVER_SEEDS := 0..16
 SIMULATED := -p stormproof-scenarios --no-default-features --features planted
 # The shipped systems, without the equipment of their tests that file names do not give away.
 EQUIPMENT := archive/src/segment/files.rs archive/src/tombstones/files.rs consensus/src/exam consensus/src/files.rs dss/src/files.rs \
-	dss/src/model edge/src/commands edge/src/files names/src/team.rs outbound/src/world.rs workspace/src/files
+	dss/src/model edge/src/commands edge/src/files names/src/team.rs outbound/src/exchange outbound/src/world.rs workspace/src/files
 SYSTEMS := $(addprefix --skip actors/,$(EQUIPMENT))
 SIMULATOR := cargo run --quiet --locked $(SIMULATED) --
 KILLS := 5000

@@ -5,9 +5,11 @@
 //!   its cursor. No cursor that the relay gave out is refused as `FutureCursor`.
 //! - **C3** A commit has the blocks of all its records.
 //! - **C4** Once any consumer has seen a deletion, no new replay has the deleted record. No commit carries a record that it deletes.
+//!   A repair sees only the result, so it keeps a record that the repository has again with the same contents.
 //!
 //! In the end, every consumer has reached the relay's last commit.
 
+use super::repositories::{Records, apply};
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
@@ -17,7 +19,13 @@ component::facts! {
     /// What the relay, the operator and consumers state.
     pub enum Fact {
         /// The relay passes a commit on.
-        Relayed { seq: u64, commit: u64 } = "relay.sent",
+        Relayed { seq: u64, commit: u64, rev: Option<String> } = "relay.sent",
+        /// A server changes a repository.
+        Wrote { did: String, rev: String, before: u64, tree: u64, records: Vec<String> } = "server.wrote",
+        /// The archive has compared its accounts with the relay's.
+        Surveyed {} = "archive.surveyed",
+        /// It has brought one to the state of its repository.
+        Repaired {} = "archive.repaired",
         /// A process is in the backup.
         BackedUp {} = "operator.backed_up",
         /// A process is taken back to it.
@@ -52,6 +60,12 @@ pub struct Replays {
     deletions: Vec<Deletion>,
     connections: BTreeMap<ProcessId, Connection>,
     excused: BTreeSet<ProcessId>,
+    /// By the relay's number.
+    revs: BTreeMap<u64, String>,
+    trees: BTreeMap<u64, Records>,
+    /// Each account's trees, by revision.
+    histories: BTreeMap<String, BTreeMap<String, u64>>,
+    has_repaired: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -107,12 +121,21 @@ impl Replays {
         Ok(())
     }
 
+    /// Whether a repair can have found the record of event `seq` in the repository after its deletion.
+    fn has_returned(&self, seq: u64, path: &str, deletion: &Deletion) -> Option<bool> {
+        let history = self.histories.get(&deletion.did).filter(|_| self.has_repaired)?;
+        let contents = self.trees[history.get(self.revs.get(&seq)?)?].get(path)?;
+        let mut later = history.range::<String, _>(self.revs.get(&deletion.seq)?..);
+        Some(later.any(|(_, tree)| self.trees[tree].get(path) == Some(contents)))
+    }
+
     fn served(&self, seq: u64, did: &str, written: &[String], consumer: ProcessId) -> Result<(), Violation> {
         let known = self.connections.get(&consumer).map_or(0, |connection| connection.deletions);
         let applies =
             |deletion: &&Deletion| deletion.seq > seq && deletion.seq >= self.certain_from && deletion.did == did;
         for deletion in self.deletions[..known].iter().filter(applies) {
-            if let Some(path) = written.iter().find(|path| deletion.paths.as_ref().is_none_or(|it| it.contains(path))) {
+            let mut deleted = written.iter().filter(|path| deletion.paths.as_ref().is_none_or(|it| it.contains(path)));
+            if let Some(path) = deleted.find(|path| self.has_returned(seq, path, deletion) != Some(true)) {
                 let facts = format!("event {seq} has {did}/{path}, which event {} deleted", deletion.seq);
                 return Err(Self::broken("C4", "a deleted record is replayed", facts));
             }
@@ -130,7 +153,15 @@ impl Judge for Replays {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let is_relay = self.relay == Some(seen.process);
         match fact {
-            Fact::Relayed { seq, commit } => {
+            Fact::Wrote { did, rev, before, tree, records } => {
+                let mut all = self.trees.get(&before).cloned().unwrap_or_default();
+                apply(&mut all, &records);
+                self.trees.insert(tree, all);
+                self.histories.entry(did).or_default().insert(rev, tree);
+            }
+            Fact::Surveyed {} | Fact::Repaired {} => self.has_repaired = true,
+            Fact::Relayed { seq, commit, rev } => {
+                self.revs.extend(rev.map(|rev| (seq, rev)));
                 self.relay = Some(seen.process);
                 self.relayed(seq, commit)?;
             }

@@ -35,7 +35,7 @@ pub(crate) fn wrote(event: &CommitEvent<'_>, tree: &Cid) -> Fact {
 }
 
 /// Contents by path.
-type Records = BTreeMap<String, String>;
+pub(super) type Records = BTreeMap<String, String>;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Repositories {
@@ -61,7 +61,7 @@ struct Archived {
     is_off: bool,
 }
 
-fn apply(records: &mut Records, changes: &[String]) {
+pub(super) fn apply(records: &mut Records, changes: &[String]) {
     for (path, contents) in changes.iter().filter_map(|change| change.rsplit_once(':')) {
         if contents == "0" {
             records.remove(path);

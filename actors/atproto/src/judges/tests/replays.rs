@@ -48,3 +48,22 @@ fn commits_are_whole_and_have_no_deleted_record() {
 fn a_commit_does_not_carry_what_it_deletes() {
     check(judge::<Replays>(), "consumer consumer.carried seq=1 path=a      <- C4");
 }
+
+#[test]
+fn after_a_repair_only_a_record_with_the_same_contents_has_returned() {
+    for (contents, verdict) in [(5, ""), (6, "<- C4")] {
+        let story = format!(
+            "
+            pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5]
+            pds server.wrote did=anna rev=b before=1 tree=2 records=[a/1:0]
+            pds server.wrote did=anna rev=c before=2 tree=3 records=[a/1:{contents}]
+            relay relay.sent seq=1 commit=1 rev=a
+            relay relay.sent seq=2 commit=2 rev=b
+            archive archive.repaired
+            consumer consumer.commit seq=2 did=anna written=[] deleted=[a/1] is_whole=true
+            consumer consumer.connected cursor=0
+            consumer consumer.commit seq=1 did=anna written=[a/1] deleted=[] is_whole=true      {verdict}"
+        );
+        check(judge::<Replays>(), &story);
+    }
+}
