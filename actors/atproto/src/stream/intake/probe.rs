@@ -108,7 +108,9 @@ impl Source {
                 return Some(batch);
             }
             Finding::Skipped if !probe.is_searching => self.continuity = search(self.anchor().saturating_sub(SEARCHED)),
-            Finding::Anchor(_) | Finding::Skipped | Finding::Expired => self.continuity = Continuity::Returning,
+            Finding::Anchor(_) | Finding::Skipped => self.continuity = Continuity::Returning,
+            // Nothing shows whether the server has gone back, so its accounts are checked.
+            Finding::Expired => (self.continuity, self.has_gap) = (Continuity::Returning, true),
             Finding::WentBack => self.rewind("the server has gone back to earlier numbers", ctx),
             Finding::Error(index) => {
                 return Some(Batch { messages: batch.messages.split_off(index), cursor: self.cursor });
