@@ -5,6 +5,7 @@
 #   server --> a follower that runs all the time, and one that is killed again and again
 #          \-> our relay, which is killed, too --> the protocol's client
 #                      \-> replays, in which nothing that was deleted may come
+#                      \-> the archive, which must equal the server again after a gap
 set -eu
 command -v npm > /dev/null || { echo "npm is missing: install Node.js 20" >&2; exit 1; }
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
@@ -74,3 +75,6 @@ node "$peers/relayed.js" "$folder/relayed" "$folder/served" || fail "$folder/con
 echo "Deletions, seen in replays:"
 node "$peers/deleted.js" $server $relay || fail "$folder/relay"
 "$stormproof" atproto audit --cluster "$cluster" --out "$folder/audit.html"
+
+echo "Repairs after a gap in the server's stream:"
+node "$peers/repaired.js" $server "$stormproof" "$cluster" "$folder"
