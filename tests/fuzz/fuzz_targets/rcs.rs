@@ -31,7 +31,7 @@ fuzz_target!(|bytes: &[u8]| {
             Some(Ok(Some(entry)))
         );
     }
-    let _ = (decode_large::<Request>(bytes), decode_large::<Reply>(bytes));
+    let _ = (decode_large::<Request>(bytes), decode_large::<Reply>(bytes), decode_large::<raft::Outline>(bytes));
     let _ = Store::from_pages(Limits::default(), Planted::default(), &[bytes.into()]);
     // Also tries the input with valid checksums, which mutations never produce. Each body follows its length; the last
     // is a command.

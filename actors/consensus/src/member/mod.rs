@@ -20,6 +20,7 @@ mod deployed;
 mod disk;
 mod logged;
 mod outgoing;
+mod outlines;
 mod refusals;
 mod serving;
 mod snapshots;
@@ -40,6 +41,7 @@ use contract::{Addr, Duration, Halt, mark};
 pub(crate) use deployed::Deployed;
 use disk::{Disk, News};
 use founding::{Founders, Hello};
+pub use outlines::Restored;
 use serving::Serving;
 pub use space::Full;
 use std::collections::VecDeque;
@@ -139,6 +141,8 @@ component::hears! {
         Probed(component::Answered<bulk::Step>),
         /// From a member whose disk is full.
         Full(Full),
+        /// From another member, after a restore.
+        Restored(Restored),
     }
 }
 
@@ -210,7 +214,8 @@ impl Service for MemberV2 {
             (Input::Change(asked), _) => self.on_change(asked.call, asked.question, ctx)?,
             (Input::Probed(answer), Phase::Serving(serving)) => serving.on_probed(answer.id, ctx),
             (Input::Full(full), Phase::Serving(serving)) => serving.on_full(&full, ctx.now()),
-            (Input::Peer(_) | Input::Relayed(_) | Input::Probed(_) | Input::Full(_), _) => {}
+            (Input::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
+            (Input::Peer(_) | Input::Relayed(_) | Input::Probed(_) | Input::Full(_) | Input::Restored(_), _) => {}
         }
         self.write_on(ctx)
     }

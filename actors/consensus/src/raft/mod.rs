@@ -29,6 +29,7 @@ mod types;
 pub use self::core::{NotTaken, Raft, Recovered};
 pub use effect::{Effect, Io, Tuning};
 pub use membership::Change;
+pub use survey::Outline;
 pub(crate) use tail::{Tail, fitting};
 pub use types::{
     Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot, SnapshotMeta,

@@ -56,6 +56,12 @@ impl Tail {
         self.position(at.index) == Some(at)
     }
 
+    /// The last known position whose term is below `term`.
+    pub(super) fn last_before_term(&self, term: u64) -> Option<Position> {
+        let earlier = self.entries.partition_point(|entry| entry.at.term < term);
+        self.position(self.base.index + earlier as u64).filter(|at| at.term < term)
+    }
+
     /// Appends the next entry.
     pub fn push(&mut self, entry: Entry) {
         assert!(entry.at.index == self.last().index + 1, "indices are dense");
@@ -89,7 +95,7 @@ pub fn fitting<'e>(entries: impl Iterator<Item = &'e Entry>, bytes: usize) -> Ve
 
 impl Entry {
     /// Its approximate size on the wire, in bytes.
-    pub(super) fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         const ENVELOPE: usize = 16;
         const MEMBER: usize = 16;
         ENVELOPE

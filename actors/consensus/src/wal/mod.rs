@@ -6,7 +6,7 @@
 //! | `snapshot-<n>-…` | the pages of a snapshot, durable before a log file names it |
 //! | `<name>-damaged` | a file that has lost data |
 //! | `<name>-cut` | the torn tail of a log file |
-//! | `cache.spare` | filler, which a start on a full disk removes |
+//! | `cache.spare` | filler, which a start on a full disk shortens |
 //!
 //! A write is one append and one sync, and is confirmed after that. A write with a snapshot, or to a file that has
 //! grown long, creates a new log file with everything that is still needed. The kept entries are also in memory and are
@@ -41,6 +41,7 @@ use record::{Says, Step};
 use recovery::Verdict;
 use segment::{LOG, SNAPSHOT};
 use session::Session;
+use spare::Spare;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -88,7 +89,7 @@ pub struct Log {
     born: u64,
     session: Option<Session>,
     ahead: Ahead,
-    has_spare: bool,
+    spare: Spare,
 }
 
 /// Why a task was not done.
@@ -133,9 +134,8 @@ impl Service for Log {
         if let (Err(Failure::Refused(DiskError::NoSpace)), Verdict::Whole { torn }) = (&file, recovered.verdict)
             && let Some(newest) = logs.pop()
         {
-            file = spare::continue_log(newest, torn, kept.hard, config.sector_bytes, &mut names, &mut ctx.disk());
+            file = spare::continue_log(newest, torn, &kept, config.sector_bytes, &mut names, &mut ctx.disk());
             ctx.mark(mark!("wal.no_room_for_copy"));
-            ctx.set_timer(Timer::Seal, config.seal_after);
         }
         let file = file.map_err(halt)?;
         for name in logs.iter().chain(&snapshots).filter(|name| Some(**name) != snapshot) {
@@ -144,6 +144,8 @@ impl Service for Log {
                 ctx.mark(mark!("wal.left_behind", error = error.to_string()));
             }
         }
+        let mut spare = Spare::default();
+        spare.keep(&mut ctx.disk());
         Ok(Log {
             config: Arc::clone(config),
             kept,
@@ -152,7 +154,7 @@ impl Service for Log {
             file,
             session: None,
             ahead: Ahead::default(),
-            has_spare: spare::keep(&mut ctx.disk()),
+            spare,
         })
     }
 
@@ -317,7 +319,10 @@ impl Log {
             previous,
             says: Says::Entries(Cow::Borrowed(entries)),
         };
+        let needed = spare::start_bytes(entries, self.config.sector_bytes);
+        self.spare.grow_to(needed, &mut ctx.disk());
         self.file.append(&[step], &mut ctx.disk())?;
+        self.spare.shrink_to(needed, &mut ctx.disk());
         self.kept.apply(write, (previous, entries));
         Ok(())
     }
@@ -368,10 +373,15 @@ impl Log {
     }
 
     fn seal(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match segment::seal(&mut self.file, &self.kept, self.config.sector_bytes, &mut ctx.disk()) {
+        let mut sealed = segment::seal(&mut self.file, &self.kept, self.config.sector_bytes, &mut ctx.disk());
+        // A sealed log needs no room for a copy of its last append.
+        if matches!(sealed, Err(Failure::Refused(DiskError::NoSpace))) && self.spare.shrink_to(0, &mut ctx.disk()) {
+            sealed = segment::seal(&mut self.file, &self.kept, self.config.sector_bytes, &mut ctx.disk());
+        }
+        match sealed {
             Ok(()) => {
                 ctx.mark(mark!("wal.sealed"));
-                self.has_spare = self.has_spare || spare::keep(&mut ctx.disk());
+                self.spare.keep(&mut ctx.disk());
                 Ok(())
             }
             Err(Failure::Refused(_)) => {

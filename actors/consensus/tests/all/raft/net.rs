@@ -5,7 +5,8 @@ use crate::raft::judge::{Judge, command};
 use crate::raft::render;
 use consensus::planted::Planted;
 use consensus::raft::{
-    Body, Change, Configuration, Effect, Entry, Io, MemberId, NotTaken, Position, Raft, Recovered, Snapshot, Tuning,
+    Body, Change, Configuration, Effect, Entry, Io, MemberId, NotTaken, Outline, Position, Raft, Recovered, Snapshot,
+    Tuning,
 };
 use contract::{Blob, Duration, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,6 +25,8 @@ pub struct Letter {
     pub term: u64,
     /// The message.
     pub body: Body,
+    /// What accompanies it after a restore.
+    outline: Option<Outline>,
 }
 
 /// One machine.
@@ -72,6 +75,8 @@ pub struct Net {
     contexts: u64,
     /// Whether cores take rare legal choices.
     pub choosy: bool,
+    /// Older releases send none.
+    pub sends_outlines: bool,
 }
 
 /// The timeouts and limits of a quiet cluster.
@@ -126,6 +131,7 @@ impl Net {
             commands: 0,
             contexts: 0,
             choosy: false,
+            sends_outlines: true,
         };
         for n in 0..machines {
             let disk = Disk::new(&net.genesis);
@@ -193,7 +199,9 @@ impl Net {
             Effect::Send { to, term, body } => {
                 self.judge.sent(id, term, &body);
                 self.judge.promises(&self.nodes[n].disk, (to, term), &body);
-                self.flying.push_back(Letter { from: id, to, term, body });
+                let is_pre_vote = matches!(body, Body::PreVote { .. } | Body::PreVoteReply { .. });
+                let outline = self.core(n).outline().filter(|_| is_pre_vote && self.sends_outlines);
+                self.flying.push_back(Letter { from: id, to, term, body, outline });
             }
             Effect::Commit(entries) => self.apply(n, &entries, term),
             Effect::Install(snapshot) => self.install(n, &snapshot),
@@ -362,19 +370,22 @@ impl Net {
 
     /// Delivers one message, unless its link is cut, its receiver is down or it is addressed to another disk.
     pub fn deliver(&mut self, letter: Letter) {
-        let Letter { from, to, term, body } = letter;
+        let Letter { from, to, term, body, outline } = letter;
         let (m, n) = (from.slot as usize, to.slot as usize);
         if self.cut.contains(&(m, n)) || self.nodes[n].id != to || self.nodes[n].core.is_none() {
             return;
         }
         self.tell(|| render::letter(m, n, term, &body));
+        if let (Some(core), Some(outline)) = (&mut self.nodes[n].core, outline) {
+            core.note_outline(from, outline);
+        }
         self.on(n, |core, io| core.receive(from, term, body, io));
     }
 
     /// Delivers a message that is not in flight, such as an old one, even over a cut link.
     pub fn say(&mut self, from: MemberId, to: MemberId, term: u64, body: Body) {
         let cut = std::mem::take(&mut self.cut);
-        self.deliver(Letter { from, to, term, body });
+        self.deliver(Letter { from, to, term, body, outline: None });
         self.cut = cut;
     }
 

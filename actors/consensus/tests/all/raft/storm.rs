@@ -245,6 +245,22 @@ pub fn storm(number: u64, planted: Planted) -> Net {
     storm.net
 }
 
+/// Runs schedule `number` with many failures and undamaged disks, and stops all machines before anything heals.
+pub fn interrupted(number: u64) -> Net {
+    let mut storm = Storm::new(number, Planted::default());
+    storm.weather = Weather { crashes: 3, cuts: 3, rot: 0, ..storm.weather };
+    for _ in 0..storm.weather.steps {
+        storm.step();
+    }
+    for n in 0..storm.net.nodes.len() {
+        storm.net.crash(n, 0);
+        storm.net.nodes[n].disk.hangs = false;
+    }
+    storm.net.cut.clear();
+    storm.net.flying.clear();
+    storm.net
+}
+
 /// The schedules to run, from `STORMPROOF_STORMS=from..to` if that is set.
 fn numbers() -> std::ops::Range<u64> {
     let wanted = std::env::var_os("STORMPROOF_STORMS").and_then(|text| text.into_string().ok());

@@ -3,7 +3,7 @@
 use super::rig::{Rig, append, entries, entry, hard, meta};
 use consensus::raft::{Hard, Position};
 use consensus::wal::message::Write;
-use contract::{DiskError, Duration};
+use contract::{Disk, DiskError, Duration, Open};
 
 /// Entries 1 to 6 in three writes, with the offset at which each write begins, and the end.
 fn three_writes() -> (Rig, String, Vec<usize>) {
@@ -263,5 +263,53 @@ fn a_start_needs_no_free_byte() {
         assert_eq!(rig.write(1, append(1, first + 501..=first + 501)), [1]);
         rig.power_loss();
         assert_eq!(rig.log(), entries(1, 1..=first + 501));
+    }
+}
+
+/// A full disk whose last append is several times as large as the usual spare file.
+fn full_after_large_append() -> Rig {
+    let mut rig = Rig::new();
+    rig.world.disk.set_capacity(256 << 10);
+    rig.restart();
+    assert_eq!(rig.write(1, append(1, 1..=500)), [1]);
+    assert_eq!(rig.write(2, append(1, 501..=1_000)), [2]);
+    rig.world.disk.set_capacity(rig.world.disk.used());
+    rig
+}
+
+#[test]
+fn starts_on_a_full_disk_keep_a_large_last_append() {
+    let mut rig = full_after_large_append();
+    rig.restart();
+    rig.restart();
+    assert_eq!(rig.write(1, append(1, 1_001..=1_001)), [1]);
+    rig.power_loss();
+    assert_eq!(rig.log(), entries(1, 1..=1_001));
+}
+
+#[test]
+fn a_start_on_a_full_disk_reuses_the_space_of_an_interrupted_one() {
+    let mut rig = full_after_large_append();
+    for _ in 0..3 {
+        rig.restart();
+        // Tears the seal that follows the copy.
+        rig.world.disk.change(&rig.file(), |bytes| bytes.truncate(bytes.len() - 1));
+    }
+    rig.power_loss();
+    assert_eq!(rig.log(), entries(1, 1..=1_000));
+}
+
+#[test]
+fn starts_go_on_while_another_program_takes_what_they_free() {
+    let mut rig = Rig::new();
+    rig.world.disk.set_capacity(16 << 20);
+    rig.restart();
+    for index in 1..=4 {
+        assert_eq!(rig.write(1, append(1, index..=index)), [1]);
+        let free = (16 << 20) - rig.world.disk.used();
+        let mut disk = Disk::new(&mut rig.world.disk);
+        let filler = disk.open("filler", Open::Create).unwrap();
+        disk.append_all(filler, &vec![0; free as usize]).unwrap();
+        assert_eq!(rig.restart().last, index);
     }
 }

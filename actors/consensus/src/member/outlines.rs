@@ -1,0 +1,33 @@
+//! Carries the [outlines](Outline) of restored logs between members. Older releases ignore the message.
+
+use super::MemberV2;
+use super::serving::Serving;
+use crate::raft::{MemberId, Outline};
+use component::Ctx;
+use contract::plan::Directory;
+use contract::{ProcessId, message};
+use serde::{Deserialize, Serialize};
+
+/// Tells another member which entries a restored log has.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Restored {
+    cluster: u64,
+    from: MemberId,
+    outline: Outline,
+}
+message!(Restored = "consensus.restored/1");
+
+impl Serving {
+    pub(super) fn send_outline(&self, to: ProcessId, ctx: &mut Ctx<'_, MemberV2>) {
+        if let Some(outline) = self.core.outline() {
+            ctx.send(Directory::known(to), Restored { cluster: self.founding.cluster, from: self.core.me(), outline });
+        }
+    }
+
+    pub(super) fn on_restored(&mut self, Restored { cluster, from, outline }: Restored) {
+        if cluster == self.founding.cluster {
+            self.core.note_outline(from, outline);
+        }
+    }
+}
