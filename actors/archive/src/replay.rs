@@ -33,9 +33,7 @@ pub(crate) fn page(
         return Ok(Replayed::End);
     }
     let mut read = store.page(after, PAGE, bytes_max, disk)?;
-    let is_marked =
-        |message: &Message| Subject::of(&message.bytes).is_ok_and(|it| store.marks.accounts.contains_key(it.did));
-    read.messages.retain(|message| message.seq > store.last_gap() || !is_marked(message));
+    read.messages.retain(|message| !may_be_deleted(message, store));
     let new: Vec<_> = read.messages.iter().map(|it| (relay_seq(it), it)).filter(|(seq, _)| *seq > cursor).collect();
     let batch = parts::page(request.cursor, new.iter().map(|(seq, it)| (*seq, it.bytes[..].into())), bytes_max);
     let (sent, unsent) = new.split_at(new.partition_point(|(seq, _)| *seq <= parts::plain(batch.cursor)));
@@ -44,6 +42,13 @@ pub(crate) fn page(
     let seqs = (cursor > 0).then_some(cursor).into_iter().chain(sent.iter().map(|(seq, _)| *seq));
     let has_gap = !seqs.is_sorted_by(|before, seq| before + 1 == *seq) || (cursor == 0 && !read.missing.is_empty());
     Ok(Replayed::Page { batch, position, has_gap })
+}
+
+/// Whether events that the archive has missed may have deleted what this one wrote.
+fn may_be_deleted(message: &Message, store: &Store) -> bool {
+    let Ok(frame) = Frame::decode(&message.bytes) else { return false };
+    let Some(mark) = store.marks.accounts.get(Subject::in_frame(&frame).did) else { return false };
+    message.seq <= store.last_gap() || mark.is_urgent && matches!(frame, Frame::Commit(event) if *event.rev < *mark.rev)
 }
 
 /// A position that no event after `cursor` precedes.

@@ -16,6 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const BLOCK_OVERHEAD: usize = 64;
 /// A message ends before its blocks exceed this, unless it has a single record.
 const MESSAGE_BYTES: usize = 256 << 10;
+/// The protocol's limit, less the header.
+const BLOCKS_BYTES: usize = COMMIT_BLOCKS_BYTES_MAX - BLOCK_OVERHEAD;
+/// Each message has its own copy of a shared block. All together may be so many times the repository, plus so many bytes.
+const GROWTH: usize = 3;
+const GROWTH_BYTES: usize = 32 << 20;
 
 /// The verified state to which an account is brought.
 pub(super) struct Target<'a> {
@@ -60,20 +65,29 @@ impl<'a> Target<'a> {
 
     /// The messages after which the account has the target's records and head.
     pub fn messages(&self, time: &str) -> Result<Vec<Blob>, FetchError> {
-        let records = BTreeMap::from_iter(entries(self, &self.tree).map_err(invalid)?);
+        let mut records = BTreeMap::from_iter(entries(self, &self.tree).map_err(invalid)?);
+        // Such a record fits into no message. It keeps the account marked, but must not hold up deletions.
+        records.retain(|path, cid| {
+            self.bytes([&*cid].into_iter()) < BLOCKS_BYTES - MESSAGE_BYTES
+                || self.holdings.paths.get(path).is_some_and(|held| held.record == Some(*cid))
+        });
         let (mut messages, mut ops, mut blocks) = (Vec::new(), Vec::new(), BTreeSet::from([self.commit]));
-        let mut bytes = 0;
+        let (mut bytes, mut total) = (0, 0);
+        let exported: usize = self.export.blocks.iter().map(|(_, block)| block.len() + BLOCK_OVERHEAD).sum();
         for op in self.changes(&records) {
             let mut needed = BTreeSet::from_iter(op.cid.into_iter().chain([self.commit]));
             proof(self, &self.tree, op.path, &mut needed).map_err(invalid)?;
-            let alone = self.bytes(needed.iter());
-            if alone + BLOCK_OVERHEAD > COMMIT_BLOCKS_BYTES_MAX {
-                return Err(FetchError::Transient(format!("the record {} is beyond the protocol's limit", op.path)));
-            }
-            bytes += self.bytes(needed.difference(&blocks));
-            if ops.len() == OPS_MAX || bytes > MESSAGE_BYTES && !ops.is_empty() {
+            let mut added = self.bytes(needed.difference(&blocks));
+            let is_shared = op.cid.is_some_and(|cid| blocks.contains(&cid));
+            let limit = if is_shared { BLOCKS_BYTES } else { MESSAGE_BYTES };
+            if ops.len() == OPS_MAX || bytes + added > limit && !ops.is_empty() {
                 messages.push(self.message(std::mem::take(&mut ops), &std::mem::take(&mut blocks), time));
-                bytes = alone;
+                (bytes, added) = (0, self.bytes(needed.iter()));
+            }
+            bytes += added;
+            total += added;
+            if bytes > BLOCKS_BYTES || total > GROWTH * exported + GROWTH_BYTES {
+                return Err(FetchError::Transient("the repository repeats large blocks too often".to_owned()));
             }
             ops.push(op);
             blocks.extend(needed);

@@ -20,7 +20,7 @@ use component::{Answer, Ctx, To, once};
 use contract::plan::PlanError;
 use contract::{Duration, Halt, Time, mark};
 use diff::Target;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use survey::Surveyor;
 
@@ -30,8 +30,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_LAG: Duration = Duration::from_secs(1);
 /// The same while the stream has a backlog.
 const BACKLOG_LAG: Duration = Duration::from_secs(60);
-/// Urgent marks count as so much older, which puts them before the others.
-const HEAD_START: Duration = Duration::from_secs(86_400);
+/// The pause after a repair, or if the account's server is busy.
+const PAUSE: Duration = Duration::from_secs(3);
 /// The pause after a repository was too large.
 const TOO_LARGE_PAUSE: Duration = Duration::from_secs(86_400);
 /// Marks that one step examines.
@@ -63,6 +63,8 @@ impl<T: Given> Given for Optional<T> {
 pub(crate) struct Repairs {
     config: Arc<Config>,
     schedule: Schedule<String>,
+    /// Marks that are not urgent. They start when nothing else is due.
+    backfill: BTreeSet<String>,
     /// By account.
     running: BTreeMap<String, Step>,
     surveyor: Surveyor,
@@ -71,29 +73,33 @@ pub(crate) struct Repairs {
 #[derive(Clone, Debug)]
 enum Step {
     Lookup,
-    Download { download: Download, key: String },
+    Download { download: Download, key: String, server: String },
     Fetched { car: Vec<u8>, key: String, at: Time },
 }
 
 impl Repairs {
     pub fn new(config: &Arc<Config>, keeper: &mut Keeper) -> Repairs {
         keeper.store.marks.is_checking = !config.planted.has(Defect::IgnoresBrokenChains);
-        let (schedule, running, surveyor) = Default::default();
-        Repairs { config: Arc::clone(config), schedule, running, surveyor }
+        let (schedule, backfill, running, surveyor) = Default::default();
+        Repairs { config: Arc::clone(config), schedule, backfill, running, surveyor }
     }
 
     /// Whether [`Self::step`] may have something to do later.
     pub fn has_work(&self, keeper: &Keeper) -> bool {
-        self.schedule.tasks().len() > 0 || !keeper.store.marks.added.is_empty() || !keeper.store.is_surveyed()
+        self.schedule.tasks().len() + self.backfill.len() > 0
+            || !keeper.store.marks.added.is_empty()
+            || !keeper.store.is_surveyed()
     }
 
     /// Finishes and starts repairs. Only a timer calls it, which bounds the rate of fetches.
     pub fn step(&mut self, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         self.survey(keeper, ctx);
         for mark in std::mem::take(&mut keeper.store.marks.added) {
-            // A running repair ends by comparing the account with its latest mark.
-            if !self.running.contains_key(&mark.did) {
-                self.schedule.add(mark.did, if mark.is_urgent { ctx.now() } else { ctx.now() + HEAD_START });
+            // A new mark does not shorten a backoff. A running repair ends by comparing the account with its latest mark.
+            if !mark.is_urgent {
+                self.backfill.insert(mark.did);
+            } else if !self.schedule.contains(&mark.did) {
+                self.schedule.add(mark.did, ctx.now());
             }
         }
         for (did, step) in std::mem::take(&mut self.running) {
@@ -109,13 +115,25 @@ impl Repairs {
         let Optional(Some(directory)) = self.config.directory else { return Ok(()) };
         for _ in 0..STEP_MARKS {
             let has_room = self.running.len() < self.config.repairs;
-            let Some(did) = has_room.then(|| self.schedule.start(ctx.now() + HEAD_START)).flatten() else { break };
+            let Some(did) = has_room.then(|| self.next(ctx.now())).flatten() else { break };
             if self.needs_fetch(&did, keeper, ctx)? {
                 ctx.ask(directory, Resolve { did: did.clone() }, once(TIMEOUT));
                 self.running.insert(did, Step::Lookup);
             }
         }
         Ok(())
+    }
+
+    fn next(&mut self, now: Time) -> Option<String> {
+        loop {
+            if let Some(did) = self.schedule.start(now) {
+                return Some(did);
+            }
+            let did = self.backfill.pop_first()?;
+            if !self.schedule.contains(&did) {
+                self.schedule.add(did, now);
+            }
+        }
     }
 
     fn survey(&mut self, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) {
@@ -146,6 +164,9 @@ impl Repairs {
         if is_in_step && !holdings.is_partial {
             store.unmark(did, &mut ctx.disk())?;
             self.schedule.finish(did);
+        } else if store.is_off(did) && !store.marks.is_crowded() {
+            // Its activation marks it again.
+            self.schedule.finish(did);
         } else if is_in_step || store.is_off(did) {
             self.postpone(did.clone(), keeper, ctx)?;
         } else {
@@ -165,9 +186,17 @@ impl Repairs {
         let (Some((key, server)), Optional(Some(gateways))) = (home, &self.config.servers) else {
             return self.fail(did, &FetchError::Transient("its server was not found".to_owned()), keeper, ctx);
         };
+        // A slow server must leave room for the others.
+        let same =
+            self.running.values().filter(|step| matches!(step, Step::Download { server: it, .. } if *it == server));
+        if same.count() >= self.config.repairs.div_ceil(2) {
+            self.running.remove(&did);
+            self.schedule.add(did, ctx.now() + PAUSE);
+            return Ok(());
+        }
         let (gateway, url) = (gateways[process(&server, gateways.len())], url(&server, "getRepo", "did", &did));
         let download = Download::start(gateway, url, self.config.repository_bytes, ctx);
-        self.running.insert(did, Step::Download { download, key });
+        self.running.insert(did, Step::Download { download, key, server });
         Ok(())
     }
 
@@ -179,7 +208,7 @@ impl Repairs {
     ) -> Result<(), Halt> {
         let is_its =
             |step: &Step| matches!(step, Step::Download { download, .. } if download.has_sent(&reply.question));
-        let Some((did, Step::Download { download, key })) = self.running.iter_mut().find(|(_, step)| is_its(step))
+        let Some((did, Step::Download { download, key, .. })) = self.running.iter_mut().find(|(_, step)| is_its(step))
         else {
             return Ok(());
         };
@@ -222,9 +251,15 @@ impl Repairs {
             keeper.add_repair(message, ctx)?;
         }
         if self.needs_fetch(&did, keeper, ctx)? {
-            return self.fail(did, &FetchError::Transient("the repository is out of date".to_owned()), keeper, ctx);
+            return self.fail(
+                did,
+                &FetchError::Transient("the repository is out of date, or has an oversized record".to_owned()),
+                keeper,
+                ctx,
+            );
         }
-        ctx.mark(mark!("archive.repaired", did = did));
+        ctx.mark(mark!("archive.repaired", did = did.clone()));
+        self.schedule.add(did, ctx.now() + PAUSE);
         Ok(())
     }
 
@@ -242,7 +277,7 @@ impl Repairs {
                 did = did.clone(),
                 why = format!("{error}: raise `repository_bytes`")
             ));
-            self.schedule.add(did, ctx.now() + HEAD_START + TOO_LARGE_PAUSE);
+            self.schedule.add(did, ctx.now() + TOO_LARGE_PAUSE);
             return Ok(());
         }
         ctx.mark(mark!("archive.repair_failed", did = did.clone(), why = error.to_string()));
@@ -255,7 +290,7 @@ impl Repairs {
             keeper.store.evict(&did, &mut ctx.disk())?;
             self.schedule.finish(&did);
         } else {
-            self.schedule.fail(did, ctx.now() + HEAD_START);
+            self.schedule.fail(did, ctx.now());
         }
         Ok(())
     }

@@ -55,14 +55,14 @@ impl Rig {
         self.store.add(0, vec![message], &mut Disk::new(&mut self.disk)).unwrap();
     }
 
-    fn repair(&mut self, car: &[u8]) -> Result<(), FetchError> {
+    /// Returns whether the account is in step afterwards.
+    fn repair(&mut self, car: &[u8]) -> Result<bool, FetchError> {
         let disk = &mut Disk::new(&mut self.disk);
         let (export, holdings) = (Export::read(car, DID)?, self.store.holdings(DID, disk).unwrap());
         for message in Target::new(&export, &holdings, &key().public().to_did_key(), Wall(0))?.messages("")? {
             self.store.add_repair(0, message, disk).unwrap();
         }
-        assert!(self.store.holdings(DID, disk).unwrap().is_in_step(export.commit.rev));
-        Ok(())
+        Ok(self.store.holdings(DID, disk).unwrap().is_in_step(export.commit.rev))
     }
 
     /// The length of a record, after checking its proof.
@@ -94,7 +94,7 @@ fn a_mark_outlasts_seals_and_a_large_repair_keeps_later_commits() {
     rig.store.seal(&mut Disk::new(&mut rig.disk)).unwrap();
     rig.store = open(&mut rig.disk);
     assert!(rig.store.out_of_step().eq([DID]));
-    rig.repair(&car).unwrap();
+    assert_eq!(rig.repair(&car), Ok(true));
     rig.store = open(&mut rig.disk);
     let lens = [0, 1, 2, 3, 4, 203, 404].map(|nth| rig.get(nth));
     assert_eq!(lens, [None, Some(1), Some(2), None, Some(3), Some(1_000_000), Some(2)]);
@@ -107,8 +107,20 @@ fn neither_an_old_repository_nor_an_overtaken_commit_brings_back_a_record() {
     let late = rig.commit(0..2, Some(1));
     let old = rig.repository.export();
     rig.commit(0..1, None);
-    rig.repair(&rig.repository.export()).unwrap();
+    assert_eq!(rig.repair(&rig.repository.export()), Ok(true));
     assert!(rig.repair(&old).is_err());
     rig.store.add(0, vec![late], &mut Disk::new(&mut rig.disk)).unwrap();
     assert_eq!([0, 1].map(|nth| rig.get(nth)), [None, Some(1)]);
+}
+
+#[test]
+fn an_oversized_record_holds_up_no_deletion_and_equal_records_share_a_message() {
+    let mut rig = Rig::new();
+    rig.stream(0..1, Some(1));
+    rig.commit(0..1, None);
+    rig.commit(1..2, Some(1_900_000));
+    (1..4).for_each(|nth| drop(rig.commit(nth * 256..nth * 256 + 1, Some(300_000))));
+    assert_eq!(rig.repair(&rig.repository.export()), Ok(false));
+    assert_eq!([0, 1, 768].map(|nth| rig.get(nth)), [None, None, Some(300_000)]);
+    assert_eq!(rig.store.last(), 3);
 }

@@ -33,9 +33,23 @@ impl Segment {
     /// # Errors
     /// A file cannot be read.
     pub fn record(&mut self, did: &str, path: &str, disk: &mut Disk<'_>) -> Result<Vec<Found>, SegmentError> {
-        let (hash, mut found) = (self.manifest.path_hash(path), Vec::new());
-        let is_candidate = |record: &Record| record.i_len > 0 && record.path_hash == hash;
-        for place in self.clusters_of(did, disk)? {
+        self.records_at(did, &BTreeSet::from([path]), disk)
+    }
+
+    /// Like [`Segment::record`] for several paths. Each cluster is read at most once.
+    pub(crate) fn records_at(
+        &mut self,
+        did: &str,
+        wanted: &BTreeSet<&str>,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<Found>, SegmentError> {
+        let (places, mut found) = (self.clusters_of(did, disk)?, Vec::new());
+        if places.is_empty() {
+            return Ok(found);
+        }
+        let hashes: BTreeSet<_> = wanted.iter().map(|path| self.manifest.path_hash(path)).collect();
+        let is_candidate = |record: &Record| record.i_len > 0 && hashes.contains(&record.path_hash);
+        for place in places {
             let index = self.index(place.shard, disk)?;
             if !index.records(&index.clusters[place.cluster]).iter().any(is_candidate) {
                 continue;
@@ -51,7 +65,7 @@ impl Segment {
                     if self.store.planted.has(Defect::TrustsPathHash) {
                         return true;
                     }
-                    paths.get(*nth) == Some(&path)
+                    paths.get(*nth).is_some_and(|path| wanted.contains(path))
                 };
                 let numbers = candidates.filter(is_it).map(|nth| self.number(place.shard, first + nth as u32));
                 found.extend(numbers.map(|record| Found { record, message: message.clone() }));

@@ -9,6 +9,7 @@ use crate::segment::{Message, Subject};
 use crate::tombstones::WORDS_MAX;
 use atproto::wire::Frame;
 use contract::Disk;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 impl Store {
@@ -31,10 +32,7 @@ impl Store {
         }
         let paths = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
-        for path in paths {
-            self.hide_sealed(0..self.shelf.len(), (did, seq), path.as_deref(), disk)?;
-        }
-        Ok(())
+        self.hide_sealed(0..self.shelf.len(), (did, seq), &paths, disk)
     }
 
     /// The paths of which a message makes all earlier versions out of date. `None` stands for everything from the account.
@@ -60,21 +58,25 @@ impl Store {
         })
     }
 
-    /// Hides an account's records in some of the segments: one path, or everything.
+    /// Hides an account's records in some of the segments: these paths, or everything.
     fn hide_sealed(
         &mut self,
         segments: Range<usize>,
         (did, before): (&str, u64),
-        path: Option<&str>,
+        paths: &[Option<String>],
         disk: &mut Disk<'_>,
     ) -> Result<(), StoreError> {
+        if paths.is_empty() {
+            return Ok(());
+        }
+        let paths: Option<BTreeSet<&str>> = paths.iter().map(Option::as_deref).collect();
         let mut hidden = Vec::new();
         for index in segments {
             if self.shelf.seqs(index).0 >= before {
                 break;
             }
-            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| match path {
-                Some(path) => segment.record(did, path, disk),
+            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| match &paths {
+                Some(paths) => segment.records_at(did, paths, disk),
                 None => segment.account(did, disk),
             });
             let found = found?.unwrap_or_default();
@@ -84,7 +86,7 @@ impl Store {
             let found = found.into_iter().filter(|found| found.message.seq < before);
             hidden.extend(found.flat_map(|found| {
                 let all = || Subject::of(&found.message.bytes).map_or(1, |subject| subject.paths.len() as u64);
-                found.record..found.record + path.map_or_else(all, |_| 1)
+                found.record..found.record + paths.as_ref().map_or_else(all, |_| 1)
             }));
         }
         self.hide_records(&hidden, disk)
@@ -134,9 +136,8 @@ impl Store {
             for (Message { seq, bytes, .. }, _) in messages {
                 let Ok(frame) = Frame::decode(&bytes) else { continue };
                 let did = Subject::in_frame(&frame).did;
-                for path in self.outdated(did, seq, rules::effect(&frame), disk)? {
-                    self.hide_sealed(index..index + 1, (did, seq), path.as_deref(), disk)?;
-                }
+                let paths = self.outdated(did, seq, rules::effect(&frame), disk)?;
+                self.hide_sealed(index..index + 1, (did, seq), &paths, disk)?;
             }
         }
         Ok(true)

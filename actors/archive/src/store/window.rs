@@ -5,7 +5,7 @@ use crate::segment::mask::mask;
 use crate::segment::{Message, Subject};
 use atproto::wire::Frame;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// New messages, oldest first.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +46,8 @@ impl Window {
         if paths.is_empty() {
             return;
         }
-        let is_named = |path: &str| paths.iter().any(|it| it.as_ref().is_none_or(|it| it == path));
+        let paths: Option<BTreeSet<&str>> = paths.iter().map(Option::as_deref).collect();
+        let is_named = |path: &str| paths.as_ref().is_none_or(|paths| paths.contains(path));
         for index in self.accounts.get(did).into_iter().flatten() {
             let (message, hidden) = &mut self.messages[*index];
             if message.seq < before

@@ -20,6 +20,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 const DOWNLOADS_MAX: usize = 256;
 /// How long a chunk may take to fill.
 const FILL: Duration = Duration::from_secs(2);
+/// Requests are repeated after about twice this time.
+const SLOW: Duration = Duration::from_millis(500);
 /// How long a download waits for the next request.
 const IDLE: Duration = Duration::from_secs(15);
 
@@ -55,11 +57,13 @@ async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, door: Door) {
             door.put(Done::Answered(asked.reply_to, last.clone()));
             continue;
         }
+        let began = Instant::now();
         let chunk = download.chunk(request, &http).await.unwrap_or_else(Chunk::Failed);
         let has_more = matches!(chunk, Chunk::Body { status: 200, is_last: false, .. });
         let reply = last.insert(Answered { id: asked.id, answer: chunk.into() });
         door.put(Done::Answered(asked.reply_to, reply.clone()));
-        if !has_more {
+        // A copy of a slow request may be on its way, and would start the download again.
+        if !has_more && began.elapsed() < SLOW {
             return;
         }
     }
@@ -82,7 +86,7 @@ impl Download {
         self.offset = request.offset;
         let response = match &mut self.response {
             Some(response) => response,
-            None => self.response.insert(http.open(request.url).await?),
+            None => self.response.insert(http.download(request.url).await?),
         };
         let (deadline, mut is_last) = (Instant::now() + FILL, false);
         while !is_last && self.buffer.len() < request.bytes_max {
@@ -106,15 +110,17 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
-    /// Downloads ten bytes in chunks of three, from a server that announces `length`.
+    /// Downloads ten bytes in chunks of three, from a server that redirects once and announces `length`.
     async fn download(length: usize) -> Result<Vec<u8>, String> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = format!("#get/1 3 http://{}/", listener.local_addr().unwrap());
         tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            assert!(stream.read(&mut [0; 1_000]).await.unwrap() > 0);
-            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n0123456789");
-            stream.write_all(response.as_bytes()).await.unwrap();
+            let redirect = "302 Found\r\nlocation: /moved\r\nconnection: close\r\n\r\n".to_owned();
+            for response in [redirect, format!("200 OK\r\ncontent-length: {length}\r\n\r\n0123456789")] {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                assert!(stream.read(&mut [0; 1_000]).await.unwrap() > 0);
+                stream.write_all(format!("HTTP/1.1 {response}").as_bytes()).await.unwrap();
+            }
         });
         let http = Http::new(Dialer::new(Reach::Everywhere).unwrap());
         let (mut download, mut body) = (Download::default(), Vec::new());

@@ -5,7 +5,7 @@ use crate::dial::Dialer;
 use atproto::wire::retry_after;
 use http_body_util::{BodyExt, Collected, Empty, Limited};
 use hyper::body::{Bytes, Incoming};
-use hyper::header::RETRY_AFTER;
+use hyper::header::{LOCATION, RETRY_AFTER};
 use hyper::{Response, StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -14,6 +14,9 @@ use tokio::time::{sleep, timeout};
 
 /// How long a reply may take, and how long a request waits for the end of a `Retry-After`.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// Some servers assemble a whole repository before they reply.
+const EXPORT_TIMEOUT: Duration = Duration::from_secs(25);
+const REDIRECTS_MAX: usize = 3;
 /// The wait after a 429 that names none.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
 
@@ -47,7 +50,7 @@ impl Http {
         is_proof: fn(StatusCode, &[u8]) -> bool,
     ) -> Result<Option<Bytes>, String> {
         let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let reply = self.open(url).await?;
+        let reply = self.open(url, PATIENCE).await?;
         let get = async {
             let status = reply.status();
             let body = Limited::new(reply.into_body(), bytes_max).collect().await;
@@ -64,8 +67,20 @@ impl Http {
         timeout(PATIENCE, get).await.map_err(|_| failed(&"no answer"))?
     }
 
-    /// Returns the response before its body is read.
-    pub(crate) async fn open(&self, url: &str) -> Result<Response<Incoming>, String> {
+    /// Follows redirects, and returns the response before its body is read. The dialer checks each address.
+    pub(crate) async fn download(&self, url: &str) -> Result<Response<Incoming>, String> {
+        let mut url = url.to_owned();
+        for _ in 0..=REDIRECTS_MAX {
+            let reply = self.open(&url, EXPORT_TIMEOUT).await?;
+            let location = reply.headers().get(LOCATION).and_then(|location| location.to_str().ok());
+            let Some(location) = location.filter(|_| reply.status().is_redirection()) else { return Ok(reply) };
+            let origin_len = url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at);
+            url.replace_range(if location.starts_with('/') { origin_len.. } else { 0.. }, location);
+        }
+        Err(format!("{url}: too many redirects"))
+    }
+
+    async fn open(&self, url: &str, limit: Duration) -> Result<Response<Incoming>, String> {
         let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
         let uri: Uri = url.parse().map_err(|error| failed(&error))?;
         // The crawler finds the export's limit by exceeding it, which must not stop lookups.
@@ -79,7 +94,7 @@ impl Http {
             }
             sleep(wait).await;
         }
-        let reply = timeout(PATIENCE, self.client.get(uri)).await.map_err(|_| failed(&"no answer"))?;
+        let reply = timeout(limit, self.client.get(uri)).await.map_err(|_| failed(&"no answer"))?;
         let reply = reply.map_err(|error| failed(&cause(&error)))?;
         let status = reply.status();
         let named = reply.headers().get(RETRY_AFTER).and_then(|header| retry_after(header.to_str().ok()?, wall()));

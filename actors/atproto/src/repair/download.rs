@@ -12,7 +12,7 @@ const PREFIX: &str = "#get/1 ";
 /// Reserved in each reply for its envelope.
 const OVERHEAD: usize = 512;
 const RETRY: Retry =
-    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(3), deadline: Some(Duration::from_secs(15)) };
+    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(3), deadline: Some(Duration::from_secs(30)) };
 /// After this time, a server must keep up [`BYTES_PER_SECOND`]. Otherwise a few slow ones could block all repairs.
 const GRACE: Duration = Duration::from_secs(30);
 const BYTES_PER_SECOND: usize = 64 << 10;
@@ -61,7 +61,7 @@ pub enum FetchError {
     /// Try again later.
     #[error("{0}")]
     Transient(String),
-    /// The server itself says no, with the name of an XRPC error. Try again when the account has changed.
+    /// The server itself says no, with the name of an XRPC error. The name may tell what became of the account.
     #[error("the server refuses the request with the error {0:?}")]
     Refused(String),
     /// Try again with a higher limit.

@@ -62,6 +62,11 @@ impl<T: Clone + Ord> Schedule<T> {
         self.add(task, now + wait);
     }
 
+    /// Whether a task waits or runs.
+    pub fn contains(&self, task: &T) -> bool {
+        self.tasks.contains_key(task)
+    }
+
     /// How often a task has failed.
     pub fn failures(&self, task: &T) -> u32 {
         self.tasks.get(task).map_or(0, |entry| entry.failures)

@@ -40,10 +40,16 @@ impl ServerV2 {
         };
         if self.aftermath.bad_responses > 0 {
             self.aftermath.bad_responses -= 1;
-            match ctx.random_below(4) {
+            match ctx.random_below(6) {
                 0 => response = Response { status: 404, body: b"<html>Not Found</html>".to_vec() },
                 1 => response = Response::json(429, &json!({ "error": "RateLimitExceeded" })),
                 2 => response.body.truncate(ctx.random_below(response.body.len() as u64) as usize),
+                3 => response = Response::json(403, &json!({ "message": "Forbidden" })),
+                4 => {
+                    let did = call.unwrap_or_default().1;
+                    self.report_reply(did, Some(DESYNCHRONIZED), ctx);
+                    response = Response::error("RepoNotFound");
+                }
                 _ => {
                     if let Some(("getRepo?did", did)) = call
                         && let Some(account) = self.accounts.get(did)
@@ -80,9 +86,14 @@ impl ServerV2 {
             }
             None => (Some(DESYNCHRONIZED), Response::error("RepoNotFound")),
         };
+        self.report_reply(did, status, ctx);
+        response
+    }
+
+    /// States the `#account` that a relay may make of a reply.
+    fn report_reply(&self, did: &str, status: Option<&str>, ctx: &mut Ctx<'_, Self>) {
         let event = AccountEvent { seq: 1, did, time: &date(ctx), active: status.is_none(), status };
         self.report(&Frame::Account(event), 0, ctx);
-        response
     }
 
     fn list_repos(&self, cursor: &str) -> Response {

@@ -11,7 +11,8 @@ use std::io::Write;
 
 pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
-    if !args.common.json && folder.out_of_step().any(|did| did == args.did) {
+    let out_of_step = folder.out_of_step().any(|did| did == args.did);
+    if out_of_step && !args.common.json {
         eprintln!("warning: {} awaits repair, so this may be out of date", args.did);
     }
     let found = folder.record(&args.did, &args.path)?;
@@ -21,7 +22,11 @@ pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
         return Ok(Outcome(text, json!({ "cid": null }), false));
     };
     let text = format!("{cid}\n{record:#}");
-    Outcome::of(text, json!({ "cid": cid, "record": record }))
+    let mut json = json!({ "cid": cid, "record": record });
+    if out_of_step {
+        json["out_of_step"] = true.into();
+    }
+    Outcome::of(text, json)
 }
 
 /// The identifier and the contents of a record in a commit.

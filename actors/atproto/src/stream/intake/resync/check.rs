@@ -21,8 +21,10 @@ const JSON_BYTES: usize = 1 << 20;
 const CURSOR_BYTES: usize = 500;
 /// How long a server is left alone after a failure.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How often the directory is asked whether it shows a move by now. That takes about an hour.
-const MOVE_ATTEMPTS: u32 = 13;
+/// Pages of `listRepos` that are read after a gap: about ten million accounts.
+const PAGES_MAX: u32 = 20_000;
+/// How often a reply is doubted that may well be final. That takes about an hour.
+const ATTEMPTS: u32 = 13;
 
 #[derive(Clone, Debug)]
 pub(super) struct Check {
@@ -42,6 +44,7 @@ enum Step {
 struct Status {
     /// Why the account is inactive.
     reason: Option<String>,
+    rev: Option<Tid>,
     date: String,
 }
 
@@ -98,6 +101,9 @@ impl Intake {
             (Task::Account(did), _) if !self.load(did, ctx) => return,
             (Task::Account(did), Step::Repository { status, key, .. }) => body.and_then(|body| {
                 let export = Export::read(&body, did)?;
+                if Some(export.rev) < status.rev {
+                    return Err(FetchError::Transient("the repository is older than its status".to_owned()));
+                }
                 if self.head(did).is_none_or(|head| head.commit != export.blocks.root()) {
                     export.verify(&key, ctx.wall())?;
                 }
@@ -140,8 +146,10 @@ impl Intake {
         if !self.resync.backlog(server).has_room() {
             return Ok(Outcome::Later);
         }
+        self.resync.backlog(server).pages += 1;
+        let has_more = !page.repos.is_empty() && self.resync.backlog(server).pages < PAGES_MAX;
         let is_next = |next: &String| (1..=CURSOR_BYTES).contains(&next.len()) && next != cursor;
-        if let Some(next) = page.cursor.filter(is_next).filter(|_| !page.repos.is_empty()) {
+        if let Some(next) = page.cursor.filter(is_next).filter(|_| has_more) {
             self.resync.backlog(server).schedule.add(Task::List(next), ctx.now() + PAUSE);
         }
         for Listed { did } in page.repos {
@@ -169,15 +177,16 @@ impl Intake {
             // The server may have started without its data, so this hides the account's records and deletes none.
             Err(FetchError::Refused(error)) if error == "RepoNotFound" => {
                 if self.announced(did).is_some() || self.last_server(did).is_none() {
-                    return Ok(Outcome::Done);
+                    let is_deleted = self.announced(did) == Some("deleted");
+                    return Ok(if is_deleted { Outcome::Done } else { self.doubt(server, did) });
                 }
                 StatusReply { active: false, status: Some(DESYNCHRONIZED.to_owned()), rev: None }
             }
             body => parse(&body?)?,
         };
         let reason = reply.status.as_deref().unwrap_or("deactivated").chars().take(STATUS_CHARS).collect();
-        let status = Status { reason: (!reply.active).then_some(reason), date };
         let rev = reply.rev.and_then(|rev| Tid::parse(&rev).ok());
+        let status = Status { reason: (!reply.active).then_some(reason), rev, date };
         let has_head = matches!((rev, self.head(did)), (Some(rev), Some(head)) if rev <= head.rev);
         if self.is_announced(server, did, &status) && (has_head || !reply.active) {
             return Ok(Outcome::Done);
@@ -216,14 +225,19 @@ impl Intake {
     fn on_other_home(&mut self, server: usize, did: &str, home: &str, status: &Status, now: Time) -> Outcome {
         let Some(last) = self.last_server(did) else { return Outcome::Done };
         if is_same(last, home) {
-            let attempts = self.resync.backlog(server).schedule.failures(&Task::Account(did.to_owned()));
-            return if status.reason.is_none() && attempts < MOVE_ATTEMPTS { Outcome::Later } else { Outcome::Done };
+            // The directory may show a move late.
+            return if status.reason.is_none() { self.doubt(server, did) } else { Outcome::Done };
         }
         // If the account was deleted after its move, the new server does not list it.
         if let Some(home) = self.find(home) {
             self.resync.mark_account(home as usize, did, now);
         }
         Outcome::Done
+    }
+
+    fn doubt(&mut self, server: usize, did: &str) -> Outcome {
+        let attempts = self.resync.backlog(server).schedule.failures(&Task::Account(did.to_owned()));
+        if attempts < ATTEMPTS { Outcome::Later } else { Outcome::Done }
     }
 
     fn is_announced(&self, server: usize, did: &str, status: &Status) -> bool {
@@ -235,7 +249,7 @@ impl Intake {
         if self.is_announced(server, did, &status) {
             return None;
         }
-        let Status { reason, date } = status;
+        let Status { reason, date, .. } = status;
         let event = AccountEvent { seq: 1, did, time: &date, active: reason.is_none(), status: reason.as_deref() };
         let message = Frame::Account(event).encode().into();
         Some(Arrival { server: (server as u32, 0), did: did.to_owned(), what: What::Account(reason), message })
@@ -265,7 +279,10 @@ impl Intake {
                     did = did,
                     why = error.to_string()
                 ));
-                if matches!(error, FetchError::Transient(_)) {
+                // Some servers do not list their accounts.
+                let is_unlisted = matches!((&task, &error), (Task::List(_), FetchError::Refused(_)))
+                    && backlog.schedule.failures(&task) >= ATTEMPTS;
+                if !is_unlisted && !matches!(error, FetchError::TooLarge(_)) {
                     backlog.paused_until = ctx.now() + PAUSE;
                     backlog.schedule.fail(task, ctx.now());
                 } else {

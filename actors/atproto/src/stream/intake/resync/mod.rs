@@ -8,6 +8,7 @@ mod check;
 use super::{Arrival, FUTURE_MICROSECONDS, Intake, Owner, What};
 use crate::planted::trust;
 use crate::repair::Schedule;
+use crate::stream::status::DESYNCHRONIZED;
 use crate::stream::store::Row;
 use crate::stream::store::records::{Marked, Record};
 use check::Check;
@@ -52,6 +53,8 @@ struct Backlog {
     /// By account.
     findings: BTreeMap<String, Finding>,
     paused_until: Time,
+    /// Pages of `listRepos` since the scan began.
+    pages: u32,
     stored: Marked,
 }
 
@@ -197,6 +200,9 @@ impl Intake {
             What::Commit(new) if self.head(did).is_some_and(|head| head.rev >= new.head.rev) => return false,
             What::Account(status) => {
                 self.switch(*server, did, status.as_deref());
+                if status.as_deref() == Some(DESYNCHRONIZED) {
+                    self.resync.mark_account(*server as usize, did, ctx.now());
+                }
                 // Another server's finding may be older or newer than this one.
                 if self
                     .resync
@@ -220,6 +226,7 @@ impl Intake {
         for (server, backlog) in self.resync.backlogs.iter_mut().filter(|(_, backlog)| backlog.has_room()) {
             if backlog.scan_from.is_none() && std::mem::take(&mut backlog.has_gap) {
                 backlog.scan_from = Some(String::new());
+                backlog.pages = 0;
                 backlog.schedule.add(Task::List(String::new()), ctx.now());
                 // Their events from before the gap may bring them to this server after the scan has passed them.
                 let source = &self.sources[*server];
