@@ -33,6 +33,6 @@ component::roles! {
     client "author": "people who write, change their accounts, and move" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
     client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Mishaps }
-    client "comparison": "switches the oracle `repositories` on" { "comparison" => Comparison }
+    client "comparison": "writes one record, and switches the oracle `repositories` on" { "comparison" => Comparison }
     system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

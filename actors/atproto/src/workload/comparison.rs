@@ -1,34 +1,57 @@
 //! Switches the oracle `repositories` on. A scenario that names no oracles runs all, and may have a relay that bars accounts.
+//!
+//! It also writes one record early, because the oracle demands one and authors may delete all accounts first.
 
 use crate::judges::repositories::Fact;
-use crate::message::Replay;
-use component::{Answer, Ctx, Service, To};
-use contract::{Halt, mark};
+use crate::message::{Change, Write};
+use component::{Answer, Ctx, Service, To, once};
+use contract::{Duration, Halt, mark};
 use std::sync::Arc;
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+const PAUSE: Duration = Duration::from_millis(20);
 
 component::config! {
     /// Configuration of a comparison.
     pub struct Config {
-        /// Makes a scenario without an archive an error.
-        _archive: To<Replay> = at("archive", "archive"),
+        servers: Vec<To<Write>> = at("pds", "server"),
+        attempts: u32 = count(500, 0..=100_000, "most attempts to write one record"),
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Comparison;
+pub struct Comparison {
+    config: Arc<Config>,
+    left: u32,
+}
 
 impl Service for Comparison {
     type Config = Config;
-    type Heard = Answer<Replay>;
+    type Heard = Answer<Write>;
     type Timer = ();
 
-    fn boot(_: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         ctx.state(Fact::Requested {});
-        ctx.mark(mark!("workload.done"));
-        Ok(Comparison)
+        let mut comparison = Comparison { config: Arc::clone(config), left: config.attempts };
+        comparison.wake((), ctx)?;
+        Ok(comparison)
     }
 
-    fn hear(&mut self, _: Answer<Replay>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, reply: Answer<Write>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.left = if reply.answer == Some(true) { 0 } else { self.left - 1 };
+        ctx.set_timer((), PAUSE);
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if self.left == 0 {
+            ctx.mark(mark!("workload.done"));
+            return Ok(());
+        }
+        let server = self.config.servers[self.left as usize % self.config.servers.len()];
+        let change = Change::Records(vec![("app.bsky.feed.post/0".to_owned(), Some(self.left.to_string()))]);
+        let account = ctx.random() as u32;
+        ctx.ask(server, Write { account, change }, once(TIMEOUT));
         Ok(())
     }
 }
