@@ -26,6 +26,11 @@ impl Producers {
         self.0.get(&producer).copied()
     }
 
+    /// The LSN of the newest record of any producer.
+    pub fn newest(&self) -> Option<u64> {
+        self.0.values().map(|last| last.lsn).max()
+    }
+
     /// Notes a committed record. Records may be noted in any order.
     pub fn note(&mut self, record: &Record, lsn: u64) {
         self.note_last(record.producer, Last { number: record.number, lsn });

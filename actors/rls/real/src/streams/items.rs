@@ -32,7 +32,7 @@ pub(super) enum Content {
         owner: u64,
         /// The first epoch of that owner since another one had the log.
         since: u64,
-        /// As of the end of the epoch before.
+        /// As of the end of the epoch before. In the stream of epochs it is empty, or a checkpoint.
         producers: Producers,
     },
     Record(Record),

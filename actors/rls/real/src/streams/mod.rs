@@ -8,12 +8,15 @@
 //! Whoever writes says where the stream must end. So a former owner writes nothing more, and neither does a write that was
 //! given up and arrives late.
 //!
-//! New streams keep their records for ever, and so do existing ones that had S2's default retention. Others keep their
-//! configuration, so items may have expired. S2 skips those without an error, and only the sequence numbers of the others
-//! show it. So that a log can be opened when all of its items have expired, the start of each epoch is also recorded in a
-//! second stream, `log-N-epochs`.
+//! Not every stream keeps its records for ever, so items may have expired. S2 skips those without an error, and only the
+//! sequence numbers of the others show it. So that a log can be opened when all of its items have expired, the start of each
+//! epoch is also recorded in a second stream, `log-N-epochs`.
+//!
+//! That stream also has checkpoints: the same item again, with the current table of producers. A takeover reads only the
+//! records after the newest one in that table. Release 6e590f6 ignores the table.
 
 mod items;
+mod retention;
 mod server;
 
 pub use server::{address, basin};
@@ -21,11 +24,9 @@ pub use server::{address, basin};
 use items::{Content, Item, PAGE_BYTES, PAGE_ITEMS, Page, page};
 use rls::message::{Action, Batch, Claim, Record, Reply, Request, Status};
 use rls::producers::{PRODUCERS_MAX, Producers};
-use s2_sdk::types::{
-    CreateStreamInput, ReconfigureStreamInput, RetentionPolicy, StreamConfig, StreamName, StreamReconfiguration,
-};
+use s2_sdk::types::{RetentionPolicy, StreamName};
 use s2_sdk::{S2Basin, S2Stream};
-use server::{Server, or_exists};
+use server::Server;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -36,8 +37,8 @@ const WAIT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_milli
 
 /// Processes that open a log at the same time may record their epochs out of order, so this many are compared.
 const EPOCHS_READ: u64 = 16;
-/// S2's default retention, which the streams of release a085d81 have.
-const DEFAULT_RETENTION_SECONDS: u64 = 7 * 24 * 3_600;
+/// A checkpoint is due after this many pages of records, which bounds the reads of a takeover.
+const CHECKPOINT_PAGES: usize = 10;
 /// No stream ends here.
 const NOWHERE: u64 = 1 << 62;
 
@@ -48,7 +49,7 @@ const EXPIRED: &str = "the last record of the stream has expired, so the log's n
 pub(crate) const FENCED: &str = "another process writes the log";
 
 /// A log that this program may write.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Open {
     /// The id of the request that opened it.
     by: u64,
@@ -59,6 +60,14 @@ struct Open {
     /// Where the stream ends.
     tail: u64,
     producers: Producers,
+    /// What was written since the last checkpoint.
+    backlog: Backlog,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Backlog {
+    items: usize,
+    bytes: usize,
 }
 
 impl Open {
@@ -96,10 +105,7 @@ impl Streams {
         let server = Server::read(url)?;
         let basin = server.create_basin().await?;
         for name in (0..logs).flat_map(stream_names) {
-            let config = StreamConfig::new().with_retention_policy(RetentionPolicy::Infinite);
-            let made = basin.create_stream(CreateStreamInput::new(name.clone()).with_config(config)).await;
-            or_exists(made).map_err(|error| server.failed(error))?;
-            lift_default_retention(&basin, name).await;
+            retention::ensure(&basin, name).await.map_err(|error| server.failed(error))?;
         }
         let logs = (0..logs).map(|_| Mutex::default()).collect();
         Ok(Streams { server: Arc::new(server), basin: Arc::new(RwLock::new(basin)), logs })
@@ -159,6 +165,7 @@ impl Streams {
                 None => Reply::NotOpen,
                 Some(mut open) => {
                     let reply = append(&stream, &mut open, batch).await?;
+                    checkpoint(&epochs, &mut open).await;
                     *state = Some(open);
                     return Ok(reply);
                 }
@@ -192,15 +199,6 @@ impl Streams {
 pub fn reach(url: &str) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| error.to_string())?.block_on(Streams::connect(url, 0)).map(drop)
-}
-
-/// Keeps a stream from expiring by default. If that fails, [`Streams::retention_warnings`] tells the operator.
-async fn lift_default_retention(basin: &S2Basin, name: StreamName) {
-    let retention = basin.get_stream_config(name.clone()).await.map(|config| config.retention_policy);
-    if let Ok(None | Some(RetentionPolicy::Age(DEFAULT_RETENTION_SECONDS))) = retention {
-        let infinite = StreamReconfiguration::new().with_retention_policy(RetentionPolicy::Infinite);
-        let _ = basin.reconfigure_stream(ReconfigureStreamInput::new(name, infinite)).await;
-    }
 }
 
 /// The stream of a log, and that of its epochs.
@@ -248,18 +246,21 @@ async fn open(
 
 /// The state of a log whose stream ends at `end`, according to what is left of its last epoch.
 async fn last(stream: &S2Stream, epochs: &S2Stream, end: u64, claim: Claim) -> Result<Open, Failure> {
-    let nobody = Open { by: 0, epoch: 0, begun: 0, owner: 0, since: 0, tail: 0, producers: Producers::default() };
+    let nobody = Open::default();
     let Some(before) = end.checked_sub(1) else { return Ok(nobody) };
     let recorded = last_epoch(epochs, end).await?;
     let newest = page(stream, before, 1).await?.map(|mut page| page.items.swap_remove(0));
     let &Item { epoch, begun, .. } = newest.as_ref().or(recorded.as_ref()).ok_or(EXPIRED)?;
     // The item that names the owner may have expired. Whoever had the log in this very epoch is still its owner.
-    let (owner, since) = match (recorded.filter(|item| item.epoch == epoch), claim) {
-        (Some(Item { content: Content::Opened { owner, since, .. }, .. }), _) => (owner, since),
+    let (owner, since) = match (recorded.as_ref().filter(|item| item.epoch == epoch), claim) {
+        (Some(&Item { content: Content::Opened { owner, since, .. }, .. }), _) => (owner, since),
         (_, Claim::Again { owner, epoch: last }) if last == epoch => (owner, epoch),
         _ => (0, epoch),
     };
     let mut open = Open { epoch, begun, owner, since, tail: begun, ..nobody };
+    if let Some(item) = recorded.filter(|item| item.epoch == epoch && item.begun == begun) {
+        resume(stream, &mut open, item.content).await?;
+    }
     while open.tail < end {
         let Some(Page { place, items }) = page(stream, open.tail, PAGE_ITEMS).await? else {
             return Ok(Open { tail: end, ..open });
@@ -280,7 +281,29 @@ async fn last(stream: &S2Stream, epochs: &S2Stream, end: u64, claim: Claim) -> R
     Ok(open)
 }
 
-/// The newest recorded epoch that began before `end`. Later ones are of a stream that was deleted.
+/// Records the table of producers, if that is due.
+async fn checkpoint(epochs: &S2Stream, open: &mut Open) {
+    if open.backlog.items >= CHECKPOINT_PAGES * PAGE_ITEMS || open.backlog.bytes >= CHECKPOINT_PAGES * PAGE_BYTES {
+        open.backlog = Backlog::default();
+        // Without it a takeover only reads more, and the probe reports a lasting failure.
+        let _ = items::append(epochs, None, &[open.opened(open.producers.clone())]).await;
+    }
+}
+
+/// Moves `open` from the start of its epoch to a checkpoint.
+async fn resume(stream: &S2Stream, open: &mut Open, checkpoint: Content) -> Result<(), Failure> {
+    let Content::Opened { producers, .. } = checkpoint else { return Ok(()) };
+    let Some(lsn) = producers.newest() else { return Ok(()) };
+    let place = lsn.saturating_add(open.epoch).saturating_sub(1);
+    // If that record has expired, later ones may have too, and the table would let their repeats through.
+    if page(stream, place, 1).await?.is_some_and(|page| page.place == place) {
+        open.producers = producers;
+        open.tail = place + 1;
+    }
+    Ok(())
+}
+
+/// The last item of the newest epoch that began before `end`. Later epochs are of a stream that was deleted.
 async fn last_epoch(epochs: &S2Stream, end: u64) -> Result<Option<Item>, Failure> {
     let from = items::end(epochs).await?.saturating_sub(EPOCHS_READ);
     let items = page(epochs, from, EPOCHS_READ as usize).await?.into_iter().flat_map(|page| page.items);
@@ -316,6 +339,8 @@ async fn append(stream: &S2Stream, open: &mut Open, batch: Batch) -> Result<Opti
             }
             let first = open.next() - count as u64;
             (first..).zip(&records).for_each(|(lsn, record)| open.producers.note(record, lsn));
+            open.backlog.items += count;
+            open.backlog.bytes += records.iter().map(|record| record.payload.len()).sum::<usize>();
             records = rest;
         }
         open.producers.forget(PRODUCERS_MAX);

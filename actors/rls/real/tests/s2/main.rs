@@ -8,6 +8,7 @@
 )]
 
 mod server;
+mod takeover;
 
 use contract::codec;
 use logbook::streams::Streams;
@@ -71,6 +72,16 @@ async fn streams_of_the_first_release_stop_expiring() {
         server.state().configs.insert("log-0".to_owned(), default);
         assert!(connect(&server).await.retention_warnings().await.is_empty());
     }
+}
+
+#[tokio::test]
+async fn streams_on_the_free_tier_get_its_longest_retention_and_a_warning() {
+    let server = Server::start().await;
+    server.state().is_free_tier = true;
+    server.state().configs.insert("log-0-epochs".to_owned(), json!({}));
+    filled(&server).await;
+    let warnings = connect(&server).await.retention_warnings().await;
+    assert_eq!(warnings.iter().filter(|it| it.contains("after 2419200 s")).count(), 2, "{warnings:?}");
 }
 
 #[tokio::test]
@@ -147,7 +158,7 @@ async fn a_table_of_producers_that_exceeds_a_page_is_read_and_cut_down() {
     // Epoch 1, begun at 0, `Opened` by its owner since epoch 1.
     let item = codec::encode(&(1_u64, 0_u64, 0_u32, OWNER, 1_u64, producers)).unwrap();
     assert!(item.len() > 512 << 10);
-    server.state().log = Stream { records: [(0, item)].into(), tail: 1 };
+    server.state().log = Stream { records: [(0, item)].into(), tail: 1, reads: 0 };
     assert_eq!(reopen(&connect(&server).await, OWNER, 1).await, Ok(Some(Reply::Opened { epoch: 2, next: 1 })));
     assert!(server.state().log.records[&1].len() < 32 << 10);
 }

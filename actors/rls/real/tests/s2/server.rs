@@ -19,12 +19,15 @@ pub struct State {
     pub configs: BTreeMap<String, Value>,
     pub log: Stream,
     pub epochs: Stream,
+    /// Whether retention is limited to 28 days.
+    pub is_free_tier: bool,
 }
 
 #[derive(Default)]
 pub struct Stream {
     pub records: BTreeMap<u64, Vec<u8>>,
     pub tail: u64,
+    pub reads: usize,
 }
 
 pub struct Server {
@@ -64,12 +67,17 @@ async fn serve(state: Arc<Mutex<State>>, request: Request<Incoming>) -> hyper::R
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
     let mut state = state.lock().unwrap();
-    let State { configs, log, epochs } = &mut *state;
+    let State { configs, log, epochs, is_free_tier } = &mut *state;
     let path: Vec<&str> = head.uri.path().split('/').skip(2).collect();
     let stream = if head.uri.path().contains("epochs") { epochs } else { log };
     let sent: Value = serde_json::from_slice(&body).unwrap_or_default();
     let name = path.get(1).copied().or(sent["stream"].as_str()).or(sent["basin"].as_str()).unwrap();
+    let retention = &sent.get("config").unwrap_or(&sent)["retention_policy"];
+    let is_long = retention.get("infinite").is_some() || retention["age"].as_u64() > Some(28 * 86_400);
     Ok(match (head.method.as_str(), &path[..]) {
+        _ if *is_free_tier && is_long => {
+            reply(422, json!({ "code": "invalid", "message": "too long for the free tier" }).to_string())
+        }
         ("POST", [_]) if configs.contains_key(name) => {
             reply(409, json!({ "code": "resource_already_exists", "message": "exists" }).to_string())
         }
@@ -90,7 +98,8 @@ async fn serve(state: Arc<Mutex<State>>, request: Request<Incoming>) -> hyper::R
 }
 
 impl Stream {
-    fn read(&self, query: &str) -> Reply {
+    fn read(&mut self, query: &str) -> Reply {
+        self.reads += 1;
         let number = |key| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
         let found = self.records.range(number("seq_num=").unwrap() as u64..).take(number("count=").unwrap());
         let fitting = found.scan(number("bytes=").unwrap_or(1 << 20), |left, (&seq_num, body)| {
