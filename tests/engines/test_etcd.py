@@ -238,6 +238,30 @@ class OldAge(EtcdCase):
         self.assertIn(f"before revision {floor} are no longer stored", late)
         node.wait_ready()
 
+    def test_two_idle_clusters_on_one_server_stop_writing(self) -> None:
+        etcd = Etcd(self, 1)
+        self.gateways(etcd.url(), 3)
+        watcher = self.watch("quiet")
+        file = self.folder / "second/cluster.toml"
+        file.parent.mkdir()
+        url = etcd.root_url().replace(f"/{NAME}?", "/second?")
+        file.write_text(f'name = "second"\n[nodes]\nrcs-0 = "127.0.0.1:7200"\n[engines]\nrcs = "{url}"\n')
+        self.start("node", "--node=rcs-0", "--config", file)
+        self.stormproof("rcs", "put", "quiet", "first", "--config", file, "--deadline=200")
+        self.sees(self.start("rcs", "watch", "quiet", "--from=1", "--config", file, "--deadline=200"), "first")
+
+        def is_quiet() -> bool:
+            before = etcd.revision()
+            time.sleep(6)
+            return etcd.revision() == before
+
+        until("nobody writes", is_quiet, 60)
+        etcd.ctl("compact", str(etcd.revision()))
+        # The watcher starts a new poll meanwhile.
+        time.sleep(2)
+        self.put("quiet", "last")
+        self.sees(watcher, "last")
+
     def test_a_full_server_shows_with_a_remedy_that_works(self) -> None:
         etcd = Etcd(self, 1, f"--quota-backend-bytes={2 * MIB}")
         (node,) = self.gateways(etcd.url(compact="false"))

@@ -5,9 +5,10 @@
 //! still in flight.
 
 use super::Finished;
+use super::progress::Demand;
 use super::space::{ITEM_BYTES, Room, Space};
 use component::Answered;
-use consensus::rcs::message::{Answer, Ask, Change, Refusal, Watch};
+use consensus::rcs::message::{self, Answer, Ask, Change, Refusal, Watch};
 use contract::Addr;
 use host::Door;
 use host::gateway::etcd::{Etcd, EtcdError, Event, Keys, Read, Watcher};
@@ -48,6 +49,9 @@ struct Shared {
     polls: Vec<Poll>,
     /// Whether the log is of a history that etcd no longer has.
     is_void: bool,
+    /// See [`Demand`].
+    awaited: u64,
+    is_watched: bool,
 }
 
 struct Poll {
@@ -97,6 +101,7 @@ impl Feed {
             Err(answer) => return Some(answer),
         };
         let mut shared = self.lock();
+        shared.is_watched = true;
         let poll = Poll { watch, call, reply_to, asked: Instant::now(), reached };
         match shared.log.tell(&poll.watch) {
             Told::Changes(answer) if shared.log.seen >= reached => Some(answer),
@@ -117,9 +122,29 @@ impl Feed {
         self.lock().log.seen
     }
 
+    /// A read of the empty key asks only for the revision. The etcd port makes one for a progress request, and then waits
+    /// until its watch has reached that revision.
+    pub fn note_read(&self, keys: &message::Keys, answer: &Answer) {
+        if let (message::Keys::One(key), Answer::Range(range)) = (keys, answer)
+            && key.is_empty()
+        {
+            let mut shared = self.lock();
+            shared.awaited = shared.awaited.max(range.revision);
+        }
+    }
+
+    /// What clients have needed since the last call.
+    pub fn take_demand(&self) -> Demand {
+        let mut shared = self.lock();
+        let is_watched = std::mem::take(&mut shared.is_watched) || !shared.polls.is_empty();
+        Demand { seen: shared.log.seen, awaited: shared.awaited, is_watched }
+    }
+
     /// Drops the log and starts again from the current revision, after etcd was restored from a backup.
     pub fn start_over(&self) {
-        self.lock().is_void = true;
+        let mut shared = self.lock();
+        shared.is_void = true;
+        shared.awaited = 0;
     }
 
     /// Returns the store's revision, or a refusal if the requested one was compacted. Asking the store makes all

@@ -9,7 +9,7 @@
 //! | lease | a lease with a number chosen here, so that a retried grant finds it; whole seconds |
 //! | watch | a long poll, answered from one background watch of `NAME/`: [`feed`] |
 //! | read | a read, linearizable unless requested otherwise: [`rows`] |
-//! | progress of watches | key `NAME/progress`, written when other programs have created revisions: [`monitor`] |
+//! | progress of watches | key `NAME/progress`, written when other programs have created revisions: [`progress`] |
 //! | bounded history | key `NAME/compacted` with the last revision that a gateway chose: [`compactor`] |
 //!
 //! Writing a session's key creates a revision in etcd. Revisions therefore grow with every operation of a session, even
@@ -22,6 +22,7 @@ mod monitor;
 mod nesting;
 mod operations;
 mod options;
+mod progress;
 mod retell;
 mod rows;
 mod sessions;
@@ -175,7 +176,11 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &D
         let Ok(Job { asked: Asked { id: call, reply_to, question }, random }) = job else { return };
         let answer = match question {
             Ask::Do { id, operation } => service.operate(id, &operation, random),
-            Ask::Read(read) => service.read(&read),
+            Ask::Read(read) => {
+                let answer = service.read(&read);
+                feed.note_read(&read.keys, &answer);
+                answer
+            }
             Ask::Watch(watch) => match feed.ask(watch, call, reply_to) {
                 Some(answer) => answer,
                 // The feed answers once there is something to report.

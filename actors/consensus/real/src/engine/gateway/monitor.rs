@@ -4,6 +4,7 @@ use super::compactor::Compactor;
 use super::feed::Feed;
 use super::operations::Service;
 use super::options::Options;
+use super::progress::Pacer;
 use super::space::Space;
 use host::gateway::Health;
 use host::gateway::etcd::{Compare, Etcd, EtcdError, Relation, Step, Target, Transaction};
@@ -21,6 +22,7 @@ pub struct Monitor {
     feed: Feed,
     health: Health,
     compactor: Option<Compactor>,
+    pacer: Pacer,
     /// The store's revision at the last probe.
     revision: u64,
 }
@@ -28,7 +30,8 @@ pub struct Monitor {
 impl Monitor {
     pub fn new(etcd: Arc<Etcd>, space: Space, feed: Feed, health: Health, options: &Options) -> Monitor {
         let compactor = Compactor::new(Arc::clone(&etcd), space.clone(), health.clone(), options);
-        Monitor { etcd, space, feed, health, compactor: options.compacts.then_some(compactor), revision: 0 }
+        let compactor = options.compacts.then_some(compactor);
+        Monitor { etcd, space, feed, health, compactor, pacer: Pacer::default(), revision: 0 }
     }
 
     /// Runs for as long as the service has workers.
@@ -52,16 +55,26 @@ impl Monitor {
                  `etcdutl snapshot restore --bump-revision N --mark-compacted`",
             );
             self.feed.start_over();
-        } else if self.feed.seen() < before {
-            // Only our own changes advance the feed. Without one, the revisions of other programs would leave it and its
-            // watchers behind, until a compaction overtakes them.
-            self.etcd.transact(&Transaction { then: vec![touch(&self.space)], ..Transaction::default() })?;
+        } else {
+            self.advance_feed(before)?;
         }
         let status = self.etcd.status();
         if let Some(advice) = status.as_ref().ok().and_then(|status| status.advice()) {
             self.health.advise(advice);
         }
         self.compactor.as_mut().map_or(Ok(()), |compactor| compactor.tend(status, revision, Instant::now()))
+    }
+
+    /// Writes the progress key if clients need the feed to reach `revision`.
+    fn advance_feed(&mut self, revision: u64) -> Result<(), EtcdError> {
+        let demand = self.feed.take_demand();
+        if self.pacer.is_due(demand, revision) {
+            // One write serves all gateways of the cluster.
+            let target = Target::Modified(demand.seen + 1);
+            let compare = vec![Compare { key: self.space.progress(), target, relation: Relation::Less }];
+            self.etcd.transact(&Transaction { compare, then: vec![touch(&self.space)], otherwise: Vec::new() })?;
+        }
+        Ok(())
     }
 }
 
