@@ -1,14 +1,17 @@
 """Sweeps over a real NATS server."""
 
+import contextlib
 import json
 import re
+import select
 import signal
 import socket
+import ssl
 import threading
 from pathlib import Path
 from typing import Any
 
-from harness import PATIENCE, ROOT, SECRET, Authority, Case, Running, Server, Word, until
+from harness import PATIENCE, ROOT, SECRET, Authority, Case, Pair, Running, Server, Word, until
 
 PORT = 4222
 HOST = f"127.0.0.1:{PORT}"
@@ -40,6 +43,22 @@ def wait_for(program: Running, text: str, times: int = 1) -> None:
     assert program.output().count(text) >= times, program.output()
 
 
+def terminate_tls(listener: socket.socket, pair: Pair) -> None:
+    """Passes one connection on to the server. Debian's NATS is too old for `handshake_first`, which looks the same."""
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(pair.cert, pair.key)
+    with (
+        contextlib.suppress(OSError),
+        context.wrap_socket(listener.accept()[0], server_side=True) as client,
+        socket.create_connection(("127.0.0.1", PORT)) as server,
+    ):
+        while True:
+            for source in select.select([client, server], [], [])[0]:
+                if not (data := source.recv(1 << 16)):
+                    return
+                (server if source is client else client).sendall(data)
+
+
 class Queue(Case):
     def nats(self, *settings: str, store: str = "", port: int = PORT) -> Server:
         """`store` has further settings of JetStream, or is "off"."""
@@ -48,8 +67,8 @@ class Queue(Case):
         file.write_text("\n".join([f"listen: 127.0.0.1:{port}", jetstream, *settings]))
         return self.server("nats-server", "-c", file, port=port)
 
-    def tls(self, verify: bool = False) -> str:
-        pair, ca = self.authority.server, self.authority.ca
+    def tls(self, verify: bool = False, pair: Pair | None = None) -> str:
+        pair, ca = pair or self.authority.server, self.authority.ca
         files = f'cert_file: "{pair.cert}", key_file: "{pair.key}", ca_file: "{ca}"'
         return f"tls {{ {files}, verify: {verify}, timeout: 30 }}"
 
@@ -181,7 +200,68 @@ class Sweeps(Queue):
         self.assert_like_local(self.sweep("queued", 8, f"nats://127.0.0.1:{PORT + 1}"), "queued", 8)
 
 
+class Failover(Queue):
+    def member(self, at: int, host: str, authority: Authority) -> Server:
+        """A member whose certificate has one host name, and no address."""
+        signed: list[Word] = ["-CA", authority.ca, "-CAkey", authority.ca.with_suffix(".key")]
+        extensions = ["-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=DNS:{host}"]
+        tls = self.tls(pair=authority.create(f"member-{at}", *signed, *extensions))
+        routes = ", ".join(f"nats://127.0.0.1:{6222 + other}" for other in range(3))
+        cluster = f"server_name: n{at}\ncluster {{ name: c, listen: 127.0.0.1:{6222 + at}, routes: [{routes}] }}"
+        return self.nats(cluster, tls, port=PORT + at, store="" if at else "off")
+
+    def orphan(self, host: str, authority: Authority) -> tuple[Running, list[Server]]:
+        """A worker whose server was killed, and the members that are left. Those have the streams."""
+        named = self.member(0, "localhost", self.authority)
+        others = [self.member(at, host, authority) for at in (1, 2)]
+        url = f"nats://localhost:{PORT}?ca={self.authority.ca}"
+        until("the cluster works", lambda: self.start("worker", "--queue", url, "--idle=1ms").process.wait() == 0)
+        worker = self.worker(url)
+        wait_for(worker, "waiting for ranges")
+        named.kill()
+        return worker, others
+
+    def test_a_member_may_have_a_certificate_for_the_host_of_the_url(self) -> None:
+        worker, _ = self.orphan("localhost", self.authority)
+        sweep = self.sweep("queued", 8, f"nats://localhost:{PORT + 1}?ca={self.authority.ca}")
+        until("one of them ends", lambda: sweep.process.poll() is not None or worker.process.poll() is not None)
+        self.assertIsNone(worker.process.poll(), worker.output())
+        self.assert_like_local(sweep, "queued", 8)
+
+    def assert_distrusted(self, worker: Running, others: list[Server]) -> None:
+        until("both are refused", lambda: all("remote error: tls" in it.log.read_text() for it in others))
+        wait_for(worker, "is it running?")
+
+    def test_a_member_with_a_certificate_for_another_host_is_refused(self) -> None:
+        self.assert_distrusted(*self.orphan("other.invalid", self.authority))
+
+    def test_a_member_of_another_authority_is_refused(self) -> None:
+        self.assert_distrusted(*self.orphan("localhost", Authority(self.folder / "other")))
+
+    def test_a_url_may_list_a_server_that_is_down(self) -> None:
+        self.nats(self.login())
+        self.works(f"nats://me:{SECRET}@127.0.0.1:{PORT + 1},{HOST}")
+        self.refused(f"nats://127.0.0.1:{PORT + 1},{HOST}", "it demands a login")
+
+
 class Checks(Queue):
+    def test_tls_may_precede_the_greeting(self) -> None:
+        self.nats()
+        url = f"nats://127.0.0.1:4000?ca={self.authority.ca}"
+        with socket.create_server(("127.0.0.1", 4000)) as listener:
+            for _ in range(2):
+                threading.Thread(target=terminate_tls, args=[listener, self.authority.server], daemon=True).start()
+            self.refused(url, "add `tls_first=true`")
+            self.works(f"{url}&tls_first=true")
+        self.refused(f"nats://{HOST}?ca={self.authority.ca}&tls_first=true", "remove `tls_first`")
+
+    def test_a_private_key_is_never_sent_as_a_token(self) -> None:
+        self.nats()
+        seed = "SU" + "A" * 56
+        for text in seed, f"-----BEGIN USER NKEY SEED-----\r\n{seed}\r\n------END USER NKEY SEED------\r\n":
+            self.secret.write_text(text)
+            self.refused(f"nats://{HOST}?token=file:{self.secret}", "NKeys and credentials files are not supported")
+
     def test_a_refused_login_is_told_from_a_server_that_is_down(self) -> None:
         self.refused(f"nats://me:{SECRET}@{HOST}", "is it running?")
         server = self.nats(self.login())

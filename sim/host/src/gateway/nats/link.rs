@@ -96,23 +96,24 @@ impl Link {
         Ok(Arc::clone(state.session.insert(Arc::new(session))))
     }
 
-    /// The error is that of the server which the URL names.
+    /// The error is that of the servers which the URL names.
     async fn connect_any(&self, members: &[ServerAddr]) -> Result<Session, String> {
-        let named = self.connect(&self.address.server).await;
-        if named.is_err() {
-            for member in members.iter().filter(|member| **member != self.address.server) {
-                if let Ok(session) = self.connect(member).await {
-                    return Ok(session);
-                }
+        let named = &self.address.servers;
+        let mut causes = Vec::new();
+        for server in named.iter().chain(members.iter().filter(|member| !named.contains(member))) {
+            match self.connect(server).await {
+                Ok(session) => return Ok(session),
+                Err(why) if named.contains(server) && !causes.contains(&why) => causes.push(why),
+                Err(_) => {}
             }
         }
-        named
+        Err(causes.join("; "))
     }
 
     async fn connect(&self, server: &ServerAddr) -> Result<Session, String> {
         let complaint = Complaint::default();
         let heard = Arc::clone(&complaint);
-        let options = self.address.options()?.name("stormproof").connection_timeout(CALL_MAX);
+        let options = self.address.options(server)?.name("stormproof").connection_timeout(CALL_MAX);
         // The least that the library allows: 0 means no limit.
         let options = options.max_reconnects(1).ignore_discovered_servers().event_callback(move |event| {
             if let Event::ServerError(ServerError::Other(why)) = event {
@@ -147,9 +148,14 @@ impl Link {
             (_, Some(why @ rustls::Error::AlertReceived(_))) => {
                 format!("{why}: it may demand a client certificate; check `cert=PATH&key=PATH`")
             }
+            (_, Some(why)) if self.address.is_tls_first => {
+                format!("{why}: remove `tls_first`, unless the server has TLS with `handshake_first`")
+            }
             (_, Some(why)) => format!("{why}: check that the server has TLS"),
             (ConnectErrorKind::TimedOut, _) => {
-                format!("no answer within {} s: check the server and the network", CALL_MAX.as_secs())
+                let hint =
+                    if self.address.is_tls_first { "" } else { ", or add `tls_first=true` for `handshake_first`" };
+                format!("no answer within {} s: check the server and the network{hint}", CALL_MAX.as_secs())
             }
             (ConnectErrorKind::Dns, _) => format!("{error}: check the host name"),
             _ => format!("{error} (is it running? `nats-server -js` starts one)"),

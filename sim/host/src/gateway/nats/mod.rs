@@ -10,6 +10,7 @@ mod address;
 mod link;
 mod streams;
 mod task;
+mod verifier;
 
 pub use task::Task;
 
@@ -61,8 +62,8 @@ pub struct Posted {
 }
 
 impl Queue {
-    /// Connects to `nats://[USER:PASSWORD@]HOST:PORT[/NAME][?OPTIONS]`, or `tls://`, and makes the two streams if they are
-    /// not there. The options are those of [`access`](super::access).
+    /// Connects to `nats://[USER:PASSWORD@]HOST:PORT[,...][/NAME][?OPTIONS]`, or `tls://`, and makes the two streams if they are
+    /// not there. The options are those of [`access`](super::access), and `tls_first=true`.
     pub fn connect(url: &str) -> Result<Queue, String> {
         let link = Arc::new(Link::new(Address::parse(url)?));
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
