@@ -1,9 +1,12 @@
-//! What comes from outside engines and their operators: URLs with options, and Kafka's batches of records. Neither panics.
+//! What comes from outside engines and their operators: URLs with options, Kafka's batches of records and S3's listings.
+//! None of them panics.
 #![no_main]
 
-// The batches are private to their crate.
+// These modules are private to their crates.
 #[path = "../../../actors/territory/real/src/kafka/batches.rs"]
 mod batches;
+#[path = "../../../actors/dss/real/src/bucket/filter.rs"]
+mod filter;
 
 use batches::Producer;
 use host::gateway::access::{Access, beside, redacted};
@@ -13,6 +16,10 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok(url) = str::from_utf8(bytes) {
         let _ = (Access::split(url, &["user", "password", "token"]), redacted(url), beside(url, "/a&b".as_ref()));
     }
+    let foreign = String::from_utf8_lossy(bytes);
+    let ours = "<Contents><Key>t/a.1/0</Key></Contents>";
+    let kept = filter::filter(&format!("{ours}{foreign}</Contents>{ours}"), |key| !key.contains("//"));
+    assert!(kept.strip_prefix(ours).is_some_and(|rest| rest.ends_with(ours)));
     let _ = batches::decode(bytes.to_vec().into(), 0, 1 << 10);
     let (producer, values) = (Producer { id: 1, epoch: 0, sequence: 0 }, Vec::from_iter(bytes.chunks(3)));
     let batch = batches::encode(producer, 0, &values).expect("the input is short");

@@ -2,20 +2,18 @@
 //!
 //! The library fails a whole page for one such key, and drops the token for the next page. So this happens below it.
 
+use super::filter::filter;
 use futures_util::future::BoxFuture;
 use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
 use object_store::path::Path;
 use object_store::{ClientOptions, Error};
-use serde::Deserialize;
 
 /// A connector, or one of its clients, with filtered listings.
 #[derive(Debug)]
 pub(super) struct Filtered<T>(pub T);
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Contents {
-    key: String,
+pub(super) fn is_path(key: &str) -> bool {
+    Path::parse(key).is_ok()
 }
 
 impl<T: HttpConnector> HttpConnector for Filtered<T> {
@@ -37,22 +35,8 @@ impl HttpService for Filtered<HttpClient> {
                 return Ok(response);
             }
             let (head, body) = response.into_parts();
-            let page = filter(&String::from_utf8_lossy(&body.bytes().await?));
+            let page = filter(&String::from_utf8_lossy(&body.bytes().await?), is_path);
             Ok(HttpResponse::from_parts(head, page.into()))
         })
     }
-}
-
-/// A key cannot contain these tags, because its `<` is escaped.
-pub(super) fn filter(page: &str) -> String {
-    const END: &str = "</Contents>";
-    let is_path = |entry| quick_xml::de::from_str(entry).is_ok_and(|it: Contents| Path::parse(it.key).is_ok());
-    let mut kept = String::with_capacity(page.len());
-    for piece in page.split_inclusive(END) {
-        match piece.find("<Contents>") {
-            Some(start) if piece.ends_with(END) && !is_path(&piece[start..]) => kept.push_str(&piece[..start]),
-            _ => kept.push_str(piece),
-        }
-    }
-    kept
 }

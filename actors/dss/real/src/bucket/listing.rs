@@ -3,8 +3,8 @@
 //! A folder has none, and SeaweedFS lists `a/x` before `a-1/x`, so a listing that resumed after its greatest key would skip
 //! objects. Keys are therefore read in one pass, with the server's own continuation tokens, and sorted here.
 
-use super::Bucket;
 use super::probe::PROBE;
+use super::{Bucket, Place, folder};
 use dss::objects::Answer;
 use futures_util::TryStreamExt;
 use object_store::Error;
@@ -56,7 +56,16 @@ impl Bucket {
 
     /// Passes on all keys, in any order and a page at a time. An S3 gets one request for each thousand.
     pub(crate) async fn scan(&self, mut found: impl FnMut(Vec<String>)) -> Result<(), Error> {
-        let mut objects = self.store()?.list(self.listed_prefix());
+        let store = self.store()?;
+        if let Place::Folder { path, .. } = &self.place {
+            let mut keys = folder::keys(path.clone()).await.map_err(|error| self.failed(error))?;
+            keys.retain(|key| !key.starts_with(PROBE));
+            for page in keys.chunks(self.page) {
+                found(page.to_vec());
+            }
+            return Ok(());
+        }
+        let mut objects = store.list(self.listed_prefix());
         let mut keys = Vec::new();
         while let Some(meta) = objects.try_next().await.map_err(|error| self.failed(error))? {
             let key = meta.location.prefix_match(&self.prefix).map(|parts| parts.collect::<Path>().to_string());

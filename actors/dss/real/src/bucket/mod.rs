@@ -13,6 +13,8 @@
 mod address;
 mod advice;
 mod failure;
+mod filter;
+mod folder;
 mod foreign;
 mod http;
 mod listing;

@@ -1,6 +1,6 @@
 //! Requests that find out whether a store can be used. Listings leave out their keys.
 
-use super::{Bucket, explain};
+use super::{Bucket, Place, explain, folder};
 use dss::objects::{Answer, Ask};
 use futures_util::TryStreamExt;
 use std::sync::LazyLock;
@@ -52,9 +52,15 @@ impl Bucket {
         read.await.map_err(silent)?.map(drop).map_err(|error| explain(&error))
     }
 
-    async fn try_listing(&self) -> Result<(), String> {
-        let first = async { self.store()?.list(self.listed_prefix()).try_next().await };
-        first.await.map(drop).map_err(|error| explain(&self.failed(error)))
+    pub(super) async fn try_listing(&self) -> Result<(), String> {
+        let first = async {
+            let store = self.store()?;
+            match &self.place {
+                Place::Folder { path, .. } => folder::check(path),
+                _ => store.list(self.listed_prefix()).try_next().await.map(drop),
+            }
+        };
+        first.await.map_err(|error| explain(&self.failed(error)))
     }
 
     /// Creates an object twice, and returns whether the store refused the second one.

@@ -1,11 +1,18 @@
-//! A bucket that other programs use too, on a scripted S3.
+//! A bucket that other programs use too, on a scripted S3 or in a folder.
 
 use super::Bucket;
+use super::filter::filter;
+use super::foreign::is_path;
 use super::probe::PROBE;
 use dss::objects::{Answer, Ask};
+use proptest::test_runner::{Config, RngSeed};
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
 
 /// `script` gets the method and the target of each request, and returns the status and the body.
@@ -58,8 +65,39 @@ async fn a_listing_goes_on_past_foreign_keys_that_are_no_paths() {
 fn a_listing_of_paths_is_unchanged_wherever_it_is_cut() {
     let page = listing(&["t/a.1/0", "ü&lt;/Contents&gt;"], "");
     for cut in (0..=page.len()).filter_map(|end| page.get(..end)) {
-        assert_eq!(super::foreign::filter(cut), cut);
+        assert_eq!(filter(cut, is_path), cut);
     }
+}
+
+proptest::proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
+
+    #[test]
+    fn no_foreign_key_hides_ours_or_the_next_page(key in "([a/.ü&#;>\\x00\\n]|&#x1;|&lt;/Contents>){0,8}") {
+        let token = "<NextContinuationToken>next</NextContinuationToken>";
+        let page = listing(&["t/a.1/0", &key, "t/a.1/1"], token);
+        let kept = filter(&page, is_path);
+        assert!(kept == page || kept == listing(&["t/a.1/0", "t/a.1/1"], token), "{kept}");
+    }
+}
+
+#[tokio::test]
+async fn a_listing_of_a_folder_goes_on_past_foreign_files() {
+    let folder = std::env::temp_dir().join(format!("stormproof-foreign-{}", std::process::id()));
+    let bucket = Bucket::open(&format!("file://{}", folder.display())).unwrap();
+    for name in [&b"Icon\r"[..], b"t/a\x01b/0", b"t/\xff", b"lost+found/1", b"t/a.1/0#1", b"t/a.1/0", b"a%20#b"] {
+        let path = folder.join(OsStr::from_bytes(name));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, "").unwrap();
+        assert_eq!(bucket.try_listing().await, Ok(()));
+    }
+    for (link, target) in [("t/up", ".."), ("broken", "nowhere"), ("u", "t")] {
+        symlink(target, folder.join(link)).unwrap();
+    }
+    let listed = bucket.serve(Ask::List { after: String::new() }).await;
+    fs::remove_dir_all(&folder).unwrap();
+    let keys = ["a%20#b", "t/a.1/0", "u/a.1/0"].map(str::to_owned).into();
+    assert_eq!(listed.unwrap(), Answer::Keys { keys, more: false });
 }
 
 #[tokio::test]
