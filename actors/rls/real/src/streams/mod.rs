@@ -161,6 +161,8 @@ impl Streams {
         let mut state = state.lock().await;
         Ok(Some(match action {
             Action::Open(claim) => open(&stream, &epochs, &mut state, id, claim).await?,
+            // A late append must not close the log: each reopening would make more appends late.
+            Action::Append { epoch, .. } if state.as_ref().is_some_and(|open| epoch < open.epoch) => Reply::NotOpen,
             Action::Append { epoch, batch } => match state.take().filter(|open| open.epoch == epoch) {
                 None => Reply::NotOpen,
                 Some(mut open) => {

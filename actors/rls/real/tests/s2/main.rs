@@ -104,6 +104,15 @@ async fn reads_of_expired_records_say_where_the_log_begins() {
 }
 
 #[tokio::test]
+async fn an_append_of_an_earlier_epoch_leaves_the_log_open() {
+    let server = Server::start().await;
+    let streams = filled(&server).await;
+    let batch = Batch { producer: OWNER, first: 7, payloads: vec![vec![0].into()] };
+    assert_eq!(ask(&streams, Action::Append { epoch: 2, batch }).await, Reply::NotOpen);
+    append_three(&streams, 3, 7).await;
+}
+
+#[tokio::test]
 async fn a_read_ends_at_a_gap() {
     let server = Server::start().await;
     let streams = filled(&server).await;
