@@ -247,8 +247,8 @@ class OldAge(EtcdCase):
         url = etcd.root_url().replace(f"/{NAME}?", "/second?")
         file.write_text(f'name = "second"\n[nodes]\nrcs-0 = "127.0.0.1:7200"\n[engines]\nrcs = "{url}"\n')
         self.start("node", "--node=rcs-0", "--config", file)
-        self.stormproof("rcs", "put", "quiet", "first", "--config", file, "--deadline=200")
-        self.sees(self.start("rcs", "watch", "quiet", "--from=1", "--config", file, "--deadline=200"), "first")
+        self.stormproof("rcs", "put", "quiet", "first", "--cluster", file, "--deadline=200")
+        self.sees(self.start("rcs", "watch", "quiet", "--from=1", "--cluster", file, "--deadline=200"), "first")
 
         def is_quiet() -> bool:
             before = etcd.revision()

@@ -22,6 +22,7 @@ mod monitor;
 mod nesting;
 mod operations;
 mod options;
+mod pending;
 mod progress;
 mod retell;
 mod rows;
@@ -43,6 +44,7 @@ use host::Door;
 use host::gateway::etcd::Etcd;
 use monitor::Monitor;
 use operations::Service;
+use pending::{Pending, Permit};
 use serde::{Deserialize, Serialize};
 use space::Space;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -110,6 +112,7 @@ inbox! {
 #[derive(Clone, Debug)]
 pub struct Gateway {
     jobs: SyncSender<Job>,
+    pending: Pending,
 }
 
 /// A client's request, with a random number drawn by the process.
@@ -118,6 +121,7 @@ struct Job {
     asked: Asked<Ask>,
     /// Used for new session and lease numbers.
     random: u64,
+    permit: Permit,
 }
 
 impl Actor for Gateway {
@@ -145,14 +149,15 @@ impl Actor for Gateway {
             let started = worker.spawn(move || work(&waiting, &service, &feed, &door));
             started.map_err(|error| Halt::new(format!("no thread for requests to etcd: {error}")))?;
         }
-        Ok(Gateway { jobs })
+        Ok(Gateway { jobs, pending: Pending::default() })
     }
 
     fn on_message(&mut self, from: ProcessId, message: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
         match message {
             Inbox::Client(asked) => {
                 let (reply_to, id, random) = (asked.reply_to, asked.id, ctx.random());
-                if self.jobs.try_send(Job { asked, random }).is_err() {
+                let Some(permit) = self.pending.admit(reply_to, id) else { return Ok(()) };
+                if self.jobs.try_send(Job { asked, random, permit }).is_err() {
                     ctx.send(reply_to, Answered { id, answer: Answer::Retry { leader: None } });
                 }
             }
@@ -173,7 +178,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &D
     loop {
         // No thread panics while it holds the lock.
         let job = waiting.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok(Job { asked: Asked { id: call, reply_to, question }, random }) = job else { return };
+        let Ok(Job { asked: Asked { id: call, reply_to, question }, random, permit }) = job else { return };
         let answer = match question {
             Ask::Do { id, operation } => service.operate(id, &operation, random),
             Ask::Read(read) => {
@@ -187,6 +192,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &D
                 None => continue,
             },
         };
+        drop(permit);
         // If the answer is lost, the client retries.
         door.put(Finished { reply_to, answered: Answered { id: call, answer } });
     }
