@@ -245,7 +245,7 @@ fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let took = Fact::Took { seq, did, kind: kind(&frame).to_owned(), commit, records, tree };
     match &frame {
         Frame::Commit(event) if rules::is_repair(&frame) => {
-            ctx.mark(took.into_mark().with(REPAIRED_TO, event.rev.to_owned()))
+            ctx.mark(took.into_mark().with(REPAIRED_TO, event.rev.to_owned()));
         }
         _ => ctx.state(took),
     }

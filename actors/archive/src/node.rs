@@ -163,7 +163,7 @@ impl Service for RepairingNode {
         let (keeper, ctx) = (&mut self.node.keeper, &mut ctx.lend());
         match heard {
             Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
-                self.repairs.on_chunk(reply, keeper, ctx)?
+                self.repairs.on_chunk(reply, keeper, ctx)?;
             }
             Heard::Repos(reply) => self.repairs.on_page(reply, keeper, ctx)?,
             Heard::Resolved(reply) => self.repairs.on_home(reply, keeper, ctx)?,

@@ -157,7 +157,7 @@ impl Recovered {
                 }
             }
             Entry::Message(..) | Entry::Anew | Entry::Gap | Entry::Erased(_) | Entry::Unmarked(_) => {
-                self.tail.push(entry)
+                self.tail.push(entry);
             }
         }
     }
