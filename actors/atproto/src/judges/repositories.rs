@@ -1,8 +1,8 @@
 //! Compares the archive with the servers' repositories, behind a relay that bars and hides nothing. Needs the workload `comparison`.
 //!
 //! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
-//! - **V4** Some record was written. Otherwise the comparison would pass for a system that does nothing.
-//! - **V5** The archive takes no tree that no server had.
+//! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
+//! - **V4** The archive takes no tree that no server had.
 //!
 //! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
 
@@ -96,7 +96,7 @@ impl Judge for Repositories {
     type Fact = Fact;
     const NAME: &'static str = "repositories";
     const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";
-    const INVARIANTS: &'static [&'static str] = &["V4", "V5", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["V4", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
@@ -117,7 +117,7 @@ impl Judge for Repositories {
                 }
             }
             Fact::Took { seq, did, tree, .. } if self.is_requested && tree != 0 && !self.trees.contains_key(&tree) => {
-                return Err(Self::broken("V5", "the archive has a forged tree", format!("message {seq} of {did}")));
+                return Err(Self::broken("V4", "the archive has a forged tree", format!("message {seq} of {did}")));
             }
             Fact::Took { seq, did, kind, records, tree } => self.take(seq, did, &kind, &records, tree),
         }
@@ -128,16 +128,12 @@ impl Judge for Repositories {
         self.is_requested && matches!(fact, Fact::Took { .. })
     }
 
-    fn at_rest(&mut self) -> Result<(), Violation> {
-        if self.is_requested && self.trees.values().all(Records::is_empty) {
-            return Err(Self::broken("V4", "no record was written", "all repositories stayed empty"));
-        }
-        Ok(())
-    }
-
     fn waits_for(&self) -> Option<String> {
         if !self.is_requested {
             return None;
+        }
+        if self.trees.values().all(Records::is_empty) {
+            return Some("no record was written".to_owned());
         }
         let none = Records::new();
         for (did, hosted) in &self.hosted {

@@ -21,11 +21,11 @@ fn the_archive_must_come_to_equal_the_repositories() {
         pending nothing
         pds server.status did=anna moves=0 is_active=false
         pending the archive still shows a/2
-        archive archive.took seq=4 did=anna kind=commit records=[] tree=9      <- V5",
+        archive archive.took seq=4 did=anna kind=commit records=[] tree=9      <- V4",
     );
 }
 
 #[test]
 fn a_run_without_records_fails() {
-    check(judge::<Repositories>(), "client comparison.requested\nfinish      <- V4");
+    check(judge::<Repositories>(), "client comparison.requested\npending no record was written");
 }
