@@ -9,8 +9,10 @@ use host::Door;
 use host::gateway::{Health, Requests};
 use rls::message::Request;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 /// Requests that wait. Further ones are dropped, and come again.
@@ -83,10 +85,18 @@ async fn serve(Config { url, logs, door }: Config, mut waiting: Requests<Asked<R
         sleep(PAUSE).await;
     };
     tokio::spawn(monitor(streams.clone(), door.health().clone()));
+    let pending = Arc::new(Mutex::new(BTreeSet::new()));
     while let Some(Asked { id, reply_to, question }) = waiting.recv().await {
+        // One answer serves a request and its retries, which would multiply the load on a slow server.
+        if !pending.lock().await.insert((reply_to, id)) {
+            continue;
+        }
+        let pending = Arc::clone(&pending);
         let (streams, door, log) = (streams.clone(), door.clone(), question.log);
         tokio::spawn(async move {
-            match streams.serve(id, question).await {
+            let served = streams.serve(id, question).await;
+            pending.lock().await.remove(&(reply_to, id));
+            match served {
                 Ok(None) => {}
                 Ok(Some(answer)) => _ = door.put(Done::Served(reply_to, Answered { id, answer })),
                 Err(error) => {

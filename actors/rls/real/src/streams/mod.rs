@@ -39,6 +39,8 @@ const WAIT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_milli
 const EPOCHS_READ: u64 = 16;
 /// A checkpoint is due after this many pages of records, which bounds the reads of a takeover.
 const CHECKPOINT_PAGES: usize = 10;
+/// How long the first LSN of a log is cached for batches that come too early.
+const START_KEPT_FOR: Duration = Duration::from_secs(5);
 /// No stream ends here.
 const NOWHERE: u64 = 1 << 62;
 
@@ -62,6 +64,14 @@ struct Open {
     producers: Producers,
     /// What was written since the last checkpoint.
     backlog: Backlog,
+    start: Option<Start>,
+}
+
+/// The first LSN that has not expired.
+#[derive(Clone, Copy, Debug)]
+struct Start {
+    lsn: u64,
+    read_at: Instant,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -322,7 +332,7 @@ async fn append(stream: &S2Stream, open: &mut Open, batch: Batch) -> Result<Opti
     }
     if batch.first > number + 1 {
         // Either the batch before it is late, or it has expired and the producer would wait for ever.
-        let start = page(stream, 0, 1).await?.map_or(open.next(), |page| page.lsn());
+        let start = cached_start(stream, open).await?;
         return Ok((start > known.map_or(0, |last| last.lsn) + 1).then_some(Reply::Trimmed { start }));
     }
     if batch.first == number + 1 {
@@ -348,6 +358,16 @@ async fn append(stream: &S2Stream, open: &mut Open, batch: Batch) -> Result<Opti
         open.producers.forget(PRODUCERS_MAX);
     }
     Ok(open.producers.last(producer).map(|last| Reply::Appended { number: last.number, lsn: last.lsn }))
+}
+
+/// One late batch makes all that follow it early. A read for each of their retries would keep the log locked.
+async fn cached_start(stream: &S2Stream, open: &mut Open) -> Result<u64, Failure> {
+    if let Some(start) = open.start.filter(|start| start.read_at.elapsed() < START_KEPT_FOR) {
+        return Ok(start.lsn);
+    }
+    let lsn = page(stream, 0, 1).await?.map_or(open.next(), |page| page.lsn());
+    open.start = Some(Start { lsn, read_at: Instant::now() });
+    Ok(lsn)
 }
 
 /// Writes items at the end of the log. `false` if the stream ends elsewhere.

@@ -113,6 +113,18 @@ async fn an_append_of_an_earlier_epoch_leaves_the_log_open() {
 }
 
 #[tokio::test]
+async fn batches_that_come_too_early_share_a_read() {
+    let server = Server::start().await;
+    let streams = filled(&server).await;
+    server.state().log.reads = 0;
+    for first in 10..110 {
+        let batch = Batch { producer: OWNER, first, payloads: vec![vec![0].into()] };
+        assert_eq!(streams.serve(0, Request { log: 0, action: Action::Append { epoch: 3, batch } }).await, Ok(None));
+    }
+    assert!(server.state().log.reads < 10);
+}
+
+#[tokio::test]
 async fn a_read_ends_at_a_gap() {
     let server = Server::start().await;
     let streams = filled(&server).await;
