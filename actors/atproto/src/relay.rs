@@ -17,7 +17,7 @@ use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscri
 use crate::planted::trust;
 use crate::repair::ChunkRequest;
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
-use crate::stream::standing::{CommitRequest, THROTTLED};
+use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
 use crate::wire::car::write_car;
@@ -396,7 +396,9 @@ impl Relay {
             None => barred.map(str::to_owned),
             Some(commit) => {
                 let omission = self.intake.omission(commit, barred == Some(THROTTLED), &mut ctx.disk())?;
-                Some(CommitRequest::reply(barred.filter(|why| *why != THROTTLED).or(omission)))
+                // No policy explains a commit that the relay may never have read.
+                let policy = barred.filter(|why| *why != THROTTLED && omission != Some(UNKNOWN));
+                Some(CommitRequest::reply(policy.or(omission)))
             }
         };
         Ok(Standing {

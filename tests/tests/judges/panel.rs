@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 51] = [
+const NAMES: [&str; 52] = [
     "custody",
     "exactly_once",
     "outbound",
@@ -41,6 +41,7 @@ const NAMES: [&str; 51] = [
     "audits",
     "replays",
     "accounts",
+    "repositories",
     "names",
     "limits",
     "leadership",
@@ -301,7 +302,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     }
     (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
     assert_eq!(facts, 520_003);
-    let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts limits bounded_growth";
+    let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts repositories limits bounded_growth";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle.join(" "), expected, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));

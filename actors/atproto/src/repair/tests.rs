@@ -1,3 +1,5 @@
+//! Exports, downloads and the schedule.
+
 use super::*;
 use crate::identity::key::SigningKey;
 use crate::identity::syntax::Tid;

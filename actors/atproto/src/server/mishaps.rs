@@ -15,12 +15,14 @@ use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, Ide
 use crate::wire::{Blocks, Frame};
 use crate::workload::mishaps::{Mishap, UNRESOLVABLE};
 use component::{Ask, Ctx};
-use contract::{Blob, Halt};
+use contract::{Blob, Duration, Halt, Time};
 use std::collections::BTreeSet;
 
 /// An event that will be lost is numbered downwards from here. No later one catches up with it, so a consumer that has seen it
 /// always gets `FutureCursor`.
 const LOST_SEQ: u64 = 1 << 40;
+/// Bad responses end after this time. Otherwise a client that backs off would draw them out beyond the end of the faults.
+const BAD_FOR: Duration = Duration::from_secs(10);
 
 /// What mishaps leave behind.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +37,7 @@ pub(super) struct Aftermath {
     pub(super) is_omitting: bool,
     /// How many of the next HTTP responses are errors, cut off or forged.
     pub(super) bad_responses: u64,
+    pub(super) bad_until: Time,
 }
 
 impl ServerV2 {
@@ -87,7 +90,10 @@ impl ServerV2 {
             Mishap::Carry => self.aftermath.carries = true,
             Mishap::Gap => self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?,
             Mishap::BrokenChain => self.break_chain(&own, ctx)?,
-            Mishap::BadResponses => self.aftermath.bad_responses = 1 + ctx.random_below(3),
+            Mishap::BadResponses => {
+                self.aftermath.bad_responses = 1 + ctx.random_below(3);
+                self.aftermath.bad_until = ctx.now() + BAD_FOR;
+            }
             _ => {}
         }
         Ok(Some(own))

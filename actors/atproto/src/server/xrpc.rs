@@ -38,7 +38,7 @@ impl ServerV2 {
             ("listRepos?cursor", cursor) => self.list_repos(cursor),
             _ => Response::error("InvalidRequest"),
         };
-        if self.aftermath.bad_responses > 0 {
+        if self.aftermath.bad_responses > 0 && ctx.now() < self.aftermath.bad_until {
             self.aftermath.bad_responses -= 1;
             match ctx.random_below(6) {
                 0 => response = Response { status: 404, body: b"<html>Not Found</html>".to_vec() },

@@ -13,14 +13,14 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 component::config! {
     /// Configuration of a comparison.
-    pub struct Config {
+    pub(crate) struct Config {
         servers: Vec<To<Write>> = at("pds", "server"),
         attempts: u32 = count(500, 0..=100_000, "most attempts to write one record"),
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Comparison {
+pub(crate) struct Comparison {
     config: Arc<Config>,
     left: u32,
 }

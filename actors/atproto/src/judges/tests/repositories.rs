@@ -1,3 +1,5 @@
+//! Histories of servers and an archive.
+
 use crate::judges::repositories::Repositories;
 use component::judge::judge;
 use component::trial::check;

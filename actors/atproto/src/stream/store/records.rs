@@ -152,7 +152,7 @@ impl Record for Skipped {
 
 /// The accounts of a server that may be out of step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Marked {
+pub(crate) enum Marked {
     #[default]
     None,
     Some(Vec<String>),

@@ -14,7 +14,7 @@ const BURST: u32 = 3;
 
 /// How far the feed has come, and what its clients need.
 #[derive(Clone, Copy)]
-pub struct Demand {
+pub(crate) struct Demand {
     /// The last revision received.
     pub seen: u64,
     /// The newest revision that a client may be waiting for its watch to reach.
