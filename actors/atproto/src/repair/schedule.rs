@@ -34,6 +34,8 @@ impl<T: Clone + Ord> Schedule<T> {
             return;
         }
         if let Some(later) = entry.due.replace(by) {
+            // Only a wait that has run its course doubles the next one.
+            entry.failures = entry.failures.saturating_sub(1);
             self.due.remove(&(later, task.clone()));
         }
         self.due.insert((by, task));
@@ -58,7 +60,7 @@ impl<T: Clone + Ord> Schedule<T> {
     pub fn fail(&mut self, task: T, now: Time) {
         let entry = self.tasks.entry(task.clone()).or_default();
         let wait = (FIRST_WAIT * (1 << entry.failures.min(16))).min(LONGEST_WAIT);
-        entry.failures += 1;
+        entry.failures += u32::from(entry.due.is_none());
         self.add(task, now + wait);
     }
 

@@ -85,3 +85,14 @@ fn a_task_backs_off_and_is_not_lost_if_it_is_added_while_it_runs() {
     schedule.finish(&'a');
     assert_eq!(schedule.tasks().len(), 0);
 }
+
+#[test]
+fn early_attempts_do_not_lengthen_the_backoff() {
+    let mut schedule = Schedule::default();
+    for _ in 0..20 {
+        schedule.add('a', Time::ZERO);
+        assert_eq!(schedule.start(Time::ZERO), Some('a'));
+        schedule.fail('a', Time::ZERO);
+    }
+    assert_eq!(schedule.start(Time::ZERO + Duration::from_millis(500)), Some('a'));
+}
