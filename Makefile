@@ -301,9 +301,6 @@ minute: ## Measures how soon `sweep --changed` finds each planted defect with th
 	cargo build --quiet --release --locked
 	python3 -B tests/minute.py $(TARGET)/release/stormproof $(TARGET)/minute
 
-explore-table: ## Measures how soon each exploration strategy finds each planted defect, over 20 disjoint seed ranges.
-	cargo run --quiet --release --locked -p stormproof-tests --example explore-table
-
 outside-bugs: ## Finds reported bugs of published crates, or only of CRATES, and prints the book's table; needs Python 3.11 and a C compiler.
 	python3 -B tests/outside/table.py $(CRATES)
 
@@ -330,22 +327,17 @@ false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred ti
 reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
 	cargo run --quiet --release --locked -p stormproof-tests --example reproductions
 
-shrink-table: ## Shrinks failing runs of each planted defect and prints their sizes before and after.
-	cargo run --quiet --release --locked -p stormproof-tests --example shrink-table
-
-survival: ## Builds the last COMMITS (10) commits and counts how many of their failures still reproduce.
-	cargo run --quiet --release --locked -p stormproof-tests --example survival -- --commits $(COMMITS)
-
-places: ## Reports whether `explain` names the line of each planted defect; needs Python 3. BEFORE names another built checkout.
-	cargo build --quiet --release --locked
-	python3 -B tests/places.py $(TARGET)/release/stormproof $(TARGET)/places $(if $(BEFORE),--before $(BEFORE))
-
 deciding: ## Compares the deciding event that `explain` names in twenty failures with a model-written baseline.
 	cargo build --quiet --release --locked && tests/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
 
 culprits: ## Plants five bugs in a copy of the last COMMITS (10) commits, and checks that `bisect` finds each; needs Python 3.
 	cargo build --quiet --locked --profile first -p stormproof-bank
 	python3 -B tests/culprits.py $(TARGET)/first/bank $(TARGET)/culprits --commits $(COMMITS)
+
+explore-table: defects ## Deprecated name of `defects`.
+places: mutants ## Deprecated name of `mutants`.
+shrink-table: reproductions ## Deprecated name of `reproductions`.
+survival: reproductions ## Deprecated name of `reproductions`.
 
 ##@ Benchmarks: the framework
 
