@@ -52,7 +52,7 @@ ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territ
 	--features stormproof-scenarios/engines,stormproof-scenarios/grpc,stormproof-logbook/s2-stand-in,stormproof-rcs/peers
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
-SIDE := fuzz guests hosted madsim outside peers
+SIDE := fuzz guests hosted madsim outside bench/peers
 SIDE_CARGO = env -u RUSTFLAGS $(ALONE)
 # Their lints and unit tests need no optimisation, and share a folder.
 SIDE_FLAGS := --locked --target-dir $(abspath $(TARGET))/side --config profile.dev.opt-level=0 --config profile.dev.debug=false
@@ -99,7 +99,7 @@ fmt: ## Formats the sources.
 lint: lint-scripts lint-features lint-side ## Runs every lint; needs what `make tools` installs.
 
 tools: ## Installs the Debian packages and fetches the public data for lints and tests.
-	tests/install-tools.sh
+	tests/scripts/install-tools.sh
 	tests/scripts/fetch-data.sh
 
 lint-features: ## Checks the format, and runs clippy with every feature and without planted defects.
@@ -113,19 +113,19 @@ lint-features: ## Checks the format, and runs clippy with every feature and with
 lint-api: lint-features ## Checks the Rust API against that of 6e590f6, from the files that clippy left; needs protoc.
 	cargo run --quiet --locked -p stormproof-compat -- check tests/compat/released/6e590f6.tsv.gz $(TARGET)/compat $(TARGET)/clippy.json
 
-lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,peers}.
+lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,bench/peers}.
 	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- -D warnings) || exit 1; done
 
-side-tests: ## Runs the unit tests of the separate workspaces tests/{madsim,peers}.
-	for side in madsim peers; do (cd tests/$$side && $(SIDE_CARGO) test $(SIDE_FLAGS) --quiet) || exit 1; done
+side-tests: ## Runs the unit tests of the separate workspaces tests/{madsim,bench/peers}.
+	for side in madsim bench/peers; do (cd tests/$$side && $(SIDE_CARGO) test $(SIDE_FLAGS) --quiet) || exit 1; done
 
 locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
 	for folder in . $(addprefix tests/,$(SIDE)); do (cd $$folder && cargo update --workspace) || exit 1; done
 
 lint-scripts: $(LINTERS)/installed ## Checks scripts with ruff, mypy, shellcheck and eslint, which it installs; needs Python 3.11.
-	tests/lint/scripts.sh $(LINTERS)
+	tests/scripts/lint/scripts.sh $(LINTERS)
 
-$(LINTERS)/installed: tests/lint/requirements.txt
+$(LINTERS)/installed: tests/scripts/lint/requirements.txt
 	python3 -m venv --clear $(LINTERS)
 	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
@@ -160,7 +160,7 @@ package: ## Packages the framework and the program into target/package, and buil
 	cargo package --locked $(PACKAGE) $(PUBLISHED)
 
 installed: ## Installs the last commit from packages and from a git URL, and tests each program without its sources; QUICK=1 does not optimise.
-	tests/installed.sh $(TARGET)/installed $(FROM)
+	tests/scripts/installed.sh $(TARGET)/installed $(FROM)
 
 tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
 	tests/tuned.sh $(TARGET)
@@ -241,24 +241,24 @@ $(RELEASED_PROGRAMS): $(RELEASED)/%/target/debug/stormproof:
 
 runbook: procedures ## Also follows "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
 	cargo build --release --locked
-	python3 -B tests/runbook/follow.py $(TARGET)/release/stormproof
+	python3 -B tests/interop/runbook/follow.py $(TARGET)/release/stormproof
 
 ##@ Integration tests with other software
 
 engines: ## Runs scenarios on secured etcd, SeaweedFS, S2, Kafka and NATS servers that are killed and paused, and Kubernetes on ours; installs them.
-	tests/engines/install.sh $(SERVERS) $(NEEDED)
+	tests/interop/engines/install.sh $(SERVERS) $(NEEDED)
 	cargo test $(ENGINES) --lib --test etcd --test s2 --test engines
 	cargo test $(ENGINES) --test conformance --no-run
-	STORMPROOF_CRATES="$(ENGINES)" tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) $(TESTS)
+	STORMPROOF_CRATES="$(ENGINES)" tests/interop/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) $(TESTS)
 
 engines-installed: ## Installs Debian's etcd and protoc where they are missing.
-	tests/engines/install.sh $(SERVERS) etcd
+	tests/interop/engines/install.sh $(SERVERS) etcd
 
 etcd-peers: engines-installed ## Compares our replies with etcd's, and runs etcdctl and Rust and Python clients while the leader is killed; needs Python 3.11.
 	cargo clippy --locked -p stormproof-rcs --features grpc,peers --all-targets -- -D warnings
 	cargo test --locked -p stormproof-rcs --features grpc --test port
 	cargo build --release --locked --features grpc
-	python3 -B tests/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
+	python3 -B tests/interop/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
 
 atproto-peers: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 20.
 	cargo build --release --locked
@@ -266,9 +266,9 @@ atproto-peers: ## Runs our relay between the AT Protocol's own server and client
 
 outbound-peers: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients through the gateway, kills it, and checks its charges; needs Python 3.11 and Node.js 20.
 	cargo build --release --locked
-	python3 -B tests/outbound/peers.py $(TARGET)
-	$(TARGET)/outbound/venv/bin/python -B tests/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
-	tests/lint/scripts.sh $(LINTERS) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
+	python3 -B tests/interop/outbound/peers.py $(TARGET)
+	$(TARGET)/outbound/venv/bin/python -B tests/interop/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
+	tests/scripts/lint/scripts.sh $(LINTERS) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
 
 queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
 	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
@@ -276,10 +276,10 @@ queue-test: ## Sweeps over a NATS queue whose workers and server are killed; ins
 	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
 
 objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; installs SeaweedFS.
-	tests/engines/install.sh $(SERVERS) seaweedfs
+	tests/interop/engines/install.sh $(SERVERS) seaweedfs
 	cargo test --locked -p stormproof-snapshots --features objects --test conformance --no-run
 	cargo build --locked --features objects
-	tests/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
+	tests/interop/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
 
 territories-elsewhere: ## Like `engines`, only for territories on etcd, S2 and S3.
 	$(MAKE) engines NEEDED="etcd seaweedfs s2" TESTS=test_territories
@@ -328,7 +328,7 @@ reproductions: ## Shrinks three failing seeds of each planted defect, and checks
 	cargo run --quiet --release --locked -p stormproof-tests --example reproductions
 
 deciding: ## Compares the deciding event that `explain` names in twenty failures with a model-written baseline.
-	cargo build --quiet --release --locked && tests/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
+	cargo build --quiet --release --locked && tests/bench/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
 
 culprits: ## Plants five bugs in a copy of the last COMMITS (10) commits, and checks that `bisect` finds each; needs Python 3.
 	cargo build --quiet --locked --profile first -p stormproof-bank
@@ -353,10 +353,10 @@ bench-growth: ## Measures what an event costs with up to 100,000 nodes, timers o
 	cargo run --quiet --profile bench --locked -p stormproof-tests --bin bench-kernel -- growth
 
 peers: ## Builds the benchmarks for the other simulators.
-	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
+	cd tests/bench/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
 
 bench-hosted: ## Runs the same TCP programs hosted and on three other simulators, and compares their processor time.
-	cd tests/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --locked -p peer-tcp
+	cd tests/bench/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --locked -p peer-tcp
 	target/peers/release/tcp
 
 faults-cost: ## Measures what each fault costs the kernel per event, alone and with all others; at most twice the quiet kernel.
@@ -388,7 +388,7 @@ bench-workspace: ## Measures acknowledged events a second beside the disk's own 
 
 bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
 	cargo build --release --locked
-	python3 -B tests/outbound/bench.py $(TARGET)
+	python3 -B tests/interop/outbound/bench.py $(TARGET)
 
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)

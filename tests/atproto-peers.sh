@@ -12,7 +12,7 @@ target=$(realpath "${CARGO_TARGET_DIR:-target}")
 stormproof=$target/release/stormproof
 peers=$target/atproto-peers
 mkdir -p "$peers"
-cp tests/atproto/* "$peers"
+cp tests/interop/atproto/* "$peers"
 [ -d "$peers/node_modules/better-sqlite3/build" ] || (cd "$peers" && npm install && npm rebuild better-sqlite3)
 folder=$(mktemp -d)
 cluster=$folder/atproto.toml

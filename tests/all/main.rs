@@ -1,0 +1,14 @@
+//! Tests over the whole project.
+
+mod determinism;
+mod faults;
+mod isolation;
+mod operator;
+mod oracles;
+mod shrinking;
+mod stepper;
+mod tidy;
+
+/// As in the program: simulated runs allocate a lot.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# Installs the last commit as a user would, removes its sources, and uses the program in an empty folder.
+# Usage: [QUICK=1] tests/scripts/installed.sh TARGET [packages] [git]
+# All builds share the folder TARGET. QUICK builds the program without optimisation.
+set -euo pipefail
+
+top=$(cd "$(dirname "$0")/../.." && pwd)
+mkdir -p "${1:?name a target folder}"
+CARGO_TARGET_DIR=$(cd "$1" && pwd)
+shift
+[ $# -gt 0 ] || set -- packages git
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# Outside the checkout, rustup would choose another toolchain.
+RUSTUP_TOOLCHAIN=$(cd "$top" && basename "$(rustc --print sysroot)")
+# A Cargo home of its own keeps the checkouts of git URLs out of the user's. Downloads and settings are shared.
+users=${CARGO_HOME:-$HOME/.cargo}
+CARGO_HOME=$CARGO_TARGET_DIR/home
+mkdir -p "$CARGO_HOME"
+for name in registry config.toml; do
+    [ ! -e "$users/$name" ] || ln -sfn "$users/$name" "$CARGO_HOME/$name"
+done
+export CARGO_HOME CARGO_TARGET_DIR RUSTUP_TOOLCHAIN
+[ -z "${QUICK:-}" ] || export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16
+unset MAKEFLAGS MFLAGS
+
+# expect CODE TEXT COMMAND...: the command must exit with CODE and print TEXT.
+expect() {
+    local code=$1 text=$2 actual=0
+    shift 2
+    echo "+ $*"
+    "$@" >"$work/said" 2>&1 || actual=$?
+    if [ "$actual" -ne "$code" ] || ! grep -qF -- "$text" "$work/said"; then
+        cat "$work/said"
+        echo "error: expected exit $code and \`$text\`, but it exited with $actual" >&2
+        exit 1
+    fi
+}
+
+install_from_packages() {
+    rm -rf "$CARGO_TARGET_DIR/package"
+    make -C "$work/clone" package PACKAGE=--no-verify
+    mv "$work/clone" "$work/moved"
+    "$work/moved/tests/install-packages.sh" "$CARGO_TARGET_DIR/package" "$work/unpacked" --root "$work/root"
+    rm -rf "$work/unpacked"
+}
+
+install_from_git() {
+    cargo install --locked --git "file://$work/clone" stormproof-scenarios --root "$work/root"
+    mv "$work/clone" "$work/moved"
+    rm -rf "$CARGO_HOME/git"
+}
+
+use_the_program() (
+    local bug=scenarios/negative/p01_teardown_unlink.toml
+    PATH=$work/root/bin:$PATH
+    mkdir "$work/empty" && cd "$work/empty"
+    expect 2 'stormproof examples' stormproof sweep "$bug"
+    expect 0 '0 existed already' stormproof examples
+    expect 0 ': ok' stormproof check scenarios/fast scenarios/negative scenarios/regress scenarios/slow
+    expect 0 'replay: ' stormproof sweep "$bug"
+    expect 0 minimal.toml stormproof shrink "$bug" --seed 3 --effort 0 --out minimal.toml
+    expect 1 report.html stormproof explain minimal.toml --out report.html
+    expect 1 ' decides, at ' stormproof explain minimal.toml --text
+    grep 'No place in the code was found' "$work/said"
+    # It checks the cluster file, and starts no node.
+    expect 0 certs stormproof certs deploy/secure.toml
+
+    expect 0 'cargo test' stormproof new counter
+    mv counter "$work/project" && cd "$work/project"
+    expect 0 'path = "stormproof/sim"' cat Cargo.toml
+    cargo test
+)
+
+for way in "$@"; do
+    echo "== $way"
+    git clone --quiet "$top" "$work/clone"
+    "install_from_$way"
+    use_the_program
+    rm -rf "${work:?}"/*
+done
+echo "passed: $*"
