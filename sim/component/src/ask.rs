@@ -1,14 +1,14 @@
-//! Questions and answers between processes: requests with retries and deadlines.
+//! Requests and replies between processes, with retries and deadlines.
 //!
 //! ```text
-//!   asker                                      asked
-//!   ctx.ask(to, Transfer { .. }, retry) ----> hears Ask<Transfer> { call, question }
-//!     asked again until it is answered           call.answer(Settled { .. }, ctx), now or later
-//!   hears Answer<Transfer> { id, question, answer } <--+
-//!     `answer` is `None` when the deadline has passed
+//!   sender                                         receiver
+//!   ctx.request(to, Transfer { .. }, retry) ----> gets Request<Transfer>
+//!     retried until a reply arrives                  request.call.reply(Settled { .. }, ctx), now or later
+//!   gets Reply<Transfer> <---------------------------+
+//!     its body is `None` when the deadline has passed
 //! ```
 //!
-//! The asker receives at most one answer to a question: late and duplicate ones are dropped. A question may arrive
+//! The sender receives at most one reply to a request: late and duplicate ones are dropped. A request may arrive
 //! several times, always with the same [`Call::id`], so answering it must be idempotent.
 
 use crate::service::{Ctx, Service, Serving};
@@ -21,18 +21,18 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// A question that processes ask each other. Declare it with [`question!`](crate::question!).
+/// The body of a request. Declare it with [`question!`](crate::question!).
 #[doc(alias = "Request")]
 pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'static {
-    /// The type of the answer.
+    /// The type of the reply.
     type Answer: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
-    /// The protocol of the question, with its version.
+    /// The protocol of the request, with its version.
     const ASKED: &'static str;
-    /// The protocol of the answer.
+    /// The protocol of the reply.
     const ANSWERED: &'static str;
 }
 
-/// Names the protocol of a question and its answer: `question!(Transfer => Settled = "bank.transfer/1");`
+/// Names the protocol of a request and its reply: `question!(Transfer => Settled = "bank.transfer/1");`
 #[macro_export]
 #[doc(alias = "request")]
 macro_rules! question {
@@ -48,15 +48,15 @@ macro_rules! question {
 /// The address of a process that answers `Q`.
 pub type To<Q> = Addr<Asked<Q>>;
 
-/// A question on the wire.
+/// A request on the wire.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Asked<Q: Question> {
-    /// The question's id.
+    /// The request's id.
     pub id: u64,
-    /// Where the answer goes.
+    /// Where the reply goes.
     pub reply_to: Addr<Answered<Q>>,
-    /// The question.
+    /// The request.
     pub question: Q,
 }
 
@@ -64,13 +64,13 @@ impl<Q: Question> Message for Asked<Q> {
     const NAME: &'static str = Q::ASKED;
 }
 
-/// An answer on the wire.
+/// A reply on the wire.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Answered<Q: Question> {
-    /// The id of the question.
+    /// The id of the request.
     pub id: u64,
-    /// The answer.
+    /// The reply.
     pub answer: Q::Answer,
 }
 
@@ -78,22 +78,22 @@ impl<Q: Question> Message for Answered<Q> {
     const NAME: &'static str = Q::ANSWERED;
 }
 
-/// A question from another process.
+/// A request from another process.
 #[derive(Clone, Debug)]
 #[doc(alias = "Request")]
 pub struct Ask<Q: Question> {
-    /// Where the answer goes. It can be kept and answered later.
+    /// Where the reply goes. It can be kept and answered later.
     pub call: Call<Q>,
-    /// The question.
+    /// The request.
     pub question: Q,
 }
 
-/// What is needed to answer a question: plain data, which the actor can keep as long as it needs.
+/// The return address of a request: plain data, which the actor can keep as long as it needs.
 #[derive(Debug)]
 pub struct Call<Q: Question> {
-    /// The question's id. A retry has the same id.
+    /// The request's id. A retry has the same id.
     pub id: u64,
-    /// Who asks.
+    /// The sender.
     pub from: ProcessId,
     reply_to: Addr<Answered<Q>>,
 }
@@ -107,13 +107,13 @@ impl<Q: Question> Clone for Call<Q> {
 impl<Q: Question> Copy for Call<Q> {}
 
 impl<Q: Question> Call<Q> {
-    /// Sends the answer. If the question arrives again, it may be answered again.
+    /// Sends the reply. If the request arrives again, it may be answered again.
     #[doc(alias("reply", "respond"))]
     pub fn answer<S: Service>(self, answer: Q::Answer, ctx: &mut Ctx<'_, S>) {
         ctx.send(self.reply_to, Answered { id: self.id, answer });
     }
 
-    /// Where the answer goes.
+    /// Where the reply goes.
     pub fn reply_to(self) -> Addr<Answered<Q>> {
         self.reply_to
     }
@@ -124,37 +124,37 @@ impl<Q: Question> Call<Q> {
     }
 }
 
-/// A policy without retries: asks once and gives up after `patience`.
-pub fn once(patience: Duration) -> Retry {
+/// A policy without retries: sends once and gives up after `timeout`.
+pub fn once(timeout: Duration) -> Retry {
     // The wait before a retry is drawn from the upper half of its range, so the deadline always comes first.
-    Retry { first: 2 * patience, longest: 2 * patience, deadline: Some(patience) }
+    Retry { first: 2 * timeout, longest: 2 * timeout, deadline: Some(timeout) }
 }
 
-/// The outcome of a question that this service asked.
+/// The outcome of a request that this service sent.
 #[derive(Clone, Debug)]
 #[doc(alias("Reply", "Response"))]
 pub struct Answer<Q: Question> {
     /// As returned by [`Ctx::ask`].
     pub id: u64,
-    /// What was asked.
+    /// The request.
     pub question: Q,
-    /// Who was asked.
+    /// The receiver of the request.
     pub to: To<Q>,
-    /// Who answered. Differs from `to` if the question was first sent to another process, which answered late.
+    /// The process that replied. Differs from `to` if the request was first sent to another process, which answered late.
     pub from: ProcessId,
-    /// The answer; `None` when the deadline has passed without one.
+    /// The reply; `None` when the deadline has passed without one.
     pub answer: Option<Q::Answer>,
 }
 
-/// A kind of input that a service can receive: a question, an answer or a plain message.
+/// A kind of input that a service can receive: a request, a reply or a plain message.
 pub trait Hear: Sized {
     /// The message on the wire.
     type Wire: Message;
 
-    /// Converts a message from the wire; `None` for an answer to no open question.
+    /// Converts a message from the wire; `None` for a reply to no open request.
     fn hear(wire: Self::Wire, from: ProcessId, asking: &mut Asking) -> Option<Self>;
 
-    /// Converts a question whose deadline has passed, if it is of this kind.
+    /// Converts a request whose deadline has passed, if it is of this kind.
     fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
         Err(overdue)
     }
@@ -195,9 +195,9 @@ pub trait Heard: Debug + Send + Sized + 'static {
     fn accepts(protocol: Protocol) -> bool;
     /// Decodes a message that arrived as bytes.
     fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused>;
-    /// Converts an accepted message into its variant; `None` for an answer to no open question.
+    /// Converts an accepted message into its variant; `None` for a reply to no open request.
     fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut Asking) -> Option<Self>;
-    /// Converts a question whose deadline has passed into its variant.
+    /// Converts a request whose deadline has passed into its variant.
     fn overdue(overdue: Overdue) -> Self;
 }
 
@@ -316,21 +316,21 @@ macro_rules! hears {
     };
 }
 
-/// The open questions of one process.
+/// The open requests of one process.
 #[derive(Clone, Default)]
 pub struct Asking {
     open: BTreeMap<Key, Open>,
     last_id: u64,
-    /// No question is due before this.
+    /// No request is due before this.
     soonest: Option<Time>,
-    /// All questions by [`Open::due`], or none: it is filled when there are more than [`FEW`].
+    /// All requests by [`Open::due`], or none: it is filled when there are more than [`FEW`].
     schedule: BTreeSet<(Time, Key)>,
 }
 
-/// Up to this many questions, looking at all of them is faster than keeping them in order.
+/// Up to this many requests, looking at all of them is faster than keeping them in order.
 const FEW: usize = 64;
 
-/// The protocol of a question's answer, and its id.
+/// The protocol of a request's reply, and its id.
 type Key = (Protocol, u64);
 
 impl Debug for Asking {
@@ -339,7 +339,7 @@ impl Debug for Asking {
     }
 }
 
-/// A question that waits for its answer.
+/// A request that waits for its reply.
 #[derive(Clone, Debug)]
 struct Open {
     to: ProcessId,
@@ -351,7 +351,7 @@ struct Open {
     expires: Option<Time>,
 }
 
-/// A question whose deadline has passed.
+/// A request whose deadline has passed.
 #[derive(Clone, Debug)]
 pub struct Overdue {
     protocol: Protocol,
@@ -378,7 +378,7 @@ impl Open {
 }
 
 impl Asking {
-    /// No questions yet. `first` is random, so that answers to an earlier incarnation match no question of this one.
+    /// No requests yet. `first` is random, so that replies to an earlier incarnation match no request of this one.
     pub(crate) fn starting_at(first: u64) -> Asking {
         Asking { last_id: first, ..Asking::default() }
     }
@@ -388,7 +388,7 @@ impl Asking {
         self.last_id
     }
 
-    /// Registers an open question, and returns the message to send.
+    /// Registers an open request, and returns the message to send.
     pub(crate) fn begin<S: Service, Q: Question>(
         &mut self,
         id: u64,
@@ -436,7 +436,7 @@ impl Asking {
         Some(open)
     }
 
-    /// Drops a question; returns whether it was open.
+    /// Drops a request; returns whether it was open.
     pub(crate) fn forget<Q: Question>(&mut self, id: u64) -> bool {
         self.remove((Answered::<Q>::PROTOCOL, id)).is_some()
     }
@@ -445,7 +445,7 @@ impl Asking {
         self.open.range((Answered::<Q>::PROTOCOL, 0)..=(Answered::<Q>::PROTOCOL, u64::MAX)).count()
     }
 
-    /// When the next question is due for a retry or to be given up, if that is before `awake_at`.
+    /// When the next request is due for a retry or to be given up, if that is before `awake_at`.
     #[inline]
     pub(crate) fn due_before(&mut self, awake_at: Option<Time>) -> Option<Time> {
         let is_before = |due: &Time| awake_at.is_none_or(|at| *due < at);
@@ -454,12 +454,12 @@ impl Asking {
         self.soonest.filter(is_before)
     }
 
-    /// Whether no question is open.
+    /// Whether no request is open.
     pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty()
     }
 
-    /// The questions that `wanted` selects, the greatest key first. It may select only those that are due at `now`.
+    /// The requests that `wanted` selects, the greatest key first. It may select only those that are due at `now`.
     fn due(&self, now: Time, wanted: impl Fn(&Open) -> bool) -> Vec<Key> {
         if self.schedule.is_empty() {
             return self.open.iter().filter(|(_, open)| wanted(open)).map(|(key, _)| *key).rev().collect();
@@ -470,7 +470,7 @@ impl Asking {
         keys
     }
 
-    /// Gives up one question whose deadline has passed at `now`. `late` keeps the others for the next call.
+    /// Gives up one request whose deadline has passed at `now`. `late` keeps the others for the next call.
     pub(crate) fn give_up(&mut self, now: Time, late: &mut Vec<Key>) -> Option<Overdue> {
         let is_late = |open: &Open| open.expires.is_some_and(|expires| expires <= now);
         loop {

@@ -1,6 +1,6 @@
-//! Clients: workloads that ask questions, as many and as fast as a scenario says.
+//! Clients: workloads that send requests, as many and as fast as a scenario says.
 //!
-//! A [`Client`] only decides what to ask next. Everything else is done here: the rate, the limit on open questions,
+//! A [`Client`] only decides which request comes next. Everything else is done here: the rate, the limit on open requests,
 //! retries, the history for oracles, and the end. Clients never give up, so an operation that never completes means
 //! that the system has not converged.
 
@@ -15,26 +15,26 @@ use contract::{Duration, Halt, Value, mark};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// A workload that asks one kind of question.
+/// A workload that sends one kind of request.
 #[doc(alias = "Workload")]
 pub trait Client: Clone + Debug + Send + Sized + 'static {
     /// Its configuration; see [`config!`](crate::config!).
     type Config: Settings + Clone + Debug;
-    /// The type of its questions.
+    /// The type of its requests.
     type Question: Question;
 
     /// Creates a client.
     fn new(config: &Self::Config) -> Self;
 
-    /// The next question, and whom to ask.
+    /// The next request, and its receiver.
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Self::Question>, Self::Question);
 
-    /// Whom to ask, in turn, if a question stays unanswered. By default it is repeated to the same process.
+    /// The receivers to try in turn if a request gets no reply. By default it is repeated to the same process.
     fn fallbacks(&self) -> &[To<Self::Question>] {
         &[]
     }
 
-    /// Looks at an answer, for example to state a fact for a judge.
+    /// Looks at a reply, for example to state a fact for an oracle.
     fn answered(
         &mut self,
         id: u64,
@@ -49,10 +49,10 @@ pub trait Client: Clone + Debug + Send + Sized + 'static {
 crate::config! {
     /// The pace of a client.
     pub struct Pace {
-        rate: Duration = rate(10, 1..=100_000, "questions a second of each client"),
-        window: usize = count(16, 1..=1_024, "questions of a client without an answer, at most"),
-        retry_first: Duration = millis(250, 20..=5_000, "wait before a question is repeated"),
-        retry_longest: Duration = millis(2_000, 100..=30_000, "longest wait between two repetitions"),
+        rate: Duration = rate(10, 1..=100_000, "requests a second from each client"),
+        window: usize = count(16, 1..=1_024, "the most requests that a client has in flight"),
+        retry_first: Duration = millis(250, 20..=5_000, "wait before the first retry"),
+        retry_longest: Duration = millis(2_000, 100..=30_000, "longest wait between two retries"),
         requests: u32 = share(),
         client: u32 = index(),
     }
@@ -89,7 +89,7 @@ impl<C: Client> Driver<C> {
         ctx.ask_as(id, to, question, Retry { first: self.pace.retry_first, longest, deadline });
     }
 
-    /// Sets the timer for the next question, or reports that the client is done.
+    /// Sets the timer for the next request, or reports that the client is done.
     fn pause(&self, ctx: &mut Ctx<'_, Self>) {
         if self.issued < self.pace.requests {
             if !ctx.timer_is_set(()) {

@@ -173,7 +173,7 @@ impl<S: Settings> Settings for Arc<S> {
     }
 }
 
-/// How a client retries its questions: the knobs `first`, `longest` and `deadline`.
+/// How a client retries its requests: the knobs `first`, `longest` and `deadline`.
 impl Settings for Retry {
     fn knobs() -> Vec<Knob> {
         vec![

@@ -14,7 +14,7 @@ pub trait Facts: Sized {
     fn into_mark(self) -> Mark;
     /// Reads the fact from a mark; `None` if the mark is of another kind.
     fn read(mark: &Mark) -> Option<Result<Self, Unreadable>>;
-    /// `false` promises that [`Facts::read`] gives `None` for every mark of this kind, so judges need not see them.
+    /// `false` promises that [`Facts::read`] gives `None` for every mark of this kind, so oracles need not see them.
     #[doc(hidden)]
     fn may_have_kind(kind: &str) -> bool {
         let _ = kind;

@@ -1,4 +1,4 @@
-//! Judges: oracles that read typed facts. All oracles of components and most general ones are judges.
+//! Oracles that read typed facts. The interface exports [`Judge`] as `Oracle`, and [`judge`] as `oracle`.
 
 use crate::facts::{Facts, read};
 use crate::oracle::{Oracle, OracleKind, Violation};
@@ -44,7 +44,7 @@ pub trait Judge: Clone + Default + Send + 'static {
         None
     }
 
-    /// Whether [`Judge::waits_for`] has something to say. It is asked often, so a judge may have a faster way to tell.
+    /// Whether [`Judge::waits_for`] has something to say. It is asked often, so an oracle may have a faster way to tell.
     fn is_waiting(&self) -> bool {
         self.waits_for().is_some()
     }
@@ -71,7 +71,7 @@ pub trait Judge: Clone + Default + Send + 'static {
     }
 }
 
-/// Makes the judge available to scenario files as an oracle.
+/// Makes the oracle available to scenario files.
 pub fn judge<J: Judge>() -> OracleKind {
     OracleKind {
         name: J::NAME,
@@ -84,7 +84,7 @@ pub fn judge<J: Judge>() -> OracleKind {
 #[derive(Clone)]
 struct Judging<J> {
     judge: J,
-    /// The latest known incarnation of each process that emitted a fact for this judge.
+    /// The latest known incarnation of each process that emitted a fact for this oracle.
     incarnations: BTreeMap<ProcessId, u32>,
     judged: u64,
 }

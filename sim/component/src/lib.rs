@@ -2,9 +2,9 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | ask another process, and handle its answer or a timeout | [`question!`], [`hears!`], [`Ctx::ask`] |
+//! | ask another process, and handle its reply or a timeout | [`question!`], [`hears!`], [`Ctx::ask`] |
 //! | wait longer after a timeout, so that slow work can finish | [`Backoff`] |
-//! | react to questions, answers, messages and timers | [`Service`] |
+//! | react to requests, replies, messages and timers | [`Service`] |
 //! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |
 //! | declare configuration: limits, intervals, sizes and addresses | [`config!`] |
 //! | generate load, as much and as fast as a scenario says | [`Client`] |

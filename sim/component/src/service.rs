@@ -1,4 +1,4 @@
-//! Services: actors that handle questions, answers and messages in one place.
+//! Services: actors that handle requests, replies and messages in one place.
 
 use crate::ask::{Answer, Asking, Heard, Question, To, once};
 use crate::facts::Facts;
@@ -30,7 +30,7 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     /// Called at the first start and at every restart. Recovery from disk happens here.
     fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt>;
 
-    /// Handles a question, an answer or a message.
+    /// Handles a request, a reply or a message.
     #[doc(alias("handle", "on_message"))]
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt>;
 
@@ -42,7 +42,7 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     }
 }
 
-/// A service's access to the outside world: the contract's [`Context`], and questions with retries.
+/// A service's access to the outside world: the contract's [`Context`], and requests with retries.
 pub struct Ctx<'c, S: Service> {
     context: Context<'c, Serving<S>>,
     asking: &'c mut Asking,
@@ -62,8 +62,8 @@ impl<S: Service> DerefMut for Ctx<'_, S> {
 }
 
 impl<S: Service> Ctx<'_, S> {
-    /// Asks a question and retries as `retry` says. The service receives the answer, or the timeout, as an [`Answer`].
-    /// Returns the question's id.
+    /// Sends a request and retries as `retry` says. The service receives the reply, or the timeout, as an [`Answer`].
+    /// Returns the request's id.
     #[doc(alias = "request")]
     pub fn ask<Q: Question>(&mut self, to: To<Q>, question: Q, retry: Retry) -> u64
     where
@@ -74,8 +74,8 @@ impl<S: Service> Ctx<'_, S> {
         id
     }
 
-    /// Asks a question under an id that outlives this process, so that the receiver recognises it when it is repeated
-    /// after a restart. Replaces an open question with the same id.
+    /// Sends a request under an id that outlives this process, so that the receiver recognises it when it is repeated
+    /// after a restart. Replaces an open request with the same id.
     pub fn ask_as<Q: Question>(&mut self, id: u64, to: To<Q>, question: Q, retry: Retry)
     where
         S::Heard: From<Answer<Q>>,
@@ -84,12 +84,12 @@ impl<S: Service> Ctx<'_, S> {
         self.context.send(to, asked);
     }
 
-    /// Waits up to `patience` for another answer to a question, without sending it again.
-    pub fn wait_on<Q: Question>(&mut self, id: u64, to: To<Q>, question: Q, patience: Duration)
+    /// Waits up to `timeout` for another reply to a request, without sending it again.
+    pub fn wait_on<Q: Question>(&mut self, id: u64, to: To<Q>, question: Q, timeout: Duration)
     where
         S::Heard: From<Answer<Q>>,
     {
-        self.asking.begin(id, to, question, once(patience), &mut self.context);
+        self.asking.begin(id, to, question, once(timeout), &mut self.context);
     }
 
     /// The context for a service that runs inside this one. Replies reach it only if this one can receive them.
@@ -99,12 +99,12 @@ impl<S: Service> Ctx<'_, S> {
         Ctx { context: Context::new(host, timers), asking: self.asking }
     }
 
-    /// Stops asking; returns whether the question was open.
+    /// Stops asking; returns whether the request was open.
     pub fn forget<Q: Question>(&mut self, id: u64) -> bool {
         self.asking.forget::<Q>(id)
     }
 
-    /// How many questions of that kind are open.
+    /// How many requests of that kind are open.
     pub fn open<Q: Question>(&self) -> usize {
         self.asking.count::<Q>()
     }
@@ -148,16 +148,16 @@ pub struct Serving<S: Service> {
     /// The service itself.
     pub service: S,
     asking: Asking,
-    /// When the timer for open questions fires, if it is set.
+    /// When the timer for open requests fires, if it is set.
     awake_at: Option<Time>,
 }
 
-/// A timer of the service, or of its questions.
+/// A timer of the service, or of its requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Due<T> {
     /// The service's own.
     Own(T),
-    /// The timer for retries and deadlines of questions.
+    /// The timer for retries and deadlines of requests.
     Questions,
 }
 
@@ -191,7 +191,7 @@ fn again<'a, S: Service>(ctx: &'a mut Context<'_, Serving<S>>) -> Context<'a, Se
 }
 
 impl<S: Service> Serving<S> {
-    /// Runs a handler of the service, then sets the timer for the questions that are open.
+    /// Runs a handler of the service, then sets the timer for the requests that are open.
     fn run(
         &mut self,
         ctx: &mut Context<'_, Self>,
@@ -202,7 +202,7 @@ impl<S: Service> Serving<S> {
         Ok(())
     }
 
-    /// Sets the timer for open questions. If it fires too early, it is simply set again.
+    /// Sets the timer for open requests. If it fires too early, it is simply set again.
     fn schedule(&mut self, ctx: &mut Context<'_, Self>) {
         if let Some(due) = self.asking.due_before(self.awake_at) {
             ctx.wake_at(Due::Questions, due);
@@ -227,7 +227,7 @@ impl<S: Service> Actor for Serving<S> {
     fn on_message(&mut self, from: ProcessId, arrived: Self::Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
         match S::Heard::hear(arrived.payload, from, &mut self.asking) {
             Some(heard) => self.run(ctx, |service, ctx| service.hear(heard, ctx)),
-            // A late or duplicate answer.
+            // A late or duplicate reply.
             None => Ok(()),
         }
     }
@@ -236,7 +236,7 @@ impl<S: Service> Actor for Serving<S> {
         match timer {
             Due::Own(timer) => self.run(ctx, |service, ctx| service.wake(timer, ctx)),
             Due::Questions => {
-                // One at a time: the handler may still count or drop the overdue questions that follow.
+                // One at a time: the handler may still count or drop the overdue requests that follow.
                 let now = ctx.now();
                 let mut late = Vec::new();
                 while let Some(overdue) = self.asking.give_up(now, &mut late) {
@@ -251,7 +251,7 @@ impl<S: Service> Actor for Serving<S> {
     }
 }
 
-/// Shows the service first, because its open questions are seldom of interest.
+/// Shows the service first, because its open requests are seldom of interest.
 impl<S: Service> fmt::Debug for Serving<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.service.fmt(f)?;

@@ -75,7 +75,7 @@ impl<K: Copy + Ord, M: Message> Calls<K, M> {
         self.pending.insert(id, call);
     }
 
-    /// Removes the request that was answered. `None` if it is not outstanding: the answer is late or a duplicate.
+    /// Removes the request that was answered. `None` if it is not outstanding: the reply is late or a duplicate.
     pub fn finish(&mut self, id: K) -> Option<Call<M>> {
         self.pending.remove(&id).inspect(|call| _ = self.due.remove(&(call.due(), id)))
     }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-/// Asks a node to have the question's id decided. The answer comes when that node has decided it.
+/// Asks a node to have the request's id decided. The reply comes when that node has decided it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Propose;
 question!(Propose => () = "guest.propose/1");
