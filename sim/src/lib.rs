@@ -4,13 +4,13 @@
 //! `stormproof new NAME` makes a project with an actor, an oracle and a test; with `--async`, a tokio service.
 //! The book explains each part.
 //!
-//! These pages show the supported interface. [`prelude`] has what most source files use.
+//! These pages show the supported interface.
 //!
 //! | to | implement or call | in |
 //! |---|---|---|
 //! | write an actor | [`Service`](actor::Service) | [`actor`] |
 //! | keep its state | [`Log`](storage::Log) | [`storage`] |
-//! | check its guarantees | [`Judge`](oracle::Judge) | [`oracle`] |
+//! | check its guarantees | [`Oracle`](oracle::Oracle) | [`oracle`] |
 //! | put it under load | [`Client`](workload::Client) | [`workload`] |
 //! | sweep a scenario in `cargo test` | [`Test`](testing::Test) | [`testing`] |
 //! | get the simulator's commands | [`main`] | |
@@ -72,8 +72,10 @@ pub fn main(registry: &testing::Registry) -> ExitCode {
 
 /// Tests in the simulator: [`Test`](testing::Test) sweeps a scenario, and [`Stepper`](testing::Stepper) runs one interleaving.
 pub mod testing {
-    #[doc(inline)]
+    #[doc(hidden)]
     pub use component::ask::{Answered, Asked};
+    #[doc(inline)]
+    pub use component::ask::{Answered as ReplyMessage, Asked as RequestMessage};
     #[doc(inline)]
     pub use contract::plan::{Plan, PlanError, Population};
     #[doc(inline)]
@@ -94,7 +96,7 @@ pub mod testing {
     pub use runner::{DefectInfo, Registry, Scenario};
 }
 
-/// What most components use: `use stormproof::prelude::*;`.
+/// Common items under their names of 0.1.0. New code imports from the other modules.
 // A new name here can clash with another glob import in a user's program.
 pub mod prelude {
     #[doc(no_inline)]

@@ -32,9 +32,8 @@ pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'stati
     const ANSWERED: &'static str;
 }
 
-/// Names the protocol of a request and its reply: `question!(Transfer => Settled = "bank.transfer/1");`
+/// Names the protocol of a request and its reply: `request!(Transfer => Settled = "bank.transfer/1");`
 #[macro_export]
-#[doc(alias = "request")]
 macro_rules! question {
     ($question:ty => $answer:ty = $name:literal) => {
         impl $crate::Question for $question {
@@ -80,12 +79,18 @@ impl<Q: Question> Message for Answered<Q> {
 
 /// A request from another process.
 #[derive(Clone, Debug)]
-#[doc(alias = "Request")]
 pub struct Ask<Q: Question> {
     /// Where the reply goes. It can be kept and answered later.
     pub call: Call<Q>,
     /// The request.
     pub question: Q,
+}
+
+impl<Q: Question> Ask<Q> {
+    /// What the sender requests.
+    pub fn body(&self) -> &Q {
+        &self.question
+    }
 }
 
 /// The return address of a request: plain data, which the actor can keep as long as it needs.
@@ -108,9 +113,14 @@ impl<Q: Question> Copy for Call<Q> {}
 
 impl<Q: Question> Call<Q> {
     /// Sends the reply. If the request arrives again, it may be answered again.
-    #[doc(alias("reply", "respond"))]
+    #[doc(alias = "respond")]
+    pub fn reply<S: Service>(self, reply: Q::Answer, ctx: &mut Ctx<'_, S>) {
+        ctx.send(self.reply_to, Answered { id: self.id, answer: reply });
+    }
+
+    /// Another name for [`Call::reply`].
     pub fn answer<S: Service>(self, answer: Q::Answer, ctx: &mut Ctx<'_, S>) {
-        ctx.send(self.reply_to, Answered { id: self.id, answer });
+        self.reply(answer, ctx);
     }
 
     /// Where the reply goes.
@@ -132,9 +142,9 @@ pub fn once(timeout: Duration) -> Retry {
 
 /// The outcome of a request that this service sent.
 #[derive(Clone, Debug)]
-#[doc(alias("Reply", "Response"))]
+#[doc(alias = "Response")]
 pub struct Answer<Q: Question> {
-    /// As returned by [`Ctx::ask`].
+    /// As returned by [`Ctx::request`].
     pub id: u64,
     /// The request.
     pub question: Q,
@@ -144,6 +154,18 @@ pub struct Answer<Q: Question> {
     pub from: ProcessId,
     /// The reply; `None` when the deadline has passed without one.
     pub answer: Option<Q::Answer>,
+}
+
+impl<Q: Question> Answer<Q> {
+    /// The request that this is the outcome of.
+    pub fn request(&self) -> &Q {
+        &self.question
+    }
+
+    /// What the receiver replied; `None` when the deadline has passed without a reply.
+    pub fn body(&self) -> Option<&Q::Answer> {
+        self.answer.as_ref()
+    }
 }
 
 /// A kind of input that a service can receive: a request, a reply or a plain message.
@@ -229,7 +251,7 @@ impl<T: Hear + Debug + Send + 'static> Heard for T {
 }
 
 /// Defines the enum of everything that a service can receive:
-/// `hears! { pub enum Heard { Transfer(Ask<Transfer>), Credited(Answer<Credit>), Nudge(Nudge) } }`
+/// `hears! { pub enum Heard { Transfer(Request<Transfer>), Credited(Reply<Credit>), Nudge(Nudge) } }`
 #[macro_export]
 #[doc(alias = "inbox")]
 macro_rules! hears {

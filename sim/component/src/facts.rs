@@ -25,7 +25,7 @@ pub trait Facts: Sized {
 /// Reads a fact for an oracle; `None` if the mark is of another kind. A fact with a missing field, or one of another
 /// type, is reported as a violation by `oracle`, never skipped.
 pub fn read<F: Facts>(oracle: &'static str, seen: &Observed) -> Result<Option<F>, Violation> {
-    F::read(&seen.mark).transpose().map_err(|error| Violation::senseless(oracle, seen, &error.to_string()))
+    F::read(&seen.mark).transpose().map_err(|error| Violation::invalid_mark(oracle, seen, &error.to_string()))
 }
 
 /// A mark of a known kind that lacks a field, or has one of another type.

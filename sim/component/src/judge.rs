@@ -6,7 +6,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 /// An oracle that checks the typed facts of one run.
-#[doc(alias("Oracle", "Checker"))]
+#[doc(alias = "Checker")]
 pub trait Judge: Clone + Default + Send + 'static {
     /// The facts that it reads.
     type Fact: Facts;
@@ -66,8 +66,14 @@ pub trait Judge: Clone + Default + Send + 'static {
     }
 
     /// Reports a fact that is invalid at this point.
+    fn invalid_mark(seen: &Observed, why: &str) -> Violation {
+        Violation::invalid_mark(Self::NAME, seen, why)
+    }
+
+    /// Another name for [`Judge::invalid_mark`].
+    #[doc(hidden)]
     fn senseless(seen: &Observed, why: &str) -> Violation {
-        Violation::senseless(Self::NAME, seen, why)
+        Violation::invalid_mark(Self::NAME, seen, why)
     }
 }
 

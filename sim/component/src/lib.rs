@@ -2,7 +2,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | ask another process, and handle its reply or a timeout | [`question!`], [`hears!`], [`Ctx::ask`] |
+//! | send a request, and handle its reply or a timeout | [`question!`], [`hears!`], [`Ctx::request`] |
 //! | wait longer after a timeout, so that slow work can finish | [`Backoff`] |
 //! | react to requests, replies, messages and timers | [`Service`] |
 //! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |

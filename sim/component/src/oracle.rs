@@ -86,10 +86,16 @@ impl Violation {
     }
 
     /// Reports a mark that is invalid at this point.
-    pub fn senseless(oracle: &'static str, seen: &Observed, why: &str) -> Self {
+    pub fn invalid_mark(oracle: &'static str, seen: &Observed, why: &str) -> Self {
         Violation::new(oracle, Violation::MARKS, format!("{}: {why}", seen.mark.kind))
             .because(format!("process {} stated `{}` at {}: {why}", seen.process.0, seen.mark, seen.at))
             .seen_in(&[seen.event])
+    }
+
+    /// Another name for [`Violation::invalid_mark`].
+    #[doc(hidden)]
+    pub fn senseless(oracle: &'static str, seen: &Observed, why: &str) -> Self {
+        Violation::invalid_mark(oracle, seen, why)
     }
 
     /// Adds the sentence with ids.

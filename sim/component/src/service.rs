@@ -62,26 +62,41 @@ impl<S: Service> DerefMut for Ctx<'_, S> {
 }
 
 impl<S: Service> Ctx<'_, S> {
-    /// Sends a request and retries as `retry` says. The service receives the reply, or the timeout, as an [`Answer`].
+    /// Sends a request and retries as `retry` says. The service receives the reply, or the timeout, as a [`Reply`](Answer).
     /// Returns the request's id.
-    #[doc(alias = "request")]
-    pub fn ask<Q: Question>(&mut self, to: To<Q>, question: Q, retry: Retry) -> u64
+    pub fn request<Q: Question>(&mut self, to: To<Q>, request: Q, retry: Retry) -> u64
     where
         S::Heard: From<Answer<Q>>,
     {
         let id = self.asking.new_id();
-        self.ask_as(id, to, question, retry);
+        self.request_with_id(id, to, request, retry);
         id
     }
 
     /// Sends a request under an id that outlives this process, so that the receiver recognises it when it is repeated
     /// after a restart. Replaces an open request with the same id.
-    pub fn ask_as<Q: Question>(&mut self, id: u64, to: To<Q>, question: Q, retry: Retry)
+    pub fn request_with_id<Q: Question>(&mut self, id: u64, to: To<Q>, request: Q, retry: Retry)
     where
         S::Heard: From<Answer<Q>>,
     {
-        let asked = self.asking.begin(id, to, question, retry, &mut self.context);
+        let asked = self.asking.begin(id, to, request, retry, &mut self.context);
         self.context.send(to, asked);
+    }
+
+    /// Another name for [`Ctx::request`].
+    pub fn ask<Q: Question>(&mut self, to: To<Q>, request: Q, retry: Retry) -> u64
+    where
+        S::Heard: From<Answer<Q>>,
+    {
+        self.request(to, request, retry)
+    }
+
+    /// Another name for [`Ctx::request_with_id`].
+    pub fn ask_as<Q: Question>(&mut self, id: u64, to: To<Q>, request: Q, retry: Retry)
+    where
+        S::Heard: From<Answer<Q>>,
+    {
+        self.request_with_id(id, to, request, retry);
     }
 
     /// Waits up to `timeout` for another reply to a request, without sending it again.
@@ -99,7 +114,7 @@ impl<S: Service> Ctx<'_, S> {
         Ctx { context: Context::new(host, timers), asking: self.asking }
     }
 
-    /// Stops asking; returns whether the request was open.
+    /// Cancels a request; returns whether it was open.
     pub fn forget<Q: Question>(&mut self, id: u64) -> bool {
         self.asking.forget::<Q>(id)
     }
@@ -136,9 +151,14 @@ impl<S: Service> Ctx<'_, S> {
     }
 
     /// Emits a fact for oracles, the debugger and the report.
-    #[doc(alias("emit", "mark"))]
-    pub fn state<F: Facts>(&mut self, fact: F) {
+    #[doc(alias = "mark")]
+    pub fn emit<F: Facts>(&mut self, fact: F) {
         self.context.mark(fact.into_mark());
+    }
+
+    /// Another name for [`Ctx::emit`].
+    pub fn state<F: Facts>(&mut self, fact: F) {
+        self.emit(fact);
     }
 }
 

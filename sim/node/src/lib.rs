@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | write an actor | [`Service`](actor::Service) | [`actor`] |
 //! | keep its state | [`Log`](storage::Log) | [`storage`] |
-//! | check its guarantees | [`Judge`](oracle::Judge) | [`oracle`] |
+//! | check its guarantees | [`Oracle`](oracle::Oracle) | [`oracle`] |
 //! | run it from a cluster file | `node::main` | `node`, with the default feature `real` |
 
 /// Actors: implement [`Service`](actor::Service), and list it in [`roles!`](actor::roles).
@@ -14,11 +14,13 @@ pub mod actor {
     #[doc(inline)]
     pub use crate::without_modules::{defects, facts, message, roles};
     #[doc(inline)]
-    pub use component::ask::{Answer, Ask, Call, Question, To, once};
+    pub use component::ask::{Answer as Reply, Ask as Request, Call, Question, To, once};
     #[doc(inline)]
     pub use component::memo::memoized;
+    #[doc(hidden)]
+    pub use component::{Answer, Ask, question};
     #[doc(inline)]
-    pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question};
+    pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question as request};
     #[doc(inline)]
     pub use contract::calls::Retry;
     #[doc(inline)]
@@ -42,19 +44,21 @@ pub mod storage {
     pub use journal::{Failure, Log};
 }
 
-/// Oracles: implement [`Judge`](oracle::Judge), register it with [`judge`](oracle::judge), and test it with
+/// Oracles: implement [`Oracle`](oracle::Oracle), register it with [`oracle`](oracle::oracle), and test it with
 /// [`check`](oracle::check).
 pub mod oracle {
     #[doc(inline)]
-    pub use crate::without_modules::{judge, mark};
+    pub use crate::without_modules::{judge as oracle, mark};
     #[doc(inline)]
-    pub use component::Judge;
+    pub use component::Judge as Oracle;
     #[doc(inline)]
     pub use component::oracle::{OracleKind, Violation};
     #[doc(inline)]
     pub use component::trial::check;
     #[doc(inline)]
     pub use contract::{Mark, Observed, Value};
+    #[doc(hidden)]
+    pub use {crate::without_modules::judge, component::Judge};
 }
 
 /// Load for scenarios: a [`Client`](workload::Client) chooses requests, and a [`Driver`](workload::Driver) sends them.
@@ -80,7 +84,7 @@ pub mod node {
     pub use service::{Catalog, Cluster, Embedded, ExitStatus, FileError, StartError, UnknownNode};
 }
 
-/// What most components use: `use stormproof_node::prelude::*;`.
+/// Common items under their names of 0.1.0. New code imports from the other modules.
 // A new name here can clash with another glob import in a user's program.
 pub mod prelude {
     #[doc(no_inline)]
