@@ -29,7 +29,7 @@ IDENTITIES := 10000000
 RELEASE := a085d81
 COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig,stormproof-custody/outbound
 # The framework, the program, and all crates between them.
-PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors/* actors/*/* scenarios)))
+PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors actors/* actors/*/* scenarios)))
 # English text for the archive's benchmark: what the dependencies say about themselves.
 SOURCES = $(or $(CARGO_HOME),$(HOME)/.cargo)/registry/src
 # Where a measurement of the network and the protocol should not depend on how long the disk takes.

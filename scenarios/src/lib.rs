@@ -199,6 +199,8 @@ pub fn real_world() -> Option<&'static dyn RealWorld> {
 /// The examples of these chapters are compiled as doc tests of this crate, because it knows all client libraries.
 #[cfg(all(doctest, feature = "real"))]
 mod book {
+    #[doc = include_str!("../../book/src/atproto.md")]
+    mod atproto {}
     #[doc = include_str!("../../book/src/operations.md")]
     mod operations {}
     #[doc = include_str!("../../book/src/programs.md")]

@@ -1,10 +1,10 @@
 //! A box office that keeps its state in a replicated log: a seat is sold once, whatever happens to its machine.
 
-use rls::client::{self, Event};
-use rls::message::Request;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use stormproof_node::prelude::*;
+use stormproof_systems::rls::client::{self, Event};
+use stormproof_systems::rls::message::Request;
 
 /// A guest wants a seat. The answer says whether it is the guest's.
 #[derive(Clone, Debug, Serialize, Deserialize)]

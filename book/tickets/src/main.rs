@@ -1,6 +1,7 @@
 //! The box office in production, without the simulator: `tickets node --all`, or `tickets cluster up`.
 
 use stormproof_node::node::{self, Catalog};
+use stormproof_systems::{consensus, rls};
 
 fn main() -> std::process::ExitCode {
     node::main(&Catalog {

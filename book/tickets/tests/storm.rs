@@ -1,6 +1,7 @@
 //! The box office under faults, and with its planted defect.
 
 use stormproof::prelude::*;
+use stormproof_systems::{consensus, rls};
 use tickets::{Defect, Seats};
 
 fn registry() -> Registry {

@@ -17,60 +17,7 @@ struct Layer {
     real: bool,
 }
 
-const EVERYONE: &[&str] = &[
-    "archive",
-    "archives",
-    "atproto",
-    "bank",
-    "client",
-    "component",
-    "conformance",
-    "contract",
-    "cover",
-    "guest",
-    "input",
-    "journal",
-    "kernel",
-    "oracles",
-    "output",
-    "probe",
-    "scenario",
-    "explain",
-    "search",
-    "runner",
-    "host",
-    "hosted",
-    "kit",
-    "names",
-    "net",
-    "service",
-    "shared",
-    "skip",
-    "sources",
-    "stormproof",
-    "stormproof-node",
-    "trail",
-    "triage",
-    "scenarios",
-    "consensus",
-    "dss",
-    "rcs",
-    "rls",
-    "snapshots",
-    "edge",
-    "edge-protocol",
-    "outbound",
-    "outbound-gateway",
-    "firehose",
-    "intake",
-    "custody",
-    "workspace",
-    "local",
-    "logbook",
-    "territory",
-    "territories",
-    "tickets",
-];
+const EVERYONE: &[&str] = &["*"];
 
 /// The real side of a component, in its folder `real`: the component for ordinary programs, or a gateway to another
 /// protocol. It may also depend on its own component.
@@ -81,7 +28,7 @@ const REAL_SIDE: Layer = Layer {
     real: true,
 };
 
-const LAYERS: [Layer; 32] = [
+const LAYERS: &[Layer] = &[
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
@@ -185,13 +132,15 @@ const LAYERS: [Layer; 32] = [
     // The book's examples: an application, and a component.
     Layer {
         folder: "book/",
-        may_know: &["component", "journal", "stormproof", "stormproof-node"],
+        may_know: &["component", "journal", "stormproof", "stormproof-node", "stormproof-systems"],
         tests_may_know: &["client", "host"],
         real: false,
     },
-    Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
+    // The facade of the systems only re-exports them.
+    Layer { folder: "actors", may_know: EVERYONE, tests_may_know: &[], real: false },
+    Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: &[], real: true },
     Layer { folder: "tests/", may_know: &[], tests_may_know: &[], real: true },
-    Layer { folder: "tests", may_know: EVERYONE, tests_may_know: EVERYONE, real: true },
+    Layer { folder: "tests", may_know: EVERYONE, tests_may_know: &[], real: true },
 ];
 
 /// All crates that the contract may depend on.
@@ -241,7 +190,8 @@ fn forbidden_edges(members: &[Manifest], projects: &[String], recorded: &[String
 fn allowed(layer: &Layer, name: &str, test: bool, projects: &[String]) -> bool {
     if projects.iter().any(|project| project == name) {
         // Every test may report a skip.
-        return layer.may_know.contains(&name) || (test && (name == "skip" || layer.tests_may_know.contains(&name)));
+        let is_for_tests = name == "skip" || layer.tests_may_know.contains(&name);
+        return layer.may_know == EVERYONE || layer.may_know.contains(&name) || (test && is_for_tests);
     }
     if layer.folder == "sim/contract" && !test {
         return CONTRACT_IS_BUILT_FROM.contains(&name);
