@@ -35,7 +35,7 @@ impl<S: Service> Alone<S> {
         Ok(Alone { serving, timers, alarms: host.alarms, asked: 0 })
     }
 
-    /// Asks the service a new request. Fires its timers until it answers; `None` if no timer is left.
+    /// Sends the service a new request. Fires its timers until it replies; `None` if no timer is left.
     ///
     /// # Errors
     /// The reason, if the service halts.

@@ -1,6 +1,6 @@
 //! Clients: workloads that send requests, as many and as fast as a scenario says.
 //!
-//! A [`Client`] only decides which request comes next. Everything else is done here: the rate, the limit on open requests,
+//! A [`Client`] only decides which request comes next. The driver does the rest: the rate, the limit on open requests,
 //! retries, the history for oracles, and the end. Clients never give up, so an operation that never completes means
 //! that the system has not converged.
 
@@ -34,7 +34,7 @@ pub trait Client: Clone + Debug + Send + Sized + 'static {
         &[]
     }
 
-    /// Looks at a reply, for example to state a fact for an oracle.
+    /// Looks at a reply, for example to emit a fact for an oracle.
     fn answered(
         &mut self,
         id: u64,
