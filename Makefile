@@ -349,7 +349,7 @@ bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BE
 	cargo build --quiet --release --locked
 	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE)) $(if $(OLDEST),--released $(OLDEST) --instructions)
 
-bench-growth: ## Measures what an event costs with up to 100,000 nodes, timers or open questions.
+bench-growth: ## Measures what an event costs with up to 100,000 nodes, timers or open requests.
 	cargo run --quiet --profile bench --locked -p stormproof-tests --bin bench-kernel -- growth
 
 peers: ## Builds the benchmarks for the other simulators.

@@ -10,9 +10,9 @@ from pathlib import Path
 FILE = "book/bank/src/lib.rs"
 MISTAKES = {
     "Compare a credit with the last one only": ("!self.booked.contains(&call.id)", "self.booked.last() != Some(&call.id)"),
-    "Ask again only for large transfers": ("in &account.under_way {", "in account.under_way.iter().filter(|(_, it)| it.1 > 1 << 40) {"),
-    "Skip debits at the start": ("entries.into_iter()", "entries.into_iter().filter(|it| !matches!(it, Entry::Debit { .. }))"),
-    "Keep credits in memory": ("self.write(Entry::Credit { id: call.id, amount }, ctx)?;", "self.apply(Entry::Credit { id: call.id, amount });"),
+    "Ask again only for large transfers": ("in &account.pending {", "in account.pending.iter().filter(|(_, it)| it.amount > 1 << 40) {"),
+    "Skip debits at the start": ("in entries {", "in entries.into_iter().filter(|it| !matches!(it, Entry::Debit { .. })) {"),
+    "Keep credits in memory": ("self.write(Entry::Credit { id: call.id, amount: credit.amount }, ctx)?;", "self.apply(Entry::Credit { id: call.id, amount: credit.amount });"),
     "Forget finished transfers": ("} else if self.booked.contains(&call.id) {", "} else if self.booked.first() == Some(&call.id) {"),
 }
 

@@ -14,8 +14,6 @@ mod book {
     mod children {}
     #[doc = include_str!("../../book/src/component.md")]
     mod component {}
-    #[doc = include_str!("../../book/src/event-sourcing.md")]
-    mod event_sourcing {}
     #[doc = include_str!("../../book/src/judge.md")]
     mod judge {}
     #[doc = include_str!("../../book/src/oracles.md")]

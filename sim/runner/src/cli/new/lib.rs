@@ -5,36 +5,41 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use stormproof::prelude::*;
+use std::sync::Arc;
+use stormproof::actor::{Ctx, Halt, Request, Service, To, config, defects, facts, hears, request, roles};
+use stormproof::oracle::{Observed, Oracle, Violation, oracle};
+use stormproof::storage::Log;
+use stormproof::testing::Registry;
+use stormproof::workload::{Client, Driver};
 
 /// Asks the counter to add an amount. The reply is the new sum.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Add {
-    /// How much.
+    /// The amount to add.
     pub amount: u64,
 }
-question!(Add => u64 = "counter.add/1");
+request!(Add => u64 = "counter.add/1");
 
 hears! {
     /// Messages that the counter handles.
     pub enum Heard {
-        /// A client asks.
-        Add(Ask<Add>),
+        /// A request from a client.
+        Add(Request<Add>),
     }
 }
 
 facts! {
-    /// What the counter reports about itself. The oracle below reads it.
+    /// Facts that the counter emits for the oracle below.
     pub enum Fact {
-        /// It has started and read its log.
+        /// The counter has started and read its log.
         Opened { sum: u64 } = "counter.opened",
-        /// It has added the amount of a request.
+        /// The counter has added the amount of a request.
         Added { id: u64, sum: u64 } = "counter.added",
     }
 }
 
 defects! {
-    D01 = "a restart forgets which requests were added"
+    D01 ForgetsRequests = "a restart forgets which requests were added"
 }
 
 config! {
@@ -44,12 +49,20 @@ config! {
     }
 }
 
+/// An entry in the counter's log.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Entry {
+    /// The id of the request.
+    id: u64,
+    amount: u64,
+}
+
 /// A counter with a log.
 #[derive(Clone, Debug)]
 pub struct Counter {
-    log: Log<(u64, u64)>,
+    log: Log<Entry>,
     sum: u64,
-    /// The sum after each request, to answer those that are repeated.
+    /// The sum after each request, by its id, so that a retry gets the same reply.
     added: BTreeMap<u64, u64>,
 }
 
@@ -62,32 +75,37 @@ impl Service for Counter {
         let mut entries = Vec::new();
         let log = Log::open("counter.log", ctx, |entry| entries.push(entry))?;
         let mut counter = Counter { log, sum: 0, added: BTreeMap::new() };
-        entries.into_iter().for_each(|entry| counter.apply(entry));
-        if config.planted.has(Defect::D01) {
+        for entry in entries {
+            counter.apply(entry);
+        }
+        if config.planted.has(Defect::ForgetsRequests) {
             counter.added.clear();
         }
-        ctx.state(Fact::Opened { sum: counter.sum });
+        ctx.emit(Fact::Opened { sum: counter.sum });
         Ok(counter)
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Heard::Add(Ask { call, question: Add { amount } }) = heard;
-        // Clients repeat a request until it is answered.
+    fn hear(&mut self, message: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let Heard::Add(request) = message;
+        let call = request.call;
+        // A client retries until it gets a reply, always with the same id.
         if !self.added.contains_key(&call.id) {
-            let entry = (call.id, amount);
+            let entry = Entry { id: call.id, amount: request.body().amount };
+            // The entry is durable before the reply leaves, so no crash can undo a confirmed request.
             self.log.append(&entry, ctx)?;
             self.apply(entry);
-            ctx.state(Fact::Added { id: call.id, sum: self.sum });
+            ctx.emit(Fact::Added { id: call.id, sum: self.sum });
         }
-        call.answer(self.added[&call.id], ctx);
+        call.reply(self.added[&call.id], ctx);
         Ok(())
     }
 }
 
 impl Counter {
-    fn apply(&mut self, (id, amount): (u64, u64)) {
-        self.sum += amount;
-        self.added.insert(id, self.sum);
+    /// Updates the state. Recovery calls this too, so it must not send or emit anything.
+    fn apply(&mut self, entry: Entry) {
+        self.sum += entry.amount;
+        self.added.insert(entry.id, self.sum);
     }
 }
 
@@ -101,30 +119,32 @@ config! {
 
 /// A client that asks for random amounts.
 #[derive(Clone, Debug)]
-pub struct Adder(AdderConfig);
+pub struct Adder {
+    config: AdderConfig,
+}
 
 impl Client for Adder {
     type Config = AdderConfig;
     type Question = Add;
 
     fn new(config: &AdderConfig) -> Self {
-        Adder(config.clone())
+        Adder { config: config.clone() }
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Add>, Add) {
-        (self.0.counter, Add { amount: 1 + ctx.random_below(self.0.most) })
+        (self.config.counter, Add { amount: 1 + ctx.random_below(self.config.most) })
     }
 }
 
 /// Checks that the counter neither forgets nor repeats.
 #[derive(Clone, Debug, Default)]
 pub struct Once {
-    /// Each request, with the sum after it.
+    /// The sum after each request, by its id.
     added: BTreeMap<u64, u64>,
     sum: u64,
 }
 
-impl Judge for Once {
+impl Oracle for Once {
     type Fact = Fact;
     const NAME: &'static str = "once";
     const ABOUT: &'static str = "each request is added once, and no restart forgets it";
@@ -133,15 +153,15 @@ impl Judge for Once {
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Opened { sum } if sum < self.sum => {
-                let facts = format!("the sum was {}, and is {sum} after a restart", self.sum);
-                return Err(Self::broken("C2", "a restart forgot requests", facts));
+                let details = format!("the sum was {}, and is {sum} after a restart", self.sum);
+                return Err(Self::broken("C2", "a restart forgot requests", details));
             }
-            // It may be more: a crash can come between writing an amount and reporting it.
+            // The sum may be higher: a crash can come between writing an entry and emitting its fact.
             Fact::Opened { sum } => self.sum = sum,
             Fact::Added { id, sum } => {
                 if let Some(before) = self.added.insert(id, sum) {
-                    let facts = format!("request {id} made the sum {before}, and later {sum}");
-                    return Err(Self::broken("C1", "a request was added twice", facts));
+                    let details = format!("request {id} made the sum {before}, and later {sum}");
+                    return Err(Self::broken("C1", "a request was added twice", details));
                 }
                 self.sum = sum;
             }
@@ -151,11 +171,12 @@ impl Judge for Once {
 }
 
 roles! {
-    system "counter": "adds what it is asked to" { "main" => Counter }
+    system "counter": "adds each requested amount once" { "main" => Counter }
     client "adder": "asks for random amounts" { "main" => Driver<Adder> }
 }
 
 /// Everything that scenario files can name.
 pub fn registry() -> Registry {
-    Registry::of(roles(), [judge::<Once>()]).with_defect(Defect::D01, Once::NAME, "scenarios/forgetful.toml")
+    let registry = Registry::of(roles(), [oracle::<Once>()]);
+    registry.with_defect(Defect::ForgetsRequests, Once::NAME, "scenarios/forgetful.toml")
 }

@@ -1,7 +1,7 @@
 //! Sweeps the scenarios. `STORMPROOF_SEEDS=0..100000 cargo test` runs more seeds.
 
 use starter::registry;
-use stormproof::prelude::Test;
+use stormproof::testing::Test;
 
 #[test]
 fn the_counter_survives_the_storm() {

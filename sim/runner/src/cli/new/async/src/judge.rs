@@ -4,7 +4,8 @@
 //! - **O2** Every confirmed order is in the ledger.
 
 use std::collections::BTreeSet;
-use stormproof::prelude::*;
+use stormproof::actor::facts;
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     /// The `tracing` events of the shop and its client, by their field `fact`.
@@ -25,7 +26,7 @@ pub struct Orders {
     confirmed: BTreeSet<u64>,
 }
 
-impl Judge for Orders {
+impl Oracle for Orders {
     type Fact = Fact;
     const NAME: &'static str = "orders";
     const ABOUT: &'static str = "each order is booked once, and no confirmed order is lost";
@@ -34,15 +35,20 @@ impl Judge for Orders {
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Opened { orders } => {
+                // A crash may lose an order that was booked but not confirmed.
                 self.ledger.clear();
-                orders.into_iter().try_for_each(|order| self.book(order))?;
+                for order in orders {
+                    self.book(order)?;
+                }
             }
             Fact::Booked { order } => self.book(order)?,
-            Fact::Confirmed { order } => drop(self.confirmed.insert(order)),
+            Fact::Confirmed { order } => {
+                self.confirmed.insert(order);
+            }
         }
         if let Some(order) = self.confirmed.difference(&self.ledger).next() {
-            let facts = format!("order {order} was confirmed, and is not in the ledger");
-            return Err(Self::broken("O2", "a confirmed order was lost", facts));
+            let details = format!("order {order} was confirmed, and is not in the ledger");
+            return Err(Self::broken("O2", "a confirmed order was lost", details));
         }
         Ok(())
     }

@@ -5,11 +5,13 @@ mod judge;
 pub use judge::Orders;
 
 use service::Options;
+use stormproof::actor::{Duration, config, defects};
 use stormproof::hosted;
-use stormproof::prelude::*;
+use stormproof::oracle::{Oracle, oracle};
+use stormproof::testing::Registry;
 
 defects! {
-    D01 = "an order is confirmed before it is on the disk"
+    D01 Unsynced = "an order is confirmed before it is on the disk"
 }
 
 config! {
@@ -21,7 +23,7 @@ config! {
 
 /// Runs from the start, and again after every crash.
 async fn shop(config: ShopConfig) -> std::io::Result<()> {
-    let options = Options { syncs: !config.planted.has(Defect::D01) };
+    let options = Options { syncs: !config.planted.has(Defect::Unsynced) };
     service::serve("0.0.0.0:8080", options).await
 }
 
@@ -36,8 +38,9 @@ config! {
 
 async fn customer(config: CustomerConfig) {
     for nth in 0..config.orders {
+        let order = config.index * 1_000_000 + nth;
         // A role's name is also a host name.
-        service::client::place("shop:8080", config.index * 1_000_000 + nth).await;
+        service::client::place("shop:8080", order).await;
         tokio::time::sleep(config.pause).await;
     }
 }
@@ -46,5 +49,5 @@ async fn customer(config: CustomerConfig) {
 pub fn registry() -> Registry {
     let roles =
         vec![hosted::system("shop", "books orders", shop), hosted::client("customer", "places orders", customer)];
-    Registry::of(roles, [judge::<Orders>()]).with_defect(Defect::D01, Orders::NAME, "scenarios/unsynced.toml")
+    Registry::of(roles, [oracle::<Orders>()]).with_defect(Defect::Unsynced, Orders::NAME, "scenarios/unsynced.toml")
 }

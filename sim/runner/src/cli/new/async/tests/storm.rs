@@ -1,8 +1,8 @@
 //! Sweeps the scenarios. `STORMPROOF_SEEDS=0..100000 cargo test` runs more seeds.
 
 use starter_sim::{Orders, registry};
-use stormproof::oracle::check;
-use stormproof::prelude::{Test, judge};
+use stormproof::oracle::{check, oracle};
+use stormproof::testing::Test;
 
 #[test]
 fn the_shop_survives_the_storm() {
@@ -21,6 +21,6 @@ fn the_oracle_rejects_bad_histories() {
         "shop shop.opened orders=[1 1] <- O1",
         "shop shop.booked order=1 \n customer shop.confirmed order=1 \n shop#2 shop.opened orders=[] <- O2",
     ] {
-        check(judge::<Orders>(), history);
+        check(oracle::<Orders>(), history);
     }
 }

@@ -13,7 +13,13 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// Repeats the order until the shop at `address` confirms it.
 pub async fn place(address: &str, order: u64) {
     let mut pause = FIRST_PAUSE;
-    while !matches!(timeout(TIMEOUT, post(address, order)).await, Ok(Ok(true))) {
+    loop {
+        // After a timeout or an error the order may be booked or not. The shop recognises a retry.
+        if let Ok(Ok(is_confirmed)) = timeout(TIMEOUT, post(address, order)).await
+            && is_confirmed
+        {
+            break;
+        }
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(2 * pause);
     }
