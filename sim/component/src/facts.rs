@@ -116,24 +116,29 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Declares facts, each with the kind of its mark:
+/// Declares facts, each with the kind of its mark, and optionally its [`Meaning`](contract::mark::Meaning):
 ///
 /// ```
 /// component::facts! {
-///     /// What an account states.
+///     /// Facts that an account emits.
 ///     pub enum Fact {
 ///         /// An amount was booked.
 ///         Booked { id: u64, amount: u64 } = "bank.booked",
 ///         /// Nothing is left.
-///         Empty {} = "bank.empty",
+///         Empty {} = "bank.empty" as Notice,
 ///     }
 /// }
+/// # use {component::Facts, contract::mark::Meaning};
+/// # let mark = Fact::Empty {}.into_mark();
+/// # assert_eq!(mark.meaning(), Some(Meaning::Notice));
+/// # assert_eq!(Fact::read(&mark), Some(Ok(Fact::Empty {})));
 /// ```
 #[macro_export]
 #[doc(alias = "marks")]
 macro_rules! facts {
     ($(#[$meta:meta])* $vis:vis enum $name:ident {
-        $($(#[$variant_meta:meta])* $variant:ident { $($field:ident: $type:ty),* $(,)? } = $kind:literal),+ $(,)?
+        $($(#[$variant_meta:meta])* $variant:ident { $($field:ident: $type:ty),* $(,)? } = $kind:literal
+            $(as $meaning:ident)?),+ $(,)?
     }) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,7 +152,7 @@ macro_rules! facts {
                 match self {
                     $($name::$variant { $($field),* } => {
                         let stated = [$((stringify!($field), $crate::facts::Field::into_value($field))),*];
-                        $crate::facts::mark($kind, stated)
+                        $crate::facts::mark($kind, stated)$(.with_meaning($crate::contract::mark::Meaning::$meaning))?
                     }),+
                 }
             }

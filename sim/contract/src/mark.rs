@@ -48,6 +48,17 @@ impl Mark {
         self
     }
 
+    /// Declares what the mark means to logs and reports, so that they do not guess it from its kind.
+    pub fn with_meaning(self, meaning: Meaning) -> Self {
+        self.with(Meaning::FACT, meaning.name())
+    }
+
+    /// The meaning that the mark declares.
+    pub fn meaning(&self) -> Option<Meaning> {
+        let name = self.text(Meaning::FACT)?;
+        Meaning::ALL.into_iter().find(|meaning| meaning.name() == name)
+    }
+
     /// The fact with that name.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
@@ -89,6 +100,45 @@ impl Mark {
                 })
                 .collect(),
             _ => Vec::new(),
+        }
+    }
+}
+
+/// How a node's log and the comparison of runs treat a mark. Oracles do not depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Meaning {
+    /// Normal work. Logged at the debug level.
+    Ordinary,
+    /// A request was repeated. Logged at the debug level, and counted by `compare`.
+    Retry,
+    /// A change that operators want to see. Logged at the info level.
+    Notice,
+    /// Something failed, and an operator may have to act. Logged as a warning.
+    Failure,
+    /// Requests are refused for lack of capacity. Logged as a warning, at intervals.
+    BackPressure,
+    /// Recovery dropped an incomplete last write. Logged as a warning.
+    TornWrite,
+    /// Stored data is damaged. Logged as an error.
+    Damage,
+}
+
+impl Meaning {
+    /// The fact that carries a meaning. It is no identifier, so it cannot clash with a declared field.
+    const FACT: &'static str = "mark.meaning";
+    const ALL: [Meaning; 7] =
+        [Self::Ordinary, Self::Retry, Self::Notice, Self::Failure, Self::BackPressure, Self::TornWrite, Self::Damage];
+
+    fn name(self) -> &'static str {
+        match self {
+            Meaning::Ordinary => "ordinary",
+            Meaning::Retry => "retry",
+            Meaning::Notice => "notice",
+            Meaning::Failure => "failure",
+            Meaning::BackPressure => "back_pressure",
+            Meaning::TornWrite => "torn_write",
+            Meaning::Damage => "damage",
         }
     }
 }

@@ -56,7 +56,7 @@ pub mod oracle {
     #[doc(inline)]
     pub use component::trial::check;
     #[doc(inline)]
-    pub use contract::{Mark, Observed, Value};
+    pub use contract::{Mark, Observed, Value, mark::Meaning};
     #[doc(hidden)]
     pub use {crate::without_modules::judge, component::Judge};
 }

@@ -3,15 +3,16 @@
 pub mod worlds;
 
 use contract::history::{COMPLETE, INVOKE};
-use contract::{Observed, Time};
+use contract::mark::Meaning;
+use contract::{Mark, Observed, Time};
 use explain::difference::rounded;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// The script of the page.
 pub const PAGE: &str = include_str!("page.js");
-/// A mark with one of these in its name says that something was sent or asked for again.
-const RETRY_WORDS: [&str; 4] = ["again", "repeated", "duplicate", "retr"];
+/// A mark that declares no meaning counts as a retry if a word of its kind begins with one of these.
+const RETRY_STEMS: [&str; 6] = ["repeated", "duplicate", "retry", "retried", "retries", "retransmi"];
 /// Fewer values than this, or a smaller factor between two worlds, are taken for chance.
 const ENOUGH: u64 = 20;
 const FACTOR: f64 = 2.0;
@@ -38,35 +39,58 @@ pub struct Measured {
     pub unsuccessful: u64,
 }
 
+/// An operation of a client that has ended.
+struct Operation<'a> {
+    action: &'a str,
+    began: Time,
+    ended: Time,
+}
+
+fn is_retry(mark: &Mark) -> bool {
+    if let Some(meaning) = mark.meaning() {
+        return meaning == Meaning::Retry;
+    }
+    let mut words = mark.kind.split(|c: char| !c.is_alphanumeric());
+    words.any(|word| word == "again" || RETRY_STEMS.iter().any(|stem| word.starts_with(stem)))
+}
+
 /// The value that `percent` of the sorted values do not exceed.
 fn percentile(sorted: &[u64], percent: usize) -> u64 {
     sorted.get((sorted.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or(0)
 }
 
 impl Measured {
-    /// Measures marks, which are in order of time. `reliefs` says when faults ended.
-    pub fn of(marks: &[Observed], reliefs: &[(&str, Time)]) -> Measured {
-        let (mut open, mut operations, mut retries, mut unsuccessful) =
-            (BTreeMap::new(), Vec::new(), BTreeMap::new(), 0);
-        for Observed { at, process, mark, .. } in marks {
+    /// Measures marks, which are in order of time. `fault_ends` has the kind of each fault, and when it ended.
+    pub fn of(marks: &[Observed], fault_ends: &[(&str, Time)]) -> Measured {
+        let mut invocations = BTreeMap::new();
+        let mut operations = Vec::new();
+        let mut retries = BTreeMap::new();
+        let mut unsuccessful = 0;
+        for seen in marks {
+            let mark = &seen.mark;
+            let key = (seen.process, mark.number("id"));
             if mark.kind == INVOKE {
-                open.insert((process, mark.number("id")), (mark.text("action").unwrap_or_default(), *at));
+                invocations.insert(key, seen);
             } else if mark.kind == COMPLETE {
-                operations
-                    .extend(open.remove(&(process, mark.number("id"))).map(|(action, began)| (action, began, *at)));
+                if let Some(invocation) = invocations.remove(&key) {
+                    let action = invocation.mark.text("action").unwrap_or_default();
+                    operations.push(Operation { action, began: invocation.at, ended: seen.at });
+                }
                 unsuccessful += u64::from(mark.text("outcome") != Some("ok"));
-            } else if RETRY_WORDS.iter().any(|word| mark.kind.contains(word)) {
+            } else if is_retry(mark) {
                 *retries.entry(mark.kind.to_string()).or_default() += 1;
             }
         }
-        let latencies = grouped(operations.iter().map(|&(action, began, ended)| (action, ended.0 - began.0)));
+        let latencies = grouped(operations.iter().map(|it| (it.action, it.ended.0 - it.began.0)));
         // An action that occurs once, such as a final scan, may be open for most of the run.
-        operations.retain(|(action, ..)| latencies[*action].count > 1);
-        let recovery = |&(kind, relief)| {
-            let open = operations.iter().rfind(|(_, began, ended)| (*began..*ended).contains(&relief));
-            open.map(|(.., ended): &(_, _, Time)| (kind, contract::time::nanos(ended.since(relief))))
-        };
-        Measured { recoveries: grouped(reliefs.iter().filter_map(recovery)), latencies, retries, unsuccessful }
+        operations.retain(|operation| latencies[operation.action].count > 1);
+        let mut recoveries = Vec::new();
+        for &(kind, end) in fault_ends {
+            if let Some(last_open) = operations.iter().rfind(|it| (it.began..it.ended).contains(&end)) {
+                recoveries.push((kind, contract::time::nanos(last_open.ended.since(end))));
+            }
+        }
+        Measured { recoveries: grouped(recoveries.into_iter()), latencies, retries, unsuccessful }
     }
 
     /// Where this model of the `real` run is off, a sentence each.
@@ -101,7 +125,9 @@ impl Measured {
 
 fn grouped<'a>(values: impl Iterator<Item = (&'a str, u64)>) -> BTreeMap<String, Times> {
     let mut groups: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-    values.for_each(|(name, value)| groups.entry(name).or_default().push(value));
+    for (name, value) in values {
+        groups.entry(name).or_default().push(value);
+    }
     let summary = |(name, mut values): (&str, Vec<u64>)| {
         values.sort_unstable();
         let [median, p99, longest] = [50, 99, 100].map(|percent| percentile(&values, percent));
@@ -133,6 +159,15 @@ mod tests {
         assert_eq!(run.latencies["put"], Times { count: 30, median: 100, p99: 100, longest: 100 });
         assert_eq!((run.recoveries["pause"].median, run.recoveries.get("loss")), (70, None));
         assert_eq!(run.retries["store.asked_again"], 1);
+    }
+
+    #[test]
+    fn a_declared_meaning_overrides_the_words_of_a_kind() {
+        assert!(is_retry(&mark!("shop.order_retried")));
+        assert!(!is_retry(&mark!("shop.retrieved")));
+        assert!(!is_retry(&mark!("poll.voted_against")));
+        assert!(!is_retry(&mark!("shop.bought_again").with_meaning(Meaning::Ordinary)));
+        assert!(is_retry(&mark!("shop.resent").with_meaning(Meaning::Retry)));
     }
 
     #[test]
