@@ -160,7 +160,7 @@ pub struct NodePlan {
     pub name: String,
     /// Its role.
     pub role: &'static str,
-    /// Whether it is a system or a workload. Faults strike only systems unless a scenario says otherwise.
+    /// Whether it is a system or a workload. Faults affect only systems unless a scenario says otherwise.
     pub kind: RoleKind,
 }
 

@@ -84,7 +84,7 @@ impl World {
 
     /// Expects the next fact to break `invariant`.
     fn expect_next(&mut self, oracle: &'static str, invariant: &'static str) {
-        assert!(self.expected.is_none(), "a plant strikes once");
+        assert!(self.expected.is_none(), "a violation is planted once");
         self.expected = Some(Expected { oracle, invariant, at: self.facts.len() });
     }
 

@@ -169,7 +169,7 @@ pub fn faults(kinds: &[FaultKind]) -> Vec<FaultSpec> {
     kinds.iter().map(|kind| kind.usual((0..NODES).map(NodeId).collect())).collect()
 }
 
-/// The kinds that can strike this workload again and again. It has no children.
+/// The kinds that can hit this workload again and again. It has no children.
 pub fn kinds() -> Vec<FaultKind> {
     FaultKind::on_fixed_machines().filter(|kind| *kind != FaultKind::ChildCrash).collect()
 }

@@ -16,7 +16,7 @@ pub const ALL: &[Experiment] = &[
 ];
 
 const MILLISECOND: u64 = 1_000_000;
-/// Faults that wait for a mark strike within this time after it: 2^24 ns.
+/// Faults that wait for a mark begin within this time after it: 2^24 ns.
 const SOON: u64 = 17 * MILLISECOND;
 
 /// Applies the fault to all four probes.
@@ -25,7 +25,7 @@ fn for_all(spec: &mut FaultSpec, scope: Scope) {
 }
 
 /// The true times at which the fault struck.
-fn strikes(run: &Run) -> Vec<u64> {
+fn injections(run: &Run) -> Vec<u64> {
     run.world.decisions().iter().filter(|decision| !decision.message).map(|decision| decision.at).collect()
 }
 
@@ -51,7 +51,7 @@ fn every_disk_full() -> Shown {
         for_all(spec, Scope::All);
         spec.lasts = Span::millis(400, 600);
     });
-    let mut begins = strikes(&run);
+    let mut begins = injections(&run);
     begins.push(super::run::WHOLE);
     let mut refused = 0;
     for window in begins.windows(2).take(begins.len() - 2) {
@@ -85,11 +85,11 @@ fn one_step_everywhere() -> Shown {
 }
 
 fn zone_partition() -> Shown {
-    let strike = |spec: &mut FaultSpec| {
+    let configure = |spec: &mut FaultSpec| {
         (spec.targets, spec.scope) = (vec![NodeId(0), NodeId(3)], Scope::Zone);
     };
     // With three zones, nodes 0 and 3 share one. Each probe talks to the next.
-    let run = Run::with(FaultKind::Partition, 34, strike, |settings| settings.zones = 3);
+    let run = Run::with(FaultKind::Partition, 34, configure, |settings| settings.zones = 3);
     let lost = |probe| run.heard(probe).windows(2).map(|pair| pair[1] - pair[0] - 1).sum::<u64>();
     assert!(lost(1) > 50 && lost(3) > 50, "0 does not reach 1, and 2 does not reach 3");
     assert_eq!((lost(0), lost(2)), (0, 0), "3 still reaches 0, and 1 still reaches 2");
@@ -134,9 +134,10 @@ fn restart_loop() -> Shown {
 fn cut_after_a_mark() -> Shown {
     let run = Run::of(FaultKind::Partition, 36, |spec| spec.after = Some("probe.round".into()));
     let rounds: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
-    let since =
-        |strike: &u64| rounds.iter().rev().find(|round| *round < strike).map_or(u64::MAX, |round| strike - round);
-    let waits: Vec<u64> = strikes(&run).iter().map(since).collect();
+    let since = |injection: &u64| {
+        rounds.iter().rev().find(|round| *round < injection).map_or(u64::MAX, |round| injection - round)
+    };
+    let waits: Vec<u64> = injections(&run).iter().map(since).collect();
     assert!(waits.iter().all(|wait| *wait < SOON), "{waits:?}");
     // Uniformly distributed times would rarely be this close.
     let near = waits.iter().filter(|wait| **wait < 10_000).count();

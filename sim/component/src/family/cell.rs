@@ -103,7 +103,7 @@ impl Tree {
         }
     }
 
-    /// The running child that a crash with this random number strikes.
+    /// The running child that a crash with this random number hits.
     fn victim(&self, random: u32) -> Option<u64> {
         let running = self.nodes.keys(|node| node.life.number != 0).into_iter().filter(|id| *id != ROOT);
         running.min_by_key(|id| mix(*id, random.into()))
