@@ -114,7 +114,9 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
     let mut pin = |name: &str, seed: u64, world: &World| {
         lines.push_str(&format!("{name} {seed} {:016x}\n", world.fingerprint()));
         let fired = world.fault_counts().into_iter().filter(|(_, count)| count.fired > 0);
-        fired.for_each(|(kind, _)| _ = unmet.remove(&kind));
+        for (kind, _) in fired {
+            unmet.remove(&kind);
+        }
     };
     let every = FaultKind::ALL.into_iter().map(|kind| (kind.name(), vec![kind]));
     for (name, kinds) in every.chain([("quiet", vec![]), ("all", steady::kinds())]) {

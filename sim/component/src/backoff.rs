@@ -72,7 +72,9 @@ mod tests {
 
     fn after(timeouts: u32) -> Backoff {
         let mut backoff = Backoff::default();
-        (0..timeouts).for_each(|_| backoff.timed_out(Time::ZERO));
+        for _ in 0..timeouts {
+            backoff.timed_out(Time::ZERO);
+        }
         backoff
     }
 

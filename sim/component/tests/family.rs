@@ -120,7 +120,9 @@ fn seeds() -> BTreeMap<Option<u64>, u64> {
 fn run(rules: Supervision, script: &'static str) -> String {
     let mut runs = seeds().into_iter().map(|(batch, seed)| (batch, run_seed(rules, script, seed)));
     let (_, first) = runs.next().unwrap();
-    runs.for_each(|(batch, said)| assert_eq!(said, first, "with batches of {batch:?}"));
+    for (batch, said) in runs {
+        assert_eq!(said, first, "with batches of {batch:?}");
+    }
     first
 }
 

@@ -84,7 +84,9 @@ impl<G: Guest> Replica<G> {
                     ctx.state(Committed { log, index: self.decided.0, digest: value.into(), entry });
                     ctx.state(Fact::Decided { value });
                     self.decided.1.insert(value);
-                    self.waiting.remove(&value).into_iter().for_each(|call| call.answer((), ctx));
+                    if let Some(call) = self.waiting.remove(&value) {
+                        call.answer((), ctx);
+                    }
                 }
             }
         }

@@ -63,7 +63,9 @@ impl World {
     /// Runs `steps`, then completes everything that is pending. Stops early if a plant breaks its rule.
     pub fn run(steps: &[Step], plant: Option<Plant>) -> World {
         let mut world = World { plant, ..World::default() };
-        [1, 2, PRIMARY].into_iter().for_each(|process| world.boot(process, 0, usize::MAX));
+        for process in [1, 2, PRIMARY] {
+            world.boot(process, 0, usize::MAX);
+        }
         for step in steps {
             world.step(*step);
             if world.expected.is_some() {
@@ -288,7 +290,11 @@ impl World {
         if let Some(before) = self.unsynced.remove(&owner).filter(|_| power) {
             match choice % 3 {
                 0 => self.places.extend(before),
-                1 => before.into_iter().for_each(|(place, ids)| self.places.entry(place).or_default().extend(ids)),
+                1 => {
+                    for (place, ids) in before {
+                        self.places.entry(place).or_default().extend(ids);
+                    }
+                }
                 _ => {}
             }
         }

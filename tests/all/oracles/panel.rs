@@ -281,15 +281,25 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(7, invoke(id * 3 + 1, "read", key.clone()));
         tell(1, Mark::new("apply").with("op", id * 3 + 1).with("key", key.clone()).with("version", id));
         tell(7, complete(id * 3 + 1, Value::from(id)));
-        a_file_and_a_ledger(id).into_iter().for_each(|mark| tell(10, mark));
-        a_snapshot(id).into_iter().for_each(|mark| tell(11, mark));
+        for mark in a_file_and_a_ledger(id) {
+            tell(10, mark);
+        }
+        for mark in a_snapshot(id) {
+            tell(11, mark);
+        }
         let record = |kind: &'static str| Mark::new(kind).with("log", 0u64).with("lsn", id).with("record", id);
         tell(11, Mark::new("rls.kept").with("disk", 1u64).with("has", list(vec![vec![0, 1, 0, id, id + 1].into()])));
         tell(10, record("rls.acked").with("epoch", 1u64));
         tell(12, record("rls.shown"));
-        a_change_of_a_graph(id).into_iter().chain(a_record(id)).for_each(|mark| tell(13, mark));
-        a_commit(id).into_iter().chain(a_lookup(id)).zip(14..).for_each(|(mark, process)| tell(process, mark));
-        a_child(id).into_iter().for_each(|mark| tell(30, mark));
+        for mark in a_change_of_a_graph(id).into_iter().chain(a_record(id)) {
+            tell(13, mark);
+        }
+        for (mark, process) in a_commit(id).into_iter().chain(a_lookup(id)).zip(14..) {
+            tell(process, mark);
+        }
+        for mark in a_child(id) {
+            tell(30, mark);
+        }
         // Ten transactions append to each key, and each of them also reads it.
         let list_key = Value::from(1_000 + id / 10);
         let seen: Value = (id / 10 * 10..=id).filter(|value| *value > 0).collect();
@@ -300,7 +310,9 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(8, invoke(id * 3 + 2, "txn", micros(list(vec![]))));
         tell(8, complete(id * 3 + 2, micros(seen)));
     }
-    (6..=8).for_each(|client| tell(client, Mark::new("workload.done").with("client", u64::from(client))));
+    for client in 6..=8 {
+        tell(client, Mark::new("workload.done").with("client", u64::from(client)));
+    }
     assert_eq!(facts, 520_003);
     let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts repositories limits bounded_growth";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();

@@ -35,7 +35,10 @@ impl Reference {
         let before = *self.incarnations.get(&seen.process).unwrap_or(&seen.incarnation);
         self.incarnations.insert(seen.process, before.max(seen.incarnation));
         if before < seen.incarnation || seen.mark.kind == "system.exit" {
-            self.of(seen.process.0).for_each(|place| (place.recovering, place.found) = (true, false));
+            for place in self.of(seen.process.0) {
+                place.recovering = true;
+                place.found = false;
+            }
         }
         let (mark, owner) = (&seen.mark, seen.process.0);
         match &*mark.kind {
@@ -59,7 +62,8 @@ impl Reference {
             "custody.removed" => self.replace(mark, "place", owner, BTreeSet::new()),
             "custody.found" => {
                 let place = self.place(mark, "place", owner);
-                (place.recovering, place.found) = (true, false);
+                place.recovering = true;
+                place.found = false;
                 let verdict = self.replace(mark, "place", owner, mark.numbers("ids").into_iter().collect());
                 self.place(mark, "place", owner).found = true;
                 verdict

@@ -23,7 +23,9 @@ impl Workspace<'_> {
         for (_, item) in entries(&doc["index"]) {
             inliner.follow(item)?;
         }
-        entries(&doc["index"]).for_each(|(_, item)| inliner.attach(item));
+        for (_, item) in entries(&doc["index"]) {
+            inliner.attach(item);
+        }
         for item in inliner.doc["index"].as_object_mut().into_iter().flat_map(|index| index.values_mut()) {
             if let Some(attributes) = item["attrs"].as_array_mut() {
                 attributes.retain(|attribute| attribute["other"] != "#[doc(hidden)]");
@@ -192,8 +194,16 @@ fn members(inner: &Value) -> Vec<u64> {
 fn replace_ids(inner: &mut Value, new: &mut impl FnMut(u64) -> u64) {
     match inner {
         Value::Number(id) => *inner = json!(id.as_u64().map(new)),
-        Value::Array(parts) => parts.iter_mut().for_each(|part| replace_ids(part, new)),
-        Value::Object(parts) => parts.values_mut().for_each(|part| replace_ids(part, new)),
+        Value::Array(parts) => {
+            for part in parts {
+                replace_ids(part, new);
+            }
+        }
+        Value::Object(parts) => {
+            for part in parts.values_mut() {
+                replace_ids(part, new);
+            }
+        }
         _ => {}
     }
 }

@@ -56,10 +56,12 @@ impl Service for Busy {
     type Timer = u64;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        (0..config.count).for_each(|_| match config.many {
-            Many::Timers => set_timer(ctx),
-            Many::Questions => ask(ctx),
-        });
+        for _ in 0..config.count {
+            match config.many {
+                Many::Timers => set_timer(ctx),
+                Many::Questions => ask(ctx),
+            }
+        }
         Ok(Busy)
     }
 

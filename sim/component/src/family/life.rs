@@ -197,11 +197,17 @@ impl Tree {
         }
         let node = self.node(id);
         node.state = State::Paused;
-        node.supervisor.iter_mut().for_each(|supervisor| supervisor.restarts.clear());
+        if let Some(supervisor) = &mut node.supervisor {
+            supervisor.restarts.clear();
+        }
         let (life, mut watchers, parent, born) = (take(&mut node.life), node.watchers.clone(), node.parent, node.born);
         let ended = Ended { path: node.path.to_string(), why: why.clone(), restarts };
-        life.files.into_iter().for_each(|file| host.storage().close(file));
-        life.slots.into_iter().flatten().for_each(|slot| _ = self.alarms.remove(slot.into()));
+        for file in life.files {
+            host.storage().close(file);
+        }
+        for slot in life.slots.into_iter().flatten() {
+            self.alarms.remove(slot.into());
+        }
         host.mark(Fact::Ended { path: ended.path.clone(), why: why.to_string(), restarts }.into_mark());
         if self.planted.has(Defect::SiblingEndUntold) && *why == Why::Sibling {
             watchers.clear();

@@ -117,7 +117,9 @@ impl Storage for Scope<'_> {
     /// Only its own files: the number of one that it has closed already may be a sibling's by now.
     fn close(&mut self, file: File) {
         let own = self.tree.node(self.id).life.files.extract_if(.., |open| *open == file);
-        own.for_each(|file| self.host.storage().close(file));
+        for file in own {
+            self.host.storage().close(file);
+        }
     }
     fn lock_shared(&mut self, file: File) -> Result<(), DiskError> {
         self.host.storage().lock_shared(file)

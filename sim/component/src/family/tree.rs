@@ -312,7 +312,9 @@ impl Tree {
 
     /// Queues the end of a member; `false` if it is gone.
     pub(super) fn dismiss(&mut self, id: u64, how: Task) -> bool {
-        self.nodes.get(id).into_iter().for_each(|node| node.is_dismissed = true);
+        if let Some(node) = self.nodes.get(id) {
+            node.is_dismissed = true;
+        }
         self.queue(id, how)
     }
 
