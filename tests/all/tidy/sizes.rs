@@ -5,19 +5,14 @@ use super::source::Source;
 use super::tree::{self, TextFile};
 
 const FILE_LINES_MAX: usize = 600;
-const HEART_LINES_MAX: usize = 1_000;
 const FUNCTION_LINES_MAX: usize = 70;
 
-/// Files that may be longer because they cannot be split sensibly, with the reason. At most one per crate.
-const HEARTS: [(&str, &str); 0] = [];
-
-fn long_files(files: &[TextFile], hearts: &[(&str, &str)]) -> Vec<String> {
+fn long_files(files: &[TextFile]) -> Vec<String> {
     let mut complaints = Vec::new();
     for file in files {
-        let heart = hearts.iter().any(|(path, _)| *path == file.path);
-        let (lines, most) = (file.text.lines().count(), if heart { HEART_LINES_MAX } else { FILE_LINES_MAX });
-        if lines > most {
-            complaints.push(format!("{}: {lines} lines, at most {most}", file.path));
+        let lines = file.text.lines().count();
+        if lines > FILE_LINES_MAX {
+            complaints.push(format!("{}: {lines} lines, at most {FILE_LINES_MAX}", file.path));
         }
     }
     complaints
@@ -37,32 +32,14 @@ fn long_functions(files: &[TextFile]) -> Vec<String> {
 
 #[test]
 fn files_stay_readable() {
-    demand(
-        "split these along an idea, or list one heart for the crate in HEARTS with its reason:",
-        &long_files(&tree::sources(), &HEARTS),
-    );
+    demand("split these into files with one job each:", &long_files(&tree::sources()));
 }
 
 #[test]
-fn a_long_file_is_seen_and_a_heart_has_its_own_limit() {
+fn a_long_file_is_seen() {
     let lines = |count: usize| TextFile::made_up("a/src/world.rs", &"//! x\n".repeat(count));
-    assert_eq!(long_files(&[lines(601)], &[]), ["a/src/world.rs: 601 lines, at most 600"]);
-    assert!(long_files(&[lines(600)], &[]).is_empty());
-    assert!(long_files(&[lines(1_000)], &[("a/src/world.rs", "one loop")]).is_empty());
-    assert_eq!(long_files(&[lines(1_001)], &[("a/src/world.rs", "one loop")]).len(), 1);
-}
-
-#[test]
-fn hearts_exist_are_long_and_are_one_a_crate() {
-    let mut crates: Vec<&str> = Vec::new();
-    for (path, reason) in HEARTS {
-        let heart = tree::file(path);
-        assert!(heart.text.lines().count() > FILE_LINES_MAX, "{path} is short enough to do without its exception");
-        assert!(!reason.is_empty(), "{path} needs its reason");
-        let owner = path.split("/src/").next().expect("a split has a first part");
-        assert!(!crates.contains(&owner), "{owner} has two hearts");
-        crates.push(owner);
-    }
+    assert_eq!(long_files(&[lines(601)]), ["a/src/world.rs: 601 lines, at most 600"]);
+    assert!(long_files(&[lines(600)]).is_empty());
 }
 
 #[test]

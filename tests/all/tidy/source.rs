@@ -1,5 +1,6 @@
-//! A Rust parser that is good enough for lints: separates code from comments, strings and tests, and measures
-//! functions.
+//! Separates code from comments, strings and tests, and measures functions.
+
+use proc_macro2::{TokenStream, TokenTree};
 
 /// A parsed source file. Each text has the line breaks of the original.
 pub struct Source {
@@ -25,7 +26,11 @@ pub struct Function {
 impl Source {
     /// Parses a file's text.
     pub fn read(text: &str) -> Source {
-        let (code, comments) = split(text);
+        let tokens = text.parse().unwrap_or_else(|error| panic!("{error}:\n{text}"));
+        let mut kinds = vec![Kind::Comment; text.len()];
+        classify(tokens, text, &mut kinds);
+        let code = keep(Kind::Code, text, &kinds);
+        let comments = keep(Kind::Comment, text, &kinds);
         let lines = |text: &str| text.split('\n').map(str::to_owned).collect::<Vec<_>>();
         let test = test_lines(&code);
         Source { code: lines(&code), comments: lines(&comments), test }
@@ -96,82 +101,38 @@ fn test_lines(code: &str) -> Vec<bool> {
     test
 }
 
-/// Separates code and comments. Each is blank where the other has text.
-fn split(text: &str) -> (String, String) {
-    let characters: Vec<char> = text.chars().collect();
-    let (mut code, mut comments) = (String::new(), String::new());
-    let mut at = 0;
-    while at < characters.len() {
-        let (end, kind) = piece(&characters, at);
-        for (index, &character) in characters[at..end].iter().enumerate() {
-            let edge = kind == Kind::Literal && (index == 0 || at + index + 1 == end);
-            let blank = if character == '\n' { '\n' } else { ' ' };
-            code.push(if kind == Kind::Code || edge { character } else { blank });
-            comments.push(if kind == Kind::Comment { character } else { blank });
-        }
-        at = end;
-    }
-    (code, comments)
-}
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Code,
     Comment,
-    Literal,
+    /// Between the quotes of a literal.
+    Quoted,
 }
 
-/// The end and kind of the piece of text that starts at `at`.
-fn piece(text: &[char], at: usize) -> (usize, Kind) {
-    let next = text.get(at + 1).copied();
-    match text[at] {
-        '/' if next == Some('/') => (find(text, at, |c| c == '\n'), Kind::Comment),
-        '/' if next == Some('*') => (block_comment_end(text, at), Kind::Comment),
-        '"' => (quoted_end(text, at, '"'), Kind::Literal),
-        '\'' if next == Some('\\') || text.get(at + 2) == Some(&'\'') => (quoted_end(text, at, '\''), Kind::Literal),
-        'r' if at == 0 || !is_word(text[at - 1]) || text[at - 1] == 'b' || text[at - 1] == 'c' => {
-            raw_string_end(text, at).map_or((at + 1, Kind::Code), |end| (end, Kind::Literal))
+/// Sets the kind of each byte that belongs to a token.
+fn classify(tokens: TokenStream, text: &str, kinds: &mut [Kind]) {
+    for token in tokens {
+        let range = token.span().byte_range();
+        let written = &text[range.clone()];
+        // The lexer turns a doc comment into the tokens of an attribute.
+        if written.starts_with("//") || written.starts_with("/*") {
+            continue;
         }
-        _ => (at + 1, Kind::Code),
-    }
-}
-
-fn find(text: &[char], from: usize, wanted: impl Fn(char) -> bool) -> usize {
-    text[from..].iter().position(|&c| wanted(c)).map_or(text.len(), |offset| from + offset)
-}
-
-fn quoted_end(text: &[char], at: usize, quote: char) -> usize {
-    let mut end = at + 1;
-    while end < text.len() && text[end] != quote {
-        end += if text[end] == '\\' { 2 } else { 1 };
-    }
-    (end + 1).min(text.len())
-}
-
-fn block_comment_end(text: &[char], at: usize) -> usize {
-    let (mut end, mut depth) = (at, 0);
-    while end < text.len() {
-        match (text[end], text.get(end + 1)) {
-            ('/', Some('*')) => (depth, end) = (depth + 1, end + 1),
-            ('*', Some('/')) => (depth, end) = (depth - 1, end + 1),
-            _ => {}
-        }
-        end += 1;
-        if depth == 0 {
-            break;
+        kinds[range.start] = Kind::Code;
+        kinds[range.end - 1] = Kind::Code;
+        match token {
+            TokenTree::Group(group) => classify(group.stream(), text, kinds),
+            TokenTree::Literal(_) if written.contains(['"', '\'']) => {
+                kinds[range.start + 1..range.end - 1].fill(Kind::Quoted)
+            }
+            _ => kinds[range].fill(Kind::Code),
         }
     }
-    end.min(text.len())
 }
 
-fn raw_string_end(text: &[char], at: usize) -> Option<usize> {
-    let hashes = text[at + 1..].iter().take_while(|c| **c == '#').count();
-    if text.get(at + 1 + hashes) != Some(&'"') {
-        return None;
-    }
-    let closes = |end: &usize| text[*end] == '"' && text[end + 1..].iter().take_while(|c| **c == '#').count() >= hashes;
-    let end = (at + 2 + hashes..text.len()).find(closes)?;
-    Some(end + 1 + hashes)
+/// The text, with spaces in place of all other kinds.
+fn keep(wanted: Kind, text: &str, kinds: &[Kind]) -> String {
+    text.char_indices().map(|(at, c)| if c == '\n' || kinds[at] == wanted { c } else { ' ' }).collect()
 }
 
 #[cfg(test)]
