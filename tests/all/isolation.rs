@@ -19,8 +19,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
-/// The number of runs to compare: at least one of each scenario.
-const RUNS: usize = 230;
+/// The fewest runs to compare. Each scenario has at least one.
+const RUNS_MIN: usize = 230;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Nothing;
@@ -153,10 +153,11 @@ fn differences(one: &[Outcome], other: &[Outcome]) -> Vec<String> {
 fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     let registry = registry();
     let scenarios = all(&registry);
-    assert!(scenarios.len() <= RUNS, "raise the number of runs");
-    let (in_order, order): (Vec<usize>, _) = ((0..RUNS).collect(), shuffled(RUNS));
+    let runs = RUNS_MIN.max(scenarios.len());
+    let in_order: Vec<usize> = (0..runs).collect();
+    let order = shuffled(runs);
     // Both halves run at the same time, so this also compares runs on two threads.
-    let (first, second) = order.split_at(RUNS / 2);
+    let (first, second) = order.split_at(runs / 2);
     let (plain, mixed) = std::thread::scope(|scope| {
         let halves = [first, second].map(|half| scope.spawn(|| verdicts(&scenarios, &registry, half)));
         let mixed = halves.map(|half| half.join().expect("a run's panic is caught")).concat();

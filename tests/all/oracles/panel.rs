@@ -5,7 +5,8 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-const NAMES: [&str; 52] = [
+/// In the order of the registry, which decides who is reported when several oracles reject one mark.
+const NAMES: &[&str] = &[
     "custody",
     "exactly_once",
     "outbound",
@@ -247,13 +248,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         let seen = Observed { at: Time(facts), process: ProcessId(process), incarnation: 1, event: facts, mark };
         panel.observe(&seen).expect("a legal history");
     };
-    let list = |values: Vec<Value>| Value::List(values);
-    let invoke = |id: u64, action: &'static str, input: Value| {
-        Mark::new("history.invoke").with("id", id).with("action", action).with("input", input)
-    };
-    let complete = |id: u64, output: Value| {
-        Mark::new("history.complete").with("id", id).with("outcome", "ok").with("output", output)
-    };
+    let list = Value::List;
     tell(10, Mark::new("lock.ticket").with("token", "t"));
     tell(5, Mark::new("watch.started").with("watcher", "w").with("from", 1u64));
     tell(11, Mark::new("rls.found").with("disk", 1u64).with("has", list(vec![])));
@@ -300,15 +295,9 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         for mark in a_child(id) {
             tell(30, mark);
         }
-        // Ten transactions append to each key, and each of them also reads it.
-        let list_key = Value::from(1_000 + id / 10);
-        let seen: Value = (id / 10 * 10..=id).filter(|value| *value > 0).collect();
-        let micros = |seen: Value| {
-            let append = list(vec![Value::from("append"), list_key.clone(), Value::from(id)]);
-            list(vec![append, list(vec![Value::from("r"), list_key.clone(), seen])])
-        };
-        tell(8, invoke(id * 3 + 2, "txn", micros(list(vec![]))));
-        tell(8, complete(id * 3 + 2, micros(seen)));
+        for mark in a_transaction(id) {
+            tell(8, mark);
+        }
     }
     for client in 6..=8 {
         tell(client, Mark::new("workload.done").with("client", u64::from(client)));
@@ -319,6 +308,24 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     assert_eq!(idle.join(" "), expected, "no limit was stated and no record kept");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
+}
+
+fn invoke(id: u64, action: &'static str, input: Value) -> Mark {
+    Mark::new("history.invoke").with("id", id).with("action", action).with("input", input)
+}
+
+fn complete(id: u64, output: Value) -> Mark {
+    Mark::new("history.complete").with("id", id).with("outcome", "ok").with("output", output)
+}
+
+/// Ten transactions append to each key, and each of them also reads it.
+fn a_transaction(id: u64) -> [Mark; 2] {
+    let key = Value::from(1_000 + id / 10);
+    let seen: Value = (id / 10 * 10..=id).filter(|value| *value > 0).collect();
+    let steps = |seen: Value| {
+        Value::from(vec![vec!["append".into(), key.clone(), id.into()], vec!["r".into(), key.clone(), seen]])
+    };
+    [invoke(id * 3 + 2, "txn", steps(Value::List(vec![]))), complete(id * 3 + 2, steps(seen))]
 }
 
 /// The first is the root of a family. Each of the others is its child, and claims a name.

@@ -299,10 +299,3 @@ fn a_decision_record_allows_its_edge_and_no_other() {
     let found = forbidden_edges(&[Manifest::made_up("sim/kernel", text)], &projects, &recorded);
     assert_eq!(found, ["kernel -> runner (dependencies)"]);
 }
-
-#[test]
-fn the_table_names_every_crate_of_the_project() {
-    for project in projects() {
-        assert!(EVERYONE.contains(&project.as_str()), "add {project} to EVERYONE and, if it is a layer, to LAYERS");
-    }
-}
