@@ -15,7 +15,7 @@
 //! etcd. It defaults to `stormproof`. The folder, PREFIX or BASIN must be empty, or belong to this scenario alone.
 
 use firehose::engine as atmosphere;
-use host::Door;
+use host::ProcessHandle;
 use host::engine::{Engines, Replaced, StandIn};
 
 /// The role of the log that shadows try.
@@ -32,7 +32,7 @@ pub struct External;
 impl Engines for External {
     fn check(&self, role: &str, url: &str) -> Result<(), String> {
         match role {
-            atmosphere::SERVERS => atmosphere::servers(url, &Door::default()).map(drop),
+            atmosphere::SERVERS => atmosphere::servers(url, &ProcessHandle::default()).map(drop),
             atmosphere::DIRECTORY | atmosphere::RELAY => atmosphere::verify(url),
             #[cfg(feature = "etcd")]
             rcs::ROLE => rcs::engine::reach(&rcs::engine::Servers::read(url)?),
@@ -49,28 +49,32 @@ impl Engines for External {
     }
 
     fn stand_in(&self, url: &str, replaced: &Replaced<'_>) -> Result<StandIn, String> {
-        let door = Door::default();
+        let handle = ProcessHandle::default();
         let blueprint = match replaced.role {
-            atmosphere::SERVERS => atmosphere::servers(url, &door)?,
-            atmosphere::DIRECTORY => atmosphere::directory(url, &door)?,
-            atmosphere::RELAY => atmosphere::relay(url, &door)?,
+            atmosphere::SERVERS => atmosphere::servers(url, &handle)?,
+            atmosphere::DIRECTORY => atmosphere::directory(url, &handle)?,
+            atmosphere::RELAY => atmosphere::relay(url, &handle)?,
             #[cfg(feature = "etcd")]
             rcs::ROLE => {
-                rcs::engine::blueprint(&rcs::engine::Servers::read(url)?, replaced.name, replaced.node, &door)?
+                rcs::engine::blueprint(&rcs::engine::Servers::read(url)?, replaced.name, replaced.node, &handle)?
             }
             #[cfg(feature = "kafka")]
-            STREAM => territories::kafka::Engine::read(url)?.blueprint(&door),
+            STREAM => territories::kafka::Engine::read(url)?.blueprint(&handle),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => snapshots::gateway::blueprint(bucket(url)?, &door),
+            snapshots::ROLE => snapshots::gateway::blueprint(bucket(url)?, &handle),
             #[cfg(feature = "s2")]
             logbook::ROLE | CANDIDATE => {
                 logbook::streams::address(url)?;
                 let logs = if replaced.role == CANDIDATE { CANDIDATE_LOGS } else { replaced.processes as u32 };
-                logbook::gateway::blueprint(logbook::gateway::Config { url: url.to_owned(), logs, door: door.clone() })
+                logbook::gateway::blueprint(logbook::gateway::Config {
+                    url: url.to_owned(),
+                    logs,
+                    door: handle.clone(),
+                })
             }
             role => return Err(unavailable(role, url)),
         };
-        Ok(StandIn { blueprint, door })
+        Ok(StandIn { blueprint, door: handle })
     }
 }
 

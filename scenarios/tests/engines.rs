@@ -49,7 +49,7 @@ fn folder(test: &str) -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("engines-{test}-{}", std::process::id()))
 }
 
-fn patiently<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = look() {
@@ -64,7 +64,7 @@ fn patiently<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 fn servers(test: &str) -> Option<(Servers, std::sync::Arc<Etcd>, String)> {
     let servers = Servers::start(&folder(test), 3, &[])?;
     let etcd = Etcd::connect(&servers.addresses(), 0).unwrap();
-    patiently("a leader", || etcd.leader());
+    eventually("a leader", || etcd.leader());
     let engine = format!("--engine=rcs=etcd://{}/{test}", servers.addresses().join(","));
     Some((servers, etcd, engine))
 }
@@ -103,16 +103,16 @@ fn registers_and_locks_on_an_etcd_whose_leader_is_killed_are_judged_like_ours() 
 fn passes_although_the_leader_dies(scenario: &str, name: &str) {
     let Some((mut servers, etcd, engine)) = servers(name) else { return };
     let mut run = start(&["run", scenario, "--json", "--real", &engine]);
-    let first = patiently("a beginning", || revision(&etcd, name));
-    patiently("the middle", || revision(&etcd, name).filter(|&now| now >= first + UNDER_WAY));
-    let leader = patiently("a leader", || etcd.leader());
+    let first = eventually("a beginning", || revision(&etcd, name));
+    eventually("the middle", || revision(&etcd, name).filter(|&now| now >= first + UNDER_WAY));
+    let leader = eventually("a leader", || etcd.leader());
     servers.kill(leader);
-    let killed = patiently("an answer after the kill", || revision(&etcd, name));
-    patiently("another leader", || etcd.leader().filter(|&now| now != leader));
+    let killed = eventually("an answer after the kill", || revision(&etcd, name));
+    eventually("another leader", || etcd.leader().filter(|&now| now != leader));
     servers.restart(leader);
     assert!(run.try_wait().unwrap().is_none(), "the run was not over at revision {killed}");
     passed(&run.wait_with_output().unwrap());
-    assert!(patiently("an answer", || revision(&etcd, name)) > killed, "it went on after the kill");
+    assert!(eventually("an answer", || revision(&etcd, name)) > killed, "it went on after the kill");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What real runs are given: the faults that a scenario plans for them, and the cluster files of `deploy/`.
 
-use host::{Strike, drive};
+use host::{Injection, drive};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -10,14 +10,16 @@ fn every_fault_that_real_machines_support_is_planned() {
     let scenario = runner::Scenario::load(&path.display().to_string(), &scenarios::registry()).unwrap();
     let mut planned = BTreeSet::new();
     for seed in 0..2 {
-        let storm = stormproof::real::strikes::plan(&runner::draw::draw(&scenario, seed, 0, false).unwrap());
-        assert!(storm.skipped.iter().all(|skipped| drive::SUPPORTED.iter().all(|kind| !skipped.0.starts_with(kind))));
-        planned.extend(storm.strikes.iter().map(|planned| match &planned.strike {
-            Strike::Crash { .. } => "process_crash",
-            Strike::Pause { .. } => "pause",
-            Strike::DiskFull { .. } => "disk_full",
-            Strike::Outage(outage) => outage.kind,
-            Strike::Ailment(ailment) => ailment.kind,
+        let schedule = stormproof::real::faults::plan(&runner::draw::draw(&scenario, seed, 0, false).unwrap());
+        assert!(
+            schedule.skipped.iter().all(|skipped| drive::SUPPORTED.iter().all(|kind| !skipped.0.starts_with(kind)))
+        );
+        planned.extend(schedule.strikes.iter().map(|planned| match &planned.strike {
+            Injection::Crash { .. } => "process_crash",
+            Injection::Pause { .. } => "pause",
+            Injection::DiskFull { .. } => "disk_full",
+            Injection::Outage(outage) => outage.kind,
+            Injection::Ailment(node_fault) => node_fault.kind,
         }));
     }
     assert_eq!(planned, BTreeSet::from(drive::SUPPORTED));

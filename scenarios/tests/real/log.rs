@@ -11,16 +11,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The nodes that are killed; the routing service stays.
-const STRUCK: [&str; 6] = ["bookie-0", "bookie-1", "bookie-2", "bookie-3", "rls-0", "rls-1"];
+const VICTIMS: [&str; 6] = ["bookie-0", "bookie-1", "bookie-2", "bookie-3", "rls-0", "rls-1"];
 /// Nothing takes longer unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Threads that append.
 const WRITERS: usize = 8;
 
 fn start(test: &str) -> Running {
     // Short ledgers, so that kills also hit changes from one to the next.
     let settings = "[settings.rls]\nledger_records = 2000\npatience = \"300ms\"\n";
-    Running::start(test, &[&["rcs-0"], &STRUCK[..]].concat(), settings)
+    Running::start(test, &[&["rcs-0"], &VICTIMS[..]].concat(), settings)
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn commands_append_read_trim_and_show_a_log() {
     let first = loop {
         let status: serde_json::Value = serde_json::from_str(&setup.check(&["log", "status", "--json"], 0)).unwrap();
         match status["logs"][0]["first"].as_u64().unwrap() {
-            1 => assert!(began.elapsed() < PATIENCE, "the first ledgers are removed"),
+            1 => assert!(began.elapsed() < TIMEOUT, "the first ledgers are removed"),
             first => break first,
         }
     };
@@ -48,7 +48,7 @@ fn commands_append_read_trim_and_show_a_log() {
     let error = loop {
         let read = setup.command(&["log", "read", "--from", "1"]).output().unwrap();
         match read.status.code() {
-            Some(0) => assert!(began.elapsed() < PATIENCE, "nobody reads what is removed"),
+            Some(0) => assert!(began.elapsed() < TIMEOUT, "nobody reads what is removed"),
             code => break (code, String::from_utf8(read.stderr).unwrap()),
         }
     };
@@ -57,7 +57,7 @@ fn commands_append_read_trim_and_show_a_log() {
 
 #[test]
 fn an_idle_log_survives_the_replacement_of_every_bookie() {
-    let bookies = &STRUCK[..3];
+    let bookies = &VICTIMS[..3];
     let settings = "[settings.rls]\nledger_records = 100\npatience = \"300ms\"\nlook_every = \"50ms\"\n";
     let setup = Running::start("log-replace", &[&["rcs-0", "rls-0"], bookies].concat(), settings);
     // A closed ledger, and an open one that is too long to be carried over.
@@ -82,7 +82,7 @@ fn an_idle_log_survives_the_replacement_of_every_bookie() {
 #[test]
 fn a_long_list_of_ledgers_takes_appends_and_trims_after_a_restart() {
     let settings = "[settings.rls]\nledger_records = 4\nwindow = 1\n[settings.rcs]\nanswer_bytes = 16384\n";
-    let setup = Running::start("log-full", &[&["rcs-0"], &STRUCK[..]].concat(), settings);
+    let setup = Running::start("log-full", &[&["rcs-0"], &VICTIMS[..]].concat(), settings);
     let is_reported = || {
         let text = |node| std::fs::read_to_string(setup.folder.join("data").join(node).join("node.log")).unwrap();
         ["rls-0", "rls-1"].map(text).concat().contains("the list of ledgers is full")
@@ -92,7 +92,7 @@ fn a_long_list_of_ledgers_takes_appends_and_trims_after_a_restart() {
     let mut writer = command.stdin(Stdio::piped()).stdout(std::fs::File::create(&acks).unwrap()).spawn().unwrap();
     let began = Instant::now();
     while !is_reported() {
-        assert!(began.elapsed() < PATIENCE, "the list fills up");
+        assert!(began.elapsed() < TIMEOUT, "the list fills up");
         writer.stdin.as_mut().unwrap().write_all(b"a\nb\nc\nd\n").unwrap();
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -109,7 +109,7 @@ fn a_long_list_of_ledgers_takes_appends_and_trims_after_a_restart() {
 
 #[test]
 fn readers_notice_a_restore_and_commands_spare_the_log_of_a_service() {
-    let setup = Running::start("log-restore", &[&["rcs-0", "rls-0"], &STRUCK[..3]].concat(), "");
+    let setup = Running::start("log-restore", &[&["rcs-0", "rls-0"], &VICTIMS[..3]].concat(), "");
     let while_down = |verb| {
         setup.check(&["cluster", "down"], 0);
         setup.check(&["cluster", verb, "monday"], 0);
@@ -131,7 +131,7 @@ fn readers_notice_a_restore_and_commands_spare_the_log_of_a_service() {
 }
 
 fn log(setup: &Running) -> Log {
-    Log::new(&logbook::Cluster::read(setup.folder.join("cluster.toml")).unwrap(), 0, PATIENCE).unwrap()
+    Log::new(&logbook::Cluster::read(setup.folder.join("cluster.toml")).unwrap(), 0, TIMEOUT).unwrap()
 }
 
 /// Appends until it is stopped; returns the LSN of each record.
@@ -149,16 +149,16 @@ fn append(writer: usize, owner: &Owner, stop: &AtomicBool) -> BTreeMap<u64, Stri
 }
 
 /// Kills some nodes at once, and starts them again after a while.
-fn strike(setup: &Running, random: u64) -> usize {
-    let struck: Vec<&str> =
-        STRUCK.into_iter().enumerate().filter(|(n, _)| random >> n & 3 == 0).map(|it| it.1).collect();
-    if struck.is_empty() {
+fn kill_some(setup: &Running, random: u64) -> usize {
+    let victims: Vec<&str> =
+        VICTIMS.into_iter().enumerate().filter(|(n, _)| random >> n & 3 == 0).map(|it| it.1).collect();
+    if victims.is_empty() {
         return 0;
     }
-    setup.check(&[&["cluster", "kill"], &struck[..]].concat(), 0);
+    setup.check(&[&["cluster", "kill"], &victims[..]].concat(), 0);
     std::thread::sleep(Duration::from_millis(random >> 32 & 511));
-    setup.check(&[&["cluster", "up"], &struck[..]].concat(), 0);
-    struck.len()
+    setup.check(&[&["cluster", "up"], &victims[..]].concat(), 0);
+    victims.len()
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn kills_lose_and_repeat_nothing() {
         for _ in 0..5 {
             // The numbers of a well-known linear congruential generator; its high bits are the better ones.
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            kills += strike(&setup, random >> 16);
+            kills += kill_some(&setup, random >> 16);
         }
         stop.store(true, Ordering::Relaxed);
         for writer in writers {

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 const MEMBERS: [&str; 3] = ["rcs-0", "rcs-1", "rcs-2"];
 /// Nothing takes longer unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a node stays away. A client that waits for it would wait this long.
 const OUTAGE: Duration = Duration::from_secs(2);
 
@@ -73,7 +73,7 @@ pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(started.elapsed() < PATIENCE, "{what} did not come");
+        assert!(started.elapsed() < TIMEOUT, "{what} did not come");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
@@ -86,7 +86,7 @@ impl Waits {
     fn start(cluster: &Path) -> Arc<Waits> {
         let waits = Arc::new(Waits::default());
         let cluster = rcs::Cluster::read(cluster).unwrap();
-        let client = || rcs::blocking::Client::new(&cluster, PATIENCE).unwrap();
+        let client = || rcs::blocking::Client::new(&cluster, TIMEOUT).unwrap();
         let (writer, reader) = (client(), client());
         let mut watch = client().watch(rcs::Keys::One(b"key".as_slice().into()), 1);
         waits.repeat(0, move || writer.put("key", "value").is_ok());
@@ -121,14 +121,14 @@ impl Waits {
 fn clients_go_on_whichever_node_is_killed_paused_or_restarted() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let rounds = number("STORMPROOF_OUTAGES").unwrap_or(1);
-    let limit = number("STORMPROOF_OUTAGE_MAX").map_or(PATIENCE, Duration::from_millis);
+    let limit = number("STORMPROOF_OUTAGE_MAX").map_or(TIMEOUT, Duration::from_millis);
     let setup = Setup::start("survivors");
     let waits = Waits::start(&setup.folder.join("cluster.toml"));
     let mut late = Vec::new();
     println!("longest waits in ms      write   read  watch");
-    let mut outage = |what: &str, strike: &dyn Fn()| {
+    let mut outage = |what: &str, inject: &dyn Fn()| {
         waits.take();
-        strike();
+        inject();
         let longest = waits.take();
         let [write, read, watch] = longest.map(|wait| wait.as_millis());
         println!("{what:24} {write:5}  {read:5}  {watch:5}");

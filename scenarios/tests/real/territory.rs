@@ -14,7 +14,7 @@ use territory::event::{Event, Outage};
 use territory::workload::client::{Client, Source};
 
 /// Nothing takes longer unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const TERRITORIES: u32 = 8;
 /// A published connectome in the public test data.
 const LARVA: &str = "connectome/drosophila_larva_winding2023_edges.csv";
@@ -56,7 +56,7 @@ struct Reference {
 fn folded(setup: &Running) -> Edges {
     let cluster = &territories::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
     // The end of a log is known after a second without a new entry.
-    let read = |log| entries(&Log::new(cluster, log, PATIENCE).unwrap()).into_iter().peekable();
+    let read = |log| entries(&Log::new(cluster, log, TIMEOUT).unwrap()).into_iter().peekable();
     let mut logs: Vec<_> = std::thread::scope(|scope| {
         let reads: Vec<_> = (0..TERRITORIES).map(|log| scope.spawn(move || read(log))).collect();
         reads.into_iter().map(|read| read.join().unwrap()).collect()
@@ -147,7 +147,7 @@ fn host(setup: &Running, territory: usize, after: u64) -> (String, u64) {
         if it["state"] == "up" && it["epoch"].as_u64().unwrap() > after {
             return (it["host"].as_str().unwrap().to_owned(), it["epoch"].as_u64().unwrap());
         }
-        assert!(began.elapsed() < PATIENCE, "territory {territory} gets a host: {status}");
+        assert!(began.elapsed() < TIMEOUT, "territory {territory} gets a host: {status}");
     }
 }
 
@@ -172,13 +172,13 @@ fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     assert!(exported(&setup, "moved.csv") == before, "a migration changes no edge");
 
     // The source and a manager are lost while a subgraph moves, then the destination.
-    for (subgraph, struck) in [("4", 4), ("5", 7)] {
-        let (lost, epoch) = host(&setup, struck, 0);
+    for (subgraph, territory) in [("4", 4), ("5", 7)] {
+        let (lost, epoch) = host(&setup, territory, 0);
         let mut moving =
             setup.command(&["territory", "migrate", subgraph, "--to", "7", "--deadline", "60"]).spawn().unwrap();
         setup.check(&["cluster", "kill", &lost, "manager-0"], 0);
         setup.check(&["cluster", "up", &lost, "manager-0"], 0);
-        host(&setup, struck, epoch);
+        host(&setup, territory, epoch);
         assert!(moving.wait().unwrap().success(), "the migration ends");
     }
     // Half a dozen changes on top, so that the last entries are not about outages only.
@@ -186,8 +186,8 @@ fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     // The entry about the last outage may still be on its way.
     let began = Instant::now();
     let mut exports = (0..).map(|number| exported(&setup, &format!("after-{number}.csv")));
-    let after = exports.find(|after| *after == folded(&setup) || began.elapsed() > PATIENCE).unwrap();
-    assert!(after.len() > 5_000 && began.elapsed() < PATIENCE, "the fold of the logs, edge by edge");
+    let after = exports.find(|after| *after == folded(&setup) || began.elapsed() > TIMEOUT).unwrap();
+    assert!(after.len() > 5_000 && began.elapsed() < TIMEOUT, "the fold of the logs, edge by edge");
 }
 
 /// Without the managers' record, the graph looks like one of an older release. A node that is down looks like an old one.
@@ -199,14 +199,14 @@ fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
     let setup = Running::start("territory-formats", &nodes.split(' ').collect::<Vec<_>>(), settings);
     let run = |words: &str| setup.check(&words.split(' ').collect::<Vec<_>>(), 0);
     let cluster = territories::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
-    let log = Log::new(&cluster, 0, PATIENCE).unwrap();
+    let log = Log::new(&cluster, 0, TIMEOUT).unwrap();
     let next_outage = || {
         let (lost, epoch) = host(&setup, 0, 0);
         run(&format!("cluster kill {lost}"));
         run(&format!("cluster up {lost} manager-0"));
         let (began, mut lsn) = (Instant::now(), 1);
         loop {
-            assert!(began.elapsed() < PATIENCE, "the outage is logged");
+            assert!(began.elapsed() < TIMEOUT, "the outage is logged");
             for record in log.read(lsn, 1_000).unwrap() {
                 let entry = Entry::decode(lsn, &record.payload).unwrap();
                 if matches!(entry.event, Event::Recovered(outage) if outage.epoch > epoch) {
@@ -226,7 +226,7 @@ fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
     run("cluster up");
     let (began, mut get) = (Instant::now(), setup.command(&["rcs", "get", "posts/handover"]));
     while !String::from_utf8_lossy(&get.output().unwrap().stdout).contains("\"format\":3") {
-        assert!(began.elapsed() < PATIENCE, "the upgrade ends");
+        assert!(began.elapsed() < TIMEOUT, "the upgrade ends");
         std::thread::sleep(Duration::from_millis(200));
     }
     run("territory migrate 0 --to 1 --deadline 60");

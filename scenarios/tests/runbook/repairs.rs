@@ -105,7 +105,7 @@ pub(super) fn lost_store(site: &mut Site) {
     site.refused(&format!("cluster restart {HOSTS}"), 1, "only copy");
     site.wait_for("cluster status", 0, "reported by territory-");
     site.refused("cluster down", 1, "only copy");
-    disk.relieve().unwrap();
+    disk.heal().unwrap();
     site.disks.push(disk);
     // At once, so the command has to wait for the new snapshots.
     site.run(&format!("cluster restart {HOSTS}"));
@@ -125,7 +125,7 @@ pub(super) fn full_disks(site: &mut Site) {
     site.run("cluster down rls-0 edge-0 primary-0");
     site.disks.iter_mut().for_each(|disk| disk.fill().unwrap());
     site.run("cluster up rls-0 edge-0 primary-0");
-    site.disks.iter_mut().for_each(|disk| disk.relieve().unwrap());
+    site.disks.iter_mut().for_each(|disk| disk.heal().unwrap());
     site.wait_for("cluster status", 0, "");
 }
 

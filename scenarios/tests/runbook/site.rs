@@ -19,7 +19,7 @@ const SETTINGS: &str = "[settings.rcs]\nsnapshot_entries = 100\n\
     [settings.edge]\ndown = '0s'\ndrain_every = '100ms'\n";
 
 /// Nothing takes longer unless it hangs, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(super) struct Site {
     pub(super) clients: Clients,
@@ -70,7 +70,7 @@ impl Site {
 
     #[track_caller]
     pub(super) fn wait_until_dispensable(&self, nodes: &str) {
-        self.run(&format!("cluster check {nodes} --wait --deadline {}", PATIENCE.as_secs()));
+        self.run(&format!("cluster check {nodes} --wait --deadline {}", TIMEOUT.as_secs()));
     }
 
     pub(super) fn wipe(&self, node: &str) {
@@ -96,7 +96,7 @@ pub(super) fn eventually<T, E: std::fmt::Display>(what: &str, mut attempt: impl 
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(why) => assert!(began.elapsed() < PATIENCE, "{what}: {why}"),
+            Err(why) => assert!(began.elapsed() < TIMEOUT, "{what}: {why}"),
         }
         std::thread::sleep(Duration::from_millis(200));
     }

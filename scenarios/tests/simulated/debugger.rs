@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 /// How long to wait for a screen on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const SCENARIO: &str = "scenarios/fast/edge_custody.toml";
 
 /// A tmux server for one test.
@@ -44,7 +44,7 @@ impl Terminal {
     /// Waits until the screen contains `text`.
     #[track_caller]
     fn wait(&self, text: &str) -> String {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         loop {
             let picture = self.picture();
             if picture.contains(text) {
@@ -91,7 +91,7 @@ fn a_person_walks_through_a_run_and_gets_the_terminal_back() {
     let over = terminal.wait("OVER: ");
     assert!(over.lines().all(|line| line.chars().count() <= 80), "{over}");
     terminal.tmux(&["resize-window", "-x", "120", "-y", "40"]);
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !terminal.picture().lines().any(|line| line.chars().count() > 100) {
         assert!(Instant::now() < end, "it does not grow:\n{}", terminal.picture());
         std::thread::sleep(Duration::from_millis(50));

@@ -268,10 +268,10 @@ fn check_either(args: &[&str]) -> String {
 }
 
 #[test]
-fn the_same_judges_pass_a_run_on_real_processes_that_are_killed_and_stopped() {
+fn the_same_oracles_pass_a_run_on_real_processes_that_are_killed_and_stopped() {
     let folder = Folder::new("real");
     let text = r#"
-title  = "a short storm on real processes"
+title  = "a short run on real processes"
 nodes  = { edge = 1, primary = 1 }
 limits = { requests = 40, safety = "8s", liveness = "60s" }
 [[workload]]

@@ -15,12 +15,12 @@ fn scenario(name: &str) -> String {
 }
 
 #[test]
-fn the_counter_survives_the_storm() {
+fn the_counter_survives_all_faults() {
     Test::file(&registry(), &scenario("counter.toml")).seeds(0..500).run();
 }
 
 #[test]
-fn the_judge_finds_the_planted_defect() {
+fn the_oracle_finds_the_planted_defect() {
     Test::file(&registry(), &scenario("forgetful.toml")).seeds(0..500).run();
 }
 

@@ -34,7 +34,7 @@ pub struct Asking<Q: Question> {
     id: u64,
     question: Q,
     retry: Retry,
-    patience: Duration,
+    extra_wait: Duration,
     began: Instant,
     expires: Option<Instant>,
     answers: Receiver<Heard>,
@@ -74,7 +74,7 @@ impl<Q: Question> Asking<Q> {
         let expires = retry.deadline.and_then(|deadline| began.checked_add(deadline));
         let answers = client.open.add::<Q>(id);
         let mut asking = Asking {
-            patience: Duration::ZERO,
+            extra_wait: Duration::ZERO,
             answers,
             from: node,
             links: BTreeMap::new(),
@@ -107,12 +107,12 @@ impl<Q: Question> Asking<Q> {
         Ok(asking)
     }
 
-    /// Waits `patience` longer before a silent node is given up: for questions that a node answers only when there is
+    /// Waits `extra_wait` longer before a silent node is given up: for questions that a node answers only when there is
     /// news. A dead node is noticed earlier, by its missing heartbeats.
     #[must_use]
-    pub fn patient(mut self, patience: Duration) -> Self {
-        self.patience = patience;
-        self.next += patience;
+    pub fn patient(mut self, extra_wait: Duration) -> Self {
+        self.extra_wait = extra_wait;
+        self.next += extra_wait;
         self
     }
 
@@ -193,7 +193,7 @@ impl<Q: Question> Asking<Q> {
         (self.node, self.state) = (node, State::Unsent);
         self.links.insert(node, self.client.link(node));
         let wait = self.retry.wait(self.attempts + 1, self.client.random());
-        self.next = Instant::now() + wait + self.patience;
+        self.next = Instant::now() + wait + self.extra_wait;
     }
 
     /// Asks nobody for a while. Pauses grow slowly: most often the nodes will have a leader in a moment.

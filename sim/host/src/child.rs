@@ -51,7 +51,7 @@ impl Running {
     ) -> io::Result<Running> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr).process_group(0);
         let mut child = command.spawn()?;
-        let started = Self::attend(&mut child, assignment, log);
+        let started = Self::connect_pipes(&mut child, assignment, log);
         match started {
             Ok((stdin, reader)) => Ok(Running { child, stdin, reader }),
             Err(error) => {
@@ -63,7 +63,7 @@ impl Running {
         }
     }
 
-    fn attend(
+    fn connect_pipes(
         child: &mut Child,
         assignment: &Assignment,
         log: &Arc<Log>,

@@ -9,10 +9,10 @@ pub use crate::child::How;
 use crate::child::Running;
 use crate::clock;
 use crate::disk_fill::{Skipped, SmallDisk};
+use crate::injected::{self, ActiveFaults};
 use crate::listing::files_below;
 use crate::log::Log;
 use crate::orders::Order;
-use crate::outage::{self, Outages};
 use crate::ports::ReservedPort;
 use crate::run::{Assignment, ExitStatus};
 use contract::plan::Plan;
@@ -26,9 +26,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 /// How long a process may take to stop when it is asked to; then it is killed.
-const STOP_PATIENCE: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two looks at processes that are to end.
-const STOP_LOOK: Duration = Duration::from_millis(5);
+const STOP_POLL: Duration = Duration::from_millis(5);
 
 /// One process of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ pub struct ExitReport {
     pub asked: bool,
 }
 
-/// How often a fault kind was asked for and really struck.
+/// How often a fault kind was asked for and took effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tally {
     /// As in a scenario file.
@@ -134,7 +134,7 @@ pub struct Cluster {
     disks: BTreeMap<NodeId, SmallDisk>,
     paused_until: BTreeMap<NodeId, Time>,
     full_until: BTreeMap<NodeId, Time>,
-    pub(crate) outages: Outages,
+    pub(crate) active_faults: ActiveFaults,
     log: Arc<Log>,
     exits: Vec<ExitReport>,
     tallies: BTreeMap<&'static str, (u64, u64)>,
@@ -180,7 +180,7 @@ impl Cluster {
             disks,
             paused_until: BTreeMap::new(),
             full_until: BTreeMap::new(),
-            outages: Outages::default(),
+            active_faults: ActiveFaults::default(),
             exits: Vec::new(),
             tallies: BTreeMap::new(),
             skipped,
@@ -238,7 +238,7 @@ impl Cluster {
         let Some(mut running) = slot.running.take() else { return Ok(false) };
         let how = running.kill().map_err(|error| failed("kill a process", &error))?;
         slot.restart_at = clock::monotonic() + down;
-        self.buried(process, how, running, true);
+        self.record_exit(process, how, running, true);
         self.count("process_crash", 0, 1);
         Ok(true)
     }
@@ -318,7 +318,7 @@ impl Cluster {
         for running in self.slots.iter().filter_map(|slot| slot.running.as_ref()) {
             running.signal(Signal::TERM).map_err(|error| failed("stop a process", &error))?;
         }
-        let limit = clock::monotonic() + STOP_PATIENCE;
+        let limit = clock::monotonic() + STOP_TIMEOUT;
         for process in self.processes() {
             self.end_one(process, limit)?;
         }
@@ -330,7 +330,7 @@ impl Cluster {
         if let Some((_, fired)) = self.tallies.get_mut("disk_full") {
             *fired = failed_calls;
         }
-        for (kind, effects) in outage::effects(&marks) {
+        for (kind, effects) in injected::effects(&marks) {
             if let Some((_, fired)) = self.tallies.get_mut(kind.as_str()) {
                 *fired = effects;
             }
@@ -375,12 +375,12 @@ impl Cluster {
         }
         for node in over(&mut self.full_until, now) {
             let Some(disk) = self.disks.get_mut(&node) else { continue };
-            disk.relieve().map_err(|error| failed("relieve a disk", &error))?;
+            disk.heal().map_err(|error| failed("free a full disk", &error))?;
         }
         for disk in self.disks.values_mut().filter(|disk| disk.is_full()) {
             disk.fill().map_err(|error| failed("keep a disk full", &error))?;
         }
-        for (process, end) in self.outages.over(now) {
+        for (process, end) in self.active_faults.over(now) {
             self.order(process, &end)?;
         }
         Ok(())
@@ -429,7 +429,7 @@ impl Cluster {
             listen: self.addresses[&process],
             peers: self.addresses.clone(),
             data_dir,
-            inherited: self.outages.of(process),
+            inherited: self.active_faults.of(process),
         };
         let running = Running::spawn((self.spawn)(process), &assignment, stderr, &self.log);
         slot.running = Some(running.map_err(|error| failed("spawn a process", &error))?);
@@ -443,10 +443,10 @@ impl Cluster {
         let Some(how) = running.ended().map_err(|error| failed("wait for a process", &error))? else { return Ok(()) };
         slot.restart_at = now + self.config.restart_after;
         if let Some(running) = slot.running.take() {
-            self.buried(process, how, running, false);
+            self.record_exit(process, how, running, false);
         }
-        let hopeless = How::Code(i32::from(ExitStatus::CouldNotStart(String::new()).code()));
-        if how == hopeless {
+        let could_not_start = How::Code(i32::from(ExitStatus::CouldNotStart(String::new()).code()));
+        if how == could_not_start {
             let log = self.error_log(process);
             return Err(ClusterError(format!("process {} could not start; see {}", process.0, log.display())));
         }
@@ -459,16 +459,16 @@ impl Cluster {
         let how = loop {
             match running.ended().map_err(|error| failed("wait for a process", &error))? {
                 Some(how) => break how,
-                None if clock::monotonic() < limit => std::thread::sleep(STOP_LOOK),
+                None if clock::monotonic() < limit => std::thread::sleep(STOP_POLL),
                 None => break running.kill().map_err(|error| failed("kill a process", &error))?,
             }
         };
-        self.buried(process, how, running, true);
+        self.record_exit(process, how, running, true);
         Ok(())
     }
 
     /// Records an end. A process that could not say so itself has its exit stated for it, after its last mark.
-    fn buried(&mut self, process: ProcessId, how: How, running: Running, asked: bool) {
+    fn record_exit(&mut self, process: ProcessId, how: How, running: Running, asked: bool) {
         let incarnation = self.slots[process.0 as usize].incarnation;
         let exit_stated = running.drain();
         self.exits.push(ExitReport { process, incarnation, how, asked });

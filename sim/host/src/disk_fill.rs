@@ -69,7 +69,7 @@ impl SmallDisk {
     }
 
     /// Takes the ballast away.
-    pub fn relieve(&mut self) -> io::Result<()> {
+    pub fn heal(&mut self) -> io::Result<()> {
         self.full = false;
         match unlinkat(&self.root, BALLAST, AtFlags::empty()) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
@@ -77,7 +77,7 @@ impl SmallDisk {
         }
     }
 
-    /// Whether it was filled and not relieved.
+    /// Whether it was filled and not healed.
     pub fn is_full(&self) -> bool {
         self.full
     }

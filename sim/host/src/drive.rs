@@ -1,12 +1,12 @@
-//! Strikes a cluster as planned: which faults the real host can make, and when they come.
+//! Injects planned faults into a cluster, and lists the kinds that the real host supports.
 
 use crate::cluster::{Cluster, ClusterError};
 use crate::disk_fill::Skipped;
-use crate::outage::{Ailment, Outage};
+use crate::injected::{NodeFault, Outage};
 use contract::{Duration, NodeId, Observed, ProcessId};
 
 /// The pause between two looks at the cluster.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// The fault kinds that the real host can make, as in a scenario file.
 pub const SUPPORTED: [&str; 24] = [
@@ -44,7 +44,9 @@ pub fn supports(kind: &str) -> Result<(), Skipped> {
     }
 }
 
-/// One fault against real processes.
+pub use Strike as Injection;
+
+/// One occurrence of a fault in real processes. New code calls it [`Injection`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Strike {
     /// SIGKILL; the process starts again after `down`.
@@ -61,7 +63,7 @@ pub enum Strike {
         /// How long.
         lasts: Duration,
     },
-    /// ENOSPC from the kernel, relieved after `lasts`; the node needs a small disk.
+    /// ENOSPC from the kernel, healed after `lasts`; the node needs a small disk.
     DiskFull {
         /// Whom.
         node: NodeId,
@@ -71,33 +73,33 @@ pub enum Strike {
     /// Links between processes are cut, delayed or broken.
     Outage(Outage),
     /// A node's disk, clocks or processor misbehave.
-    Ailment(Ailment),
+    Ailment(NodeFault),
 }
 
-/// A strike and when it comes, counted from the start of the cluster.
+/// An injection and its time, counted from the start of the cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Planned {
     /// When.
     pub at: Duration,
     /// What.
-    pub strike: Strike,
+    pub strike: Injection,
 }
 
 impl Cluster {
     /// Applies one fault now.
-    pub fn strike(&mut self, strike: Strike) -> Result<(), ClusterError> {
-        match strike {
-            Strike::Crash { process, down } => self.crash(process, down).map(|_killed| ()),
-            Strike::Pause { node, lasts } => self.pause(node, lasts).map(|_stopped| ()),
-            Strike::DiskFull { node, lasts } => self.fill_disk(node, lasts).map(|_filled| ()),
-            Strike::Outage(outage) => self.disturb(&outage),
-            Strike::Ailment(ailment) => self.ail(&ailment),
+    pub fn inject(&mut self, injection: Injection) -> Result<(), ClusterError> {
+        match injection {
+            Injection::Crash { process, down } => self.crash(process, down).map(|_killed| ()),
+            Injection::Pause { node, lasts } => self.pause(node, lasts).map(|_stopped| ()),
+            Injection::DiskFull { node, lasts } => self.fill_disk(node, lasts).map(|_filled| ()),
+            Injection::Outage(outage) => self.disturb(&outage),
+            Injection::Ailment(node_fault) => self.disturb_node(&node_fault),
         }
     }
 
-    /// Looks after the cluster and strikes as `planned` until `done` says so or `until` has passed since
+    /// Polls the cluster and injects the `planned` faults until `done` says so or `until` has passed since
     /// the start; blocks meanwhile. `done` sees each mark once, in the order of arrival, over all calls
-    /// that share `known`. Returns whether `done` said so; strikes that did not come yet stay in `planned`.
+    /// that share `known`. Returns whether `done` said so; injections that did not come yet stay in `planned`.
     pub fn drive(
         &mut self,
         planned: &mut Vec<Planned>,
@@ -110,7 +112,7 @@ impl Cluster {
             self.poll()?;
             let due = planned.partition_point(|planned| planned.at <= self.elapsed());
             for planned in planned.drain(..due) {
-                self.strike(planned.strike)?;
+                self.inject(planned.strike)?;
             }
             let seen = self.marks_after(*known);
             *known += seen.len();
@@ -120,7 +122,7 @@ impl Cluster {
             if self.elapsed() >= until {
                 return Ok(false);
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_EVERY);
         }
     }
 }

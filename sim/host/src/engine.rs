@@ -3,7 +3,7 @@
 //! Each process of the role becomes a gateway, which speaks the role's protocol and keeps everything in the service. So its
 //! clients, inside and outside of the cluster, notice nothing.
 
-use crate::Door;
+use crate::ProcessHandle;
 use contract::ProcessId;
 use contract::cell::Blueprint;
 use contract::plan::Plan;
@@ -55,6 +55,6 @@ impl<'a> Replaced<'a> {
 pub struct StandIn {
     /// Starts it.
     pub blueprint: Arc<dyn Blueprint>,
-    /// The door through which its threads reach it.
-    pub door: Door,
+    /// The handle through which its threads reach it.
+    pub door: ProcessHandle,
 }

@@ -26,16 +26,19 @@ mod child;
 mod clock;
 #[cfg(feature = "cluster")]
 pub mod cluster;
+mod compat;
 pub mod disk_fill;
-#[cfg(feature = "cluster")]
-mod door;
 #[cfg(feature = "cluster")]
 pub mod drive;
 #[cfg(feature = "cluster")]
 pub mod engine;
 #[cfg(feature = "cluster")]
 pub mod gateway;
+#[cfg(feature = "cluster")]
+mod handle;
 pub mod identity;
+#[cfg(feature = "cluster")]
+mod injected;
 #[cfg(feature = "cluster")]
 mod listing;
 pub mod local;
@@ -47,8 +50,6 @@ pub mod marks;
 pub mod node;
 #[cfg(feature = "cluster")]
 mod orders;
-#[cfg(feature = "cluster")]
-mod outage;
 #[cfg(feature = "cluster")]
 pub mod ports;
 #[cfg(feature = "cluster")]
@@ -67,9 +68,11 @@ mod vitals;
 pub use cluster::{Cluster, ClusterConfig, ClusterError, RunLog, Seat};
 pub use disk_fill::Skipped;
 #[cfg(feature = "cluster")]
-pub use door::{Door, work_beside};
+pub use drive::{Injection, Planned, Strike};
 #[cfg(feature = "cluster")]
-pub use drive::{Planned, Strike};
+pub use handle::{Door, ProcessHandle, work_beside};
+#[cfg(feature = "cluster")]
+pub use injected::{Ailment, NodeFault, Outage};
 pub use local::Local;
 pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
@@ -77,8 +80,6 @@ pub use marks::{Channel, JsonLines, MarkSink};
 pub use net::{Limits, LinkFault, Network, gate, stats, tls};
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};
-#[cfg(feature = "cluster")]
-pub use outage::{Ailment, Outage};
 #[cfg(feature = "cluster")]
 pub use ports::ReservedPort;
 pub use random::random_id;

@@ -3,10 +3,10 @@
 //! [`run_process`](crate::run_process) runs a node of one process as an OS process; this is for those who
 //! are inside an actix system already.
 
-use crate::door::Door;
+use crate::handle::ProcessHandle;
 use crate::identity;
 use crate::marks::MarkSink;
-use crate::process::{Boot, Entrance, Exit, ProcessActor, ProcessHost, Quit};
+use crate::process::{Boot, Exit, ProcessActor, ProcessHost, ProcessMailbox, Quit};
 use crate::random;
 use crate::run::ExitStatus;
 use crate::storage::{CreateHook, DirStorage};
@@ -32,7 +32,7 @@ use tokio::sync::mpsc::{self, UnboundedReceiver};
 /// Connections that may wait for being accepted.
 const BACKLOG: u32 = 1024;
 /// How long a process may take to end the event it is in when it is asked to stop.
-const QUIT_PATIENCE: Duration = Duration::from_secs(5);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One process of a [`NodeConfig`].
 pub struct LocalProcess {
@@ -49,7 +49,7 @@ pub struct LocalProcess {
     /// Where its marks go.
     pub marks: Box<dyn MarkSink>,
     /// For a process that has threads of its own; it is opened before the process starts.
-    pub door: Option<Door>,
+    pub door: Option<ProcessHandle>,
 }
 
 /// What a node is made of.
@@ -122,7 +122,7 @@ impl Node {
         let mut processes = Vec::new();
         let (mut locals, mut all_vitals) = (Locals::new(), BTreeMap::new());
         for local in config.processes {
-            let (id, blueprint, door) = (local.id, Arc::clone(&local.blueprint), local.door.clone());
+            let (id, blueprint, handle) = (local.id, Arc::clone(&local.blueprint), local.door.clone());
             let mut host = process_host(local, identity, &network, &limits)?;
             host.storage.hook = hook.cloned().map(AssertUnwindSafe);
             let vitals = Arc::clone(host.storage.vitals());
@@ -133,11 +133,11 @@ impl Node {
             let process = ProcessActor::start_in_arbiter(&arbiter.handle(), move |_| {
                 ProcessActor::new(host, mine, limits.mailbox, exited)
             });
-            let entrance: Arc<dyn Mailbox> = Arc::new(Entrance { process: process.clone(), blueprint, vitals });
-            if let Some(door) = door {
-                door.open(id, Arc::clone(&entrance));
+            let mailbox: Arc<dyn Mailbox> = Arc::new(ProcessMailbox { process: process.clone(), blueprint, vitals });
+            if let Some(handle) = handle {
+                handle.open(id, Arc::clone(&mailbox));
             }
-            locals.insert(id, entrance);
+            locals.insert(id, mailbox);
             processes.push((process, arbiter));
         }
         network.open(locals);
@@ -195,7 +195,7 @@ impl Node {
         }
         let mut status = ExitStatus::Stopped;
         while self.running > 0 {
-            match tokio::time::timeout(QUIT_PATIENCE, self.exits.recv()).await {
+            match tokio::time::timeout(QUIT_TIMEOUT, self.exits.recv()).await {
                 Ok(Some((_, exit))) if status == ExitStatus::Stopped => status = exit.into(),
                 Ok(_) => {}
                 Err(_) => {
@@ -261,7 +261,7 @@ fn process_host(
         incarnation: local.incarnation,
         identity,
         router: Arc::clone(network.router()),
-        outlet: local.door.and_then(|door| door.outlet()),
+        outlet: local.door.and_then(|handle| handle.outlet()),
         storage,
         rng,
         marks: local.marks,

@@ -65,20 +65,20 @@ impl Inherited {
 }
 
 /// The faults that a process has at the moment.
-pub(crate) struct Ordered {
+pub(crate) struct Injector {
     router: Arc<Router>,
     kinds: BTreeMap<u64, String>,
 }
 
-impl Ordered {
+impl Injector {
     pub(crate) fn new(router: &Arc<Router>, inherited: Inherited) -> Self {
-        let mut ordered = Ordered { router: Arc::clone(router), kinds: BTreeMap::new() };
-        inherited.faults.into_iter().for_each(|begun| _ = ordered.obey(Order::Begin(begun)));
-        ordered
+        let mut injector = Injector { router: Arc::clone(router), kinds: BTreeMap::new() };
+        inherited.faults.into_iter().for_each(|begun| _ = injector.execute(Order::Begin(begun)));
+        injector
     }
 
     /// Carries out an order. At the end of a fault, returns what it did.
-    pub(crate) fn obey(&mut self, order: Order) -> Option<Mark> {
+    pub(crate) fn execute(&mut self, order: Order) -> Option<Mark> {
         match order {
             Order::Begin(Begun { id, kind, during, fault }) => {
                 match fault {
@@ -99,7 +99,7 @@ impl Ordered {
     /// Ends all faults and returns what they did.
     pub(crate) fn end(&mut self) -> Vec<Mark> {
         let (ids, at): (Vec<u64>, _) = (self.kinds.keys().copied().collect(), crate::clock::monotonic());
-        ids.into_iter().filter_map(|id| self.obey(Order::End { id, at })).collect()
+        ids.into_iter().filter_map(|id| self.execute(Order::End { id, at })).collect()
     }
 }
 

@@ -11,7 +11,7 @@ const ROUNDS: usize = 200;
 /// The pause between two messages. Threads fall asleep meanwhile, as they do in a service.
 const PAUSE: Duration = Duration::from_millis(2);
 /// The longest wait for one measurement.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Sorted times, in nanoseconds, of `latency` between two nodes on loopback, and of a `write`, `sync` and `read` in `folder`.
 ///
@@ -31,7 +31,7 @@ pub fn measure(folder: &Path) -> Result<BTreeMap<String, Vec<u64>>, NodeError> {
     let collect = move || {
         let mut times: BTreeMap<String, Vec<u64>> = BTreeMap::new();
         while times.get("sync").is_none_or(|syncs| syncs.len() < ROUNDS) {
-            let mark = marks.recv_timeout(PATIENCE).ok().filter(|seen| seen.mark.kind != "system.exit")?.mark;
+            let mark = marks.recv_timeout(TIMEOUT).ok().filter(|seen| seen.mark.kind != "system.exit")?.mark;
             for (name, _) in mark.facts.iter().filter(|_| mark.kind == "probe.took") {
                 times.entry(name.to_string()).or_default().extend(mark.number(name));
             }

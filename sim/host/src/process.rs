@@ -5,7 +5,7 @@
 //! the process, and nothing more of it runs.
 
 use crate::alarms::Alarms;
-use crate::door::{Door, Outlet};
+use crate::handle::{Outlet, ProcessHandle};
 use crate::machine::MACHINE;
 use crate::marks::MarkSink;
 use crate::storage::DirStorage;
@@ -75,7 +75,7 @@ impl Host for ProcessHost {
         self.rng.next_u64()
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
-        if let (Door::OUTSIDE, Some(outlet)) = (to, &self.outlet) {
+        if let (ProcessHandle::OUTSIDE, Some(outlet)) = (to, &self.outlet) {
             return outlet(payload);
         }
         if self.trace.is_some() {
@@ -114,7 +114,7 @@ pub(crate) struct ProcessActor {
 
 enum State {
     /// Booted by whichever comes first: [`Boot`] or a message of a neighbour that booted earlier.
-    Unborn(Arc<dyn Blueprint>),
+    NotBooted(Arc<dyn Blueprint>),
     Running(Box<dyn Cell>),
     Gone,
 }
@@ -184,12 +184,12 @@ impl ProcessActor {
         mailbox: usize,
         exits: UnboundedSender<(ProcessId, Exit)>,
     ) -> Self {
-        ProcessActor { host, state: State::Unborn(blueprint), wake: None, exits, mailbox }
+        ProcessActor { host, state: State::NotBooted(blueprint), wake: None, exits, mailbox }
     }
 
     /// Runs the actor's recovery, once.
     fn boot(&mut self) {
-        let State::Unborn(blueprint) = &self.state else { return };
+        let State::NotBooted(blueprint) = &self.state else { return };
         let blueprint = Arc::clone(blueprint);
         self.host.mark(mark!("system.boot", pid = self.host.identity.pid.0));
         let host = &mut self.host;
@@ -274,20 +274,20 @@ impl ProcessActor {
     }
 }
 
-/// The entrance of a process, for its neighbours and the network.
-pub(crate) struct Entrance {
+/// The mailbox of a process, for its neighbours and the network.
+pub(crate) struct ProcessMailbox {
     pub(crate) process: actix::Addr<ProcessActor>,
     pub(crate) blueprint: Arc<dyn Blueprint>,
     pub(crate) vitals: Arc<Vitals>,
 }
 
-impl Entrance {
+impl ProcessMailbox {
     fn message(&self, delivery: Delivery) -> Deliver {
         Deliver(delivery, Waiting::for_process(&self.vitals))
     }
 }
 
-impl Mailbox for Entrance {
+impl Mailbox for ProcessMailbox {
     fn accepts(&self, protocol: Protocol) -> bool {
         self.blueprint.accepts(protocol)
     }

@@ -1,9 +1,9 @@
 //! What a spawned OS process does: takes its assignment, runs one process of the plan, leaves with a status.
 
-use crate::door::Door;
+use crate::handle::ProcessHandle;
 use crate::marks::{JsonLines, MarkSink};
 use crate::node::{LocalProcess, Node, NodeConfig, NodeError};
-use crate::orders::{self, Inherited, Order, Ordered};
+use crate::orders::{self, Inherited, Injector, Order};
 use crate::process::Exit;
 use actix::System;
 use contract::cell::Blueprint;
@@ -65,7 +65,7 @@ pub struct ProcessConfig {
     /// of the parent's *thread* that spawned it does, too, even while the process is stopped.
     pub stop_at_stdin_end: bool,
     /// As in [`LocalProcess::door`].
-    pub door: Option<Door>,
+    pub door: Option<ProcessHandle>,
 }
 
 /// How [`run_process`] ended.
@@ -152,7 +152,7 @@ pub fn run_process(config: ProcessConfig) -> ExitStatus {
 }
 
 async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
-    let ProcessConfig { assignment, blueprint, limits, seed, stop_at_stdin_end, door } = config;
+    let ProcessConfig { assignment, blueprint, limits, seed, stop_at_stdin_end, door: handle } = config;
     if stop_at_stdin_end {
         die_with_parent().map_err(|error| NodeError(format!("parent's death signal: {error}")))?;
     }
@@ -162,9 +162,9 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
     let Assignment { cluster, process, incarnation, listen, peers, data_dir, inherited } = assignment;
     inherited.apply();
     let (marks, mut stdout) = (Box::new(stdout()?), stdout()?);
-    let local = LocalProcess { id: process, incarnation, blueprint, data_dir, seed, marks, door };
+    let local = LocalProcess { id: process, incarnation, blueprint, data_dir, seed, marks, door: handle };
     let mut node = Node::start(NodeConfig { cluster, listen, peers, limits, processes: vec![local] })?;
-    let mut ordered = Ordered::new(node.router(), inherited);
+    let mut injector = Injector::new(node.router(), inherited);
     let mut orders =
         if stop_at_stdin_end { Some(orders::receive().map_err(|error| NodeError(error.to_string()))?) } else { None };
     let mut state = |mark| {
@@ -176,16 +176,16 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
             (_, status) = node.ended() => break status,
             () = &mut stop => {
                 // A process that waits for a hung disk cannot stop.
-                ordered.end().into_iter().for_each(&mut state);
+                injector.end().into_iter().for_each(&mut state);
                 break node.stop().await;
             }
             order = next(&mut orders) => match order {
-                Some(order) => ordered.obey(order).into_iter().for_each(&mut state),
+                Some(order) => injector.execute(order).into_iter().for_each(&mut state),
                 None => break node.stop().await,
             }
         }
     };
-    ordered.end().into_iter().for_each(&mut state);
+    injector.end().into_iter().for_each(&mut state);
     if status != ExitStatus::Stopped {
         return Ok(status);
     }

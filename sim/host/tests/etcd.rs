@@ -21,24 +21,24 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn start(test: &str, count: usize) -> Option<(Servers, Arc<Etcd>)> {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("etcd-{test}-{}", std::process::id()));
     let servers = Servers::start(&folder, count, &[])?;
     let etcd = Etcd::connect(&servers.addresses(), 0).unwrap();
-    patiently(|| put(&etcd, "ready", "").ok());
+    eventually(|| put(&etcd, "ready", "").ok());
     Some((servers, etcd))
 }
 
 /// What `look` finds, as soon as it finds something.
-fn patiently<T>(mut look: impl FnMut() -> Option<T>) -> T {
+fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "it does not come");
+        assert!(start.elapsed() < TIMEOUT, "it does not come");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -109,14 +109,14 @@ fn a_watch_has_no_gaps_and_says_from_where_on_it_can_go_on() {
     let mut watcher = etcd.watch(&Keys::beginning_with("w/"), from).unwrap();
     let mut seen = Vec::new();
     while seen.len() < 3 {
-        seen.extend(watcher.next(PATIENCE).unwrap());
+        seen.extend(watcher.next(TIMEOUT).unwrap());
     }
     let story: Vec<(&[u8], u64)> = seen.iter().map(|event| (event.key(), event.revision() - from)).collect();
     assert_eq!(story, [(&b"w/0"[..], 0), (b"w/1", 1), (b"w/0", 1)]);
     assert!(matches!(&seen[..], [Event::Put(_), Event::Put(_), Event::Deleted { .. }]));
     assert_eq!(watcher.next(Duration::from_millis(50)), Ok(vec![]));
     etcd.compact(from + 1).unwrap();
-    let late = etcd.watch(&Keys::beginning_with("w/"), from).unwrap().next(PATIENCE);
+    let late = etcd.watch(&Keys::beginning_with("w/"), from).unwrap().next(TIMEOUT);
     assert_eq!(late, Err(EtcdError::Compacted(from + 1)));
 }
 
@@ -127,7 +127,7 @@ fn a_quiet_watch_is_not_thrown_out_for_its_pings() {
     // etcd hangs up at the third ping that follows another within 5 s.
     assert_eq!(watcher.next(Duration::from_secs(15)), Ok(vec![]));
     put(&etcd, "q", "").unwrap();
-    assert_eq!(watcher.next(PATIENCE).unwrap().len(), 1);
+    assert_eq!(watcher.next(TIMEOUT).unwrap().len(), 1);
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_lease_takes_its_keys_with_it() {
     assert_eq!(etcd.grant(7, 1), Err(EtcdError::LeaseExists));
     attach(7).unwrap();
     assert_eq!((etcd.renew(7), keys()[0].lease), (Ok(seconds), 7));
-    patiently(|| keys().is_empty().then_some(()));
+    eventually(|| keys().is_empty().then_some(()));
     assert_eq!(etcd.renew(7), Err(EtcdError::NoLease));
     etcd.grant(8, 60).unwrap();
     attach(8).unwrap();
@@ -163,23 +163,23 @@ fn a_lease_takes_its_keys_with_it() {
 #[test]
 fn when_the_leader_dies_the_calls_go_on_and_the_watch_can_be_resumed_without_a_gap() {
     let Some((mut servers, etcd)) = start("leader", 3) else { return };
-    let leader = patiently(|| etcd.leader());
+    let leader = eventually(|| etcd.leader());
     let first = put(&etcd, "f/0", "").unwrap().revision;
     let mut watcher = etcd.watch(&Keys::beginning_with("f/"), first).unwrap();
-    let mut seen = watcher.next(PATIENCE).unwrap();
+    let mut seen = watcher.next(TIMEOUT).unwrap();
     servers.kill(leader);
     for n in 1..4 {
         // The same write may be done twice: it says the same.
-        patiently(|| put(&etcd, &format!("f/{n}"), "").ok());
+        eventually(|| put(&etcd, &format!("f/{n}"), "").ok());
     }
     servers.restart(leader);
-    patiently(|| etcd.leader().filter(|&now| now != leader));
+    eventually(|| etcd.leader().filter(|&now| now != leader));
     while !seen.iter().any(|event| event.key() == b"f/3") {
         let next = seen.last().map_or(first, |event| event.revision() + 1);
         match watcher.next(Duration::from_secs(1)) {
             Ok(events) => seen.extend(events),
             Err(EtcdError::Unavailable(_)) => {
-                watcher = patiently(|| etcd.watch(&Keys::beginning_with("f/"), next).ok());
+                watcher = eventually(|| etcd.watch(&Keys::beginning_with("f/"), next).ok());
             }
             Err(other) => panic!("{other}"),
         }
@@ -195,7 +195,7 @@ fn without_a_server_calls_end_in_time_and_a_wrong_address_is_said() {
     let etcd = Etcd::connect(&["127.0.0.1:1".to_owned()], 0).unwrap();
     let start = Instant::now();
     assert!(matches!(put(&etcd, "a", ""), Err(EtcdError::Unavailable(_))));
-    assert!(start.elapsed() < PATIENCE && etcd.leader().is_none());
+    assert!(start.elapsed() < TIMEOUT && etcd.leader().is_none());
     for bad in [&["https://a:1".to_owned()][..], &["http://a b".to_owned()], &[]] {
         assert!(Etcd::connect(bad, 0).unwrap_err().contains("write HOST:PORT"), "{bad:?}");
     }

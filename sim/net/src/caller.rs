@@ -99,7 +99,7 @@ impl Caller {
         let (id, idle) = (self.outbox.id, self.context.limits.idle_timeout);
         let receive = async {
             loop {
-                match wire::hear_traced(&mut self.reader, idle).await.map(|(frame, _)| frame) {
+                match wire::receive_traced(&mut self.reader, idle).await.map(|(frame, _)| frame) {
                     Ok(frame) if frame.to != id => return End::Receiver,
                     Ok(frame) if frame.protocol == HEARTBEAT => {}
                     Ok(frame) => hear(frame.protocol, frame.body),

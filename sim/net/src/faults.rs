@@ -162,7 +162,7 @@ impl LinkFault {
 
 impl Active {
     fn pass(&mut self, frame: &[u8]) -> bool {
-        let (struck, passes) = match self.fault {
+        let (affected, passes) = match self.fault {
             LinkFault::Cut => (true, false),
             LinkFault::Lose { chance } => (random_fraction() < chance, false),
             LinkFault::Hold => (true, true),
@@ -170,8 +170,8 @@ impl Active {
             LinkFault::Repeat { chance, after } => (random_fraction() < chance && self.send_later(after, frame), true),
             LinkFault::HalfOpen | LinkFault::Reset | LinkFault::SlowReader { .. } => (false, true),
         };
-        self.effects += u64::from(struck);
-        !struck || passes
+        self.effects += u64::from(affected);
+        !affected || passes
     }
 
     /// Sends the message after a wait between the two given ones. `false` if too many wait already.

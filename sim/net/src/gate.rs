@@ -52,7 +52,7 @@ impl Prober {
         }
         // Closing with unread heartbeats would reset the connection, and could discard our cookie.
         if writer.shutdown().await.is_ok() {
-            while wire::hear(&mut reader, limits.idle_timeout).await.is_ok() {}
+            while wire::receive(&mut reader, limits.idle_timeout).await.is_ok() {}
         }
         Ok(theirs)
     }
@@ -64,6 +64,6 @@ pub(crate) async fn read_cookie(
     peer: ProcessId,
     limits: &Limits,
 ) -> Result<Vec<u8>, End> {
-    let frame = wire::hear(reader, limits.idle_timeout).await?;
+    let frame = wire::receive(reader, limits.idle_timeout).await?;
     if frame.from == peer && frame.protocol == wire::HEARTBEAT { Ok(frame.body) } else { Err(End::Sender) }
 }

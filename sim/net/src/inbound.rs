@@ -229,7 +229,7 @@ async fn receive_one(
     is_first: bool,
 ) -> Result<(), End> {
     let context = &acceptor.context;
-    let (frame, trace) = wire::hear_traced(reader, context.limits.idle_timeout).await?;
+    let (frame, trace) = wire::receive_traced(reader, context.limits.idle_timeout).await?;
     if frame.from != peer {
         return Err(End::Sender);
     }

@@ -88,7 +88,7 @@ impl Link {
     /// Reads heartbeats until the peer closes the connection, sends anything else, or is silent for too long.
     async fn listen(&self, reader: &mut FrameReader<ReadHalf>) -> End {
         loop {
-            match wire::hear(reader, self.context.limits.idle_timeout).await {
+            match wire::receive(reader, self.context.limits.idle_timeout).await {
                 Ok(frame) if frame.from == self.to && frame.protocol == wire::HEARTBEAT => {}
                 Ok(_) => return End::Sender,
                 Err(end) => return end,

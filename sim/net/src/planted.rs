@@ -6,7 +6,7 @@ pub enum Defect {
     /// The wait between two dials grows without bound, and a successful dial does not reset it.
     EndlessBackoff,
     /// A connection on which nothing arrives any more is never given up.
-    PatientReader,
+    NoIdleTimeout,
 }
 
 /// Whether this build has the defect.

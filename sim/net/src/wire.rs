@@ -112,16 +112,16 @@ pub(crate) fn trace(from: ProcessId, to: ProcessId, trace: Option<Trace>) -> Vec
 }
 
 /// The next frame, and the request to which it belongs.
-pub(crate) async fn hear_traced<R: AsyncRead + Unpin>(
+pub(crate) async fn receive_traced<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<R>,
     idle: Duration,
 ) -> Result<(Frame, Option<Trace>), End> {
-    let frame = hear(reader, idle).await?;
+    let frame = receive(reader, idle).await?;
     if frame.protocol != TRACE {
         return Ok((frame, None));
     }
     let number = frame.body.try_into().map_err(|_| End::Garbage)?;
-    Ok((hear(reader, idle).await?, Some(Trace(u64::from_le_bytes(number)))))
+    Ok((receive(reader, idle).await?, Some(Trace(u64::from_le_bytes(number)))))
 }
 
 fn control(from: ProcessId, to: ProcessId, protocol: Protocol, body: Vec<u8>) -> Vec<u8> {
@@ -142,12 +142,12 @@ pub(crate) async fn read_greeting<R: AsyncRead + Unpin>(reader: &mut FrameReader
 }
 
 /// The next frame, or why the connection has ended. A peer that is silent for longer than `idle` is given up.
-pub(crate) async fn hear<R: AsyncRead + Unpin>(reader: &mut FrameReader<R>, idle: Duration) -> Result<Frame, End> {
+pub(crate) async fn receive<R: AsyncRead + Unpin>(reader: &mut FrameReader<R>, idle: Duration) -> Result<Frame, End> {
     // Most frames arrive together with others, and need no timer.
     if let Some(frame) = reader.buffered()? {
         return Ok(frame);
     }
-    let idle = if planted::has(Defect::PatientReader) { Duration::from_secs(3600) } else { idle };
+    let idle = if planted::has(Defect::NoIdleTimeout) { Duration::from_secs(3600) } else { idle };
     let heard = timeout(idle, reader.next()).await;
     heard.map_err(|_| End::IdleTimeout)??.ok_or(End::Closed)
 }

@@ -19,7 +19,7 @@ use crate::{Addresses, Catalog, Frontend, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId};
-use host::Door;
+use host::ProcessHandle;
 use host::engine::{Engines, Replaced, StandIn};
 use host::gateway::access;
 use host::tls::{Credentials, Trust};
@@ -62,8 +62,8 @@ pub struct Cluster {
     /// Where the nodes serve other protocols.
     pub(crate) frontends: Vec<(Frontend, Addresses)>,
     stand_ins: Option<&'static dyn Engines>,
-    /// Makes the doors of processes that the embedding program talks to directly.
-    pub(crate) doors: BTreeMap<ProcessId, Box<dyn Fn() -> Door + Send + Sync>>,
+    /// Makes the handles of processes that the embedding program talks to directly.
+    pub(crate) handles: BTreeMap<ProcessId, Box<dyn Fn() -> ProcessHandle + Send + Sync>>,
 }
 
 /// One node of a cluster.
@@ -176,7 +176,7 @@ impl Cluster {
             engines: BTreeMap::new(),
             frontends,
             stand_ins,
-            doors: BTreeMap::new(),
+            handles: BTreeMap::new(),
         };
         cluster.read_engines(&file, &populations)?;
         Ok(cluster)
@@ -206,10 +206,10 @@ impl Cluster {
         stand_ins.stand_in(url, &replaced).map(Some)
     }
 
-    /// Lets this program talk to a process that it [embeds](crate::Embedded) without a socket. `door` is called at each
+    /// Lets this program talk to a process that it [embeds](crate::Embedded) without a socket. `handle` is called at each
     /// start of the process.
-    pub fn attach(&mut self, process: ProcessId, door: impl Fn() -> Door + Send + Sync + 'static) {
-        self.doors.insert(process, Box::new(door));
+    pub fn attach(&mut self, process: ProcessId, handle: impl Fn() -> ProcessHandle + Send + Sync + 'static) {
+        self.handles.insert(process, Box::new(handle));
     }
 
     /// The number that processes greet each other with.
@@ -468,7 +468,7 @@ pub(crate) mod tests {
     use contract::knobs::Knob;
     use contract::plan::{Core, PlanError};
 
-    const KNOBS: &[Knob] = &[Knob::millis("patience", "how long it waits", 300, 50, 5_000)];
+    const KNOBS: &[Knob] = &[Knob::millis("timeout", "how long it waits", 300, 50, 5_000)];
 
     fn role(name: &'static str, kind: RoleKind) -> Role {
         Role {
@@ -494,7 +494,7 @@ pub(crate) mod tests {
     #[test]
     fn a_file_describes_its_nodes_in_order() {
         let text = "name = \"n\"\ndata = \"d\"\n[nodes]\nstore-1 = \"[::1]:2\"\nstore-0 = \"127.0.0.1:1\"\n\
-            [metrics]\nstore-1 = \"127.0.0.1:9\"\n[settings.store]\npatience = \"1s\"\n";
+            [metrics]\nstore-1 = \"127.0.0.1:9\"\n[settings.store]\ntimeout = \"1s\"\n";
         let cluster = parse(text).unwrap();
         let names: Vec<&str> = cluster.nodes.iter().map(|node| &*node.name).collect();
         assert_eq!(names, ["store-0", "store-1"]);
@@ -529,11 +529,11 @@ pub(crate) mod tests {
             (format!("{node}[metrics]\nstore-0 = \"127.0.0.1:1\""), 5, "127.0.0.1:1 is used twice", "another port"),
             (format!("{node}[web]\nstore-0 = \"127.0.0.1:1\""), 5, "127.0.0.1:1 is used twice", "another port"),
             (format!("{node}[settings.gate]"), 4, "unknown key `gate` in settings", "known: store"),
-            (format!("{node}[settings.store]\npatient = 1"), 5, "unknown key `patient` in store", "`patience`?"),
+            (format!("{node}[settings.store]\ntimeut = 1"), 5, "unknown key `timeut` in store", "`timeout`?"),
             (
-                format!("{node}[settings.store]\npatience = \"9s\""),
+                format!("{node}[settings.store]\ntimeout = \"9s\""),
                 5,
-                "no value for `patience`",
+                "no value for `timeout`",
                 "from \"50ms\" to \"5s\"",
             ),
             (format!("{node}[engines]\ngate = \"a://b\""), 5, "unknown key `gate` in engines", "known: store"),

@@ -12,9 +12,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 /// How long all nodes together may take to become ready.
-const START_PATIENCE: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look whether they are.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_EVERY: Duration = Duration::from_millis(10);
 
 /// Running nodes. They have threads of their own, and stop when this is dropped.
 pub struct Embedded {
@@ -73,13 +73,13 @@ impl Embedded {
             if embedded.has_ended() {
                 return Err(StartError::Ended(embedded.end()?));
             }
-            if started.elapsed() > START_PATIENCE {
+            if started.elapsed() > START_TIMEOUT {
                 let late = embedded.monitors.iter().filter(|monitor| !monitor.is_ready());
                 let late: Vec<String> =
                     late.map(|monitor| format!("{} ({})", monitor.node, monitor.status().says)).collect();
-                return Err(StartError::NotReady(format!("not ready in {START_PATIENCE:?}: {}", late.join(", "))));
+                return Err(StartError::NotReady(format!("not ready in {START_TIMEOUT:?}: {}", late.join(", "))));
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
         Ok(embedded)
     }

@@ -30,9 +30,9 @@ pub(crate) const METRICS_ROLE: &str = "metrics";
 /// Connections at a time; more are closed.
 const CONNECTIONS: usize = 64;
 /// How long a client may take to send the head of a request.
-const HEAD_PATIENCE: Duration = Duration::from_secs(5);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a connection may last. Prometheus opens a new one when it is closed.
-const CONNECTION_PATIENCE: Duration = Duration::from_secs(300);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
 /// The wait after a failed accept, for example when too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The format of `/metrics`.
@@ -48,7 +48,7 @@ pub(crate) async fn listen(
 ) -> io::Result<impl Future<Output = ()>> {
     let listener = TcpListener::bind(address).await?;
     let mut registry = Registry::default();
-    registry.register_collector(Box::new(Shown(Arc::clone(&monitor))));
+    registry.register_collector(Box::new(NodeMetrics(Arc::clone(&monitor))));
     let registry = Arc::new(registry);
     Ok(async move {
         let mut connections = JoinSet::new();
@@ -69,7 +69,7 @@ pub(crate) async fn listen(
 
 async fn admit(stream: TcpStream, tls: Option<Credentials>, monitor: Arc<Monitor>, registry: Arc<Registry>) {
     let Some(credentials) = tls else { return serve(stream, monitor, registry).await };
-    if let Ok(Ok(stream)) = timeout(HEAD_PATIENCE, credentials.accept(METRICS_ROLE, "http/1.1", stream)).await {
+    if let Ok(Ok(stream)) = timeout(HEAD_TIMEOUT, credentials.accept(METRICS_ROLE, "http/1.1", stream)).await {
         serve(stream, monitor, registry).await;
     }
 }
@@ -81,10 +81,10 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, monitor: Arc<Monitor
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_PATIENCE)
+        .header_read_timeout(HEAD_TIMEOUT)
         .serve_connection(TokioIo::new(stream), answer);
     // A client that breaks off has no use for an error, and asks again.
-    let _ = timeout(CONNECTION_PATIENCE, connection).await;
+    let _ = timeout(CONNECTION_TIMEOUT, connection).await;
 }
 
 fn respond(method: &Method, path: &str, monitor: &Monitor, registry: &Registry) -> Response<Full<Bytes>> {
@@ -112,15 +112,15 @@ fn respond(method: &Method, path: &str, monitor: &Monitor, registry: &Registry) 
 }
 
 /// The metrics of a node, for the encoder.
-struct Shown(Arc<Monitor>);
+struct NodeMetrics(Arc<Monitor>);
 
-impl fmt::Debug for Shown {
+impl fmt::Debug for NodeMetrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Shown").field(&self.0.node).finish()
+        f.debug_tuple("NodeMetrics").field(&self.0.node).finish()
     }
 }
 
-impl Collector for Shown {
+impl Collector for NodeMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         for Series { name, about, points } in self.0.series() {
             let kind = match points[0].1 {

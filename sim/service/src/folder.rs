@@ -32,7 +32,7 @@ pub(crate) const SECTOR: usize = 512;
 /// A disk with fewer free bytes counts as full.
 const FREE_MIN: u64 = 1 << 20;
 /// How long to wait for a lock: someone who looks whether the node runs has it for a moment.
-const LOCK_PATIENCE: Duration = Duration::from_secs(1);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A file that we wrote is no longer than this, in bytes.
 const SMALL_FILE: u64 = 1 << 16;
 
@@ -194,7 +194,7 @@ pub(crate) fn reserve(path: &Path) -> io::Result<Option<File>> {
     loop {
         match file.try_lock() {
             Ok(()) => break,
-            Err(TryLockError::WouldBlock) if started.elapsed() > LOCK_PATIENCE => return Ok(None),
+            Err(TryLockError::WouldBlock) if started.elapsed() > LOCK_TIMEOUT => return Ok(None),
             Err(TryLockError::WouldBlock) => std::thread::sleep(Duration::from_millis(20)),
             Err(TryLockError::Error(error)) => return Err(error),
         }

@@ -136,7 +136,7 @@ impl Monitor {
         });
         let refused = state.refused.iter().map(|peer| format!("refuses={peer}"));
         let says = if state.awaited.is_empty() {
-            gauges.chain(refused).chain(state.trouble()).collect::<Vec<_>>().join(" ")
+            gauges.chain(refused).chain(state.engine_error()).collect::<Vec<_>>().join(" ")
         } else {
             format!("{AWAITS}{}", state.awaited.join(","))
         };
@@ -165,7 +165,7 @@ impl Monitor {
 
 impl State {
     fn is_ready(&self) -> bool {
-        self.has_booted() && self.announced && self.meter.is_ready() && self.trouble().is_none()
+        self.has_booted() && self.announced && self.meter.is_ready() && self.engine_error().is_none()
     }
 
     fn has_booted(&self) -> bool {
@@ -178,7 +178,7 @@ impl State {
     }
 
     /// Why the engine cannot be used.
-    fn trouble(&self) -> Option<String> {
+    fn engine_error(&self) -> Option<String> {
         self.conditions().find_map(|condition| condition.trouble)
     }
 }
@@ -189,7 +189,7 @@ fn short(metric: &Metric) -> &'static str {
 }
 
 /// Takes the marks of one process.
-pub(crate) struct Witness {
+pub(crate) struct MarkLogger {
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) process: usize,
     /// The names of all processes of the cluster.
@@ -197,7 +197,7 @@ pub(crate) struct Witness {
     pub(crate) throttle: Throttle,
 }
 
-impl MarkSink for Witness {
+impl MarkSink for MarkLogger {
     fn state(&mut self, observed: &Observed) {
         let (process, mark) = (&*self.names[self.process], &observed.mark);
         let turned = self.monitor.lock().meter.see(mark);

@@ -55,7 +55,7 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
         let stem = folder.join(format!("{}-{}", name.rsplit('/').next().unwrap_or(name), process.incarnation));
         let lines = Some(File::create_new(stem.with_extension("marks"))?);
         let next = std::mem::replace(&mut process.marks, Box::new(host::local::Silent));
-        process.marks = Box::new(Kept { next, lines, room, last: Time::ZERO });
+        process.marks = Box::new(MarkFile { next, lines, room, last: Time::ZERO });
         let (blueprint, label) = (process.blueprint.clone(), format!("{name}\n{file}"));
         process.blueprint = host::recording::recorded(blueprint, stem.with_extension("recording"), label, room);
     }
@@ -63,14 +63,14 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
 }
 
 /// Writes marks to a file on their way. If it cannot, the process goes on without.
-struct Kept {
+struct MarkFile {
     next: Box<dyn MarkSink>,
     lines: Option<File>,
     room: u64,
     last: Time,
 }
 
-impl MarkSink for Kept {
+impl MarkSink for MarkFile {
     fn state(&mut self, observed: &Observed) {
         self.next.state(observed);
         let Some(lines) = &mut self.lines else { return };

@@ -5,7 +5,7 @@
 use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::identity::{AWAIT_HELP, Interruption, Keeper};
-use crate::monitor::{Monitor, Witness};
+use crate::monitor::{MarkLogger, Monitor};
 use crate::trouble::Throttle;
 use crate::{Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
@@ -264,16 +264,24 @@ impl Supervisor<'_> {
     fn config(&self, incarnation: u32) -> Result<NodeConfig, String> {
         let names: Arc<[String]> = self.cluster.plan.processes.iter().map(|process| process.name.clone()).collect();
         let process = |id: ProcessId| {
-            let (blueprint, door) = match self.cluster.stand_in(id)? {
-                Some(StandIn { blueprint, door }) => (blueprint, Some(door)),
+            let (blueprint, handle) = match self.cluster.stand_in(id)? {
+                Some(StandIn { blueprint, door: handle }) => (blueprint, Some(handle)),
                 None => (
                     Arc::clone(&self.cluster.plan.processes[id.0 as usize].blueprint),
-                    self.cluster.doors.get(&id).map(|door| door()),
+                    self.cluster.handles.get(&id).map(|handle| handle()),
                 ),
             };
             let (monitor, names) = (Arc::clone(&self.monitor), Arc::clone(&names));
-            let marks = Box::new(Witness { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
-            Ok(LocalProcess { id, incarnation, blueprint, data_dir: self.folder.disk(), seed: None, marks, door })
+            let marks = Box::new(MarkLogger { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
+            Ok(LocalProcess {
+                id,
+                incarnation,
+                blueprint,
+                data_dir: self.folder.disk(),
+                seed: None,
+                marks,
+                door: handle,
+            })
         };
         let processes: Result<Vec<_>, String> =
             self.cluster.plan.on_node(NodeId(self.node as u32)).map(process).collect();

@@ -9,11 +9,14 @@
     reason = "it starts real processes and measures real time"
 )]
 
+pub mod faults;
 pub mod judge;
 #[cfg(feature = "queue")]
 mod queue;
 mod replay;
-pub mod strikes;
+
+/// The earlier name of [`faults`].
+pub use faults as strikes;
 
 use contract::time::Duration;
 use contract::{Observed, ProcessId, Time};
@@ -34,11 +37,11 @@ use std::time::Instant;
 /// The size of a disk that will be filled: large enough for a scenario's records, small enough to fill quickly.
 const SMALL_DISK: u64 = 64 << 20;
 /// How often the marks are judged to see whether the run is over.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The time between two lines of progress.
 const SAY_EVERY: Duration = Duration::from_secs(60);
 /// How much of a panicked process's error output is shown, in bytes.
-const LAST_WORDS: usize = 400;
+const LOG_TAIL_BYTES: usize = 400;
 
 const NO_ENGINES: &str = "this program has no engines: leave it out";
 
@@ -52,32 +55,32 @@ pub struct Host {
 impl RealWorld for Host {
     fn run(&self, job: &RealJob<'_>, judge: &mut Judge, say: &mut dyn FnMut(&str)) -> Result<RealReport, String> {
         let folder = Folder::new()?;
-        let mut storm = strikes::plan(job.drawn);
+        let mut schedule = faults::plan(job.drawn);
         let mut config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.0.clone());
-        config.small_disks = storm.small_disks.iter().map(|&node| (node, SMALL_DISK)).collect();
+        config.small_disks = schedule.small_disks.iter().map(|&node| (node, SMALL_DISK)).collect();
         let mut cluster = self.start(job, config)?;
-        for skipped in storm.skipped {
+        for skipped in schedule.skipped {
             cluster.skip(skipped);
         }
         let mut watch = Watch::new(judge);
         let mut known = 0;
         say(&format!("{} processes under {}", job.drawn.plan.processes.len(), folder.0.display()));
-        let storm_ends = job.drawn.safety;
+        let safety_ends = job.drawn.safety;
         let until_quiet = |judge: &Judge| judge.violation().is_some() || judge.is_quiescent();
         loop {
-            let until = storm_ends.min(cluster.elapsed() + SAY_EVERY);
-            if drive(&mut cluster, &mut storm.strikes, until, &mut known, &mut watch, until_quiet)?
-                || until == storm_ends
+            let until = safety_ends.min(cluster.elapsed() + SAY_EVERY);
+            if drive(&mut cluster, &mut schedule.strikes, until, &mut known, &mut watch, until_quiet)?
+                || until == safety_ends
             {
                 break;
             }
-            say(&format!("{} of {} s, {known} marks, no violation", until.as_secs(), storm_ends.as_secs()));
+            say(&format!("{} of {} s, {known} marks, no violation", until.as_secs(), safety_ends.as_secs()));
         }
         say("healing");
         watch.following = None;
         cluster.heal().map_err(words)?;
-        let calm_ends = cluster.elapsed() + job.scenario.limits.liveness;
-        calm(&mut cluster, calm_ends, &mut known, &mut watch)?;
+        let liveness_ends = cluster.elapsed() + job.scenario.limits.liveness;
+        run_liveness_phase(&mut cluster, liveness_ends, &mut known, &mut watch)?;
         let (started, elapsed) = (cluster.started(), cluster.elapsed());
         drop(watch);
         report(job, judge, finish(cluster, job)?, started, elapsed)
@@ -98,12 +101,12 @@ impl RealWorld for Host {
             return Err(format!("assigned process {}, but started as {}", assignment.process.0, process.0));
         }
         let stand_in = self.stand_in(job, process)?;
-        let (blueprint, door) = match stand_in {
+        let (blueprint, handle) = match stand_in {
             Some(stand_in) => (stand_in.blueprint, Some(stand_in.door)),
             None => (job.drawn.plan.processes[process.0 as usize].blueprint.clone(), None),
         };
         let limits = Limits::default();
-        let config = ProcessConfig { assignment, blueprint, limits, seed: None, stop_at_stdin_end: true, door };
+        let config = ProcessConfig { assignment, blueprint, limits, seed: None, stop_at_stdin_end: true, door: handle };
         // Do not return from `main`: a thread may still be blocked on the disk.
         std::process::exit(i32::from(run_process(config).code()))
     }
@@ -167,7 +170,7 @@ impl Watch {
             self.following = self.following.take().map(|_| (judge, self.marks.len()));
             over
         };
-        self.next_look = Instant::now() + LOOK_EVERY.max(9 * began.elapsed());
+        self.next_look = Instant::now() + POLL_EVERY.max(9 * began.elapsed());
         over
     }
 
@@ -222,13 +225,13 @@ impl Host {
 /// Runs the cluster until `until`, or until `done` accepts the marks so far.
 fn drive(
     cluster: &mut Cluster,
-    strikes: &mut Vec<host::Planned>,
+    injections: &mut Vec<host::Planned>,
     until: Duration,
     known: &mut usize,
     watch: &mut Watch,
     done: impl Fn(&Judge) -> bool,
 ) -> Result<bool, String> {
-    let ended = cluster.drive(strikes, until, known, |seen| {
+    let ended = cluster.drive(injections, until, known, |seen| {
         watch.marks.extend_from_slice(seen);
         watch.look(&done)
     });
@@ -236,7 +239,12 @@ fn drive(
 }
 
 /// Runs the healed cluster until no oracle waits for anything. Lists the files on its disks if an oracle needs them.
-fn calm(cluster: &mut Cluster, until: Duration, known: &mut usize, watch: &mut Watch) -> Result<(), String> {
+fn run_liveness_phase(
+    cluster: &mut Cluster,
+    until: Duration,
+    known: &mut usize,
+    watch: &mut Watch,
+) -> Result<(), String> {
     let is_over = |judge: &Judge| judge.violation().is_some() || judge.converged();
     let seems_over = |judge: &Judge| judge.violation().is_some() || judge.panel.is_settled();
     while drive(cluster, &mut Vec::new(), until, known, watch, seems_over)? && watch.judge().panel.wants_files() {
@@ -260,7 +268,7 @@ fn finish(cluster: Cluster, job: &RealJob<'_>) -> Result<RunLogAndPanics, String
     let panicked = log.exits.iter().filter(|exit| exit.how == code);
     let panics = panicked.map(|exit| {
         let index = exit.process.0 as usize;
-        (names[index].name.clone(), last_words(&logs[index]))
+        (names[index].name.clone(), log_tail(&logs[index]))
     });
     let panics = panics.collect();
     Ok((log, panics))
@@ -306,10 +314,10 @@ fn words(error: ClusterError) -> String {
     error.0
 }
 
-fn last_words(log: &Path) -> String {
+fn log_tail(log: &Path) -> String {
     let text = std::fs::read_to_string(log).unwrap_or_default();
     let text = text.trim();
-    let start = (text.len().saturating_sub(LAST_WORDS)..=text.len()).find(|&at| text.is_char_boundary(at));
+    let start = (text.len().saturating_sub(LOG_TAIL_BYTES)..=text.len()).find(|&at| text.is_char_boundary(at));
     text[start.unwrap_or(0)..].to_owned()
 }
 

@@ -1,5 +1,5 @@
 //! The actor in front of an outside service. Handlers must not wait, so it hands each request to a thread, and the thread
-//! reports back through the process's [`Door`](crate::Door).
+//! reports back through the process's [`ProcessHandle`](crate::ProcessHandle).
 
 use crate::work_beside;
 use contract::Halt;

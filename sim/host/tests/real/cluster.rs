@@ -4,13 +4,13 @@
 //! assignment and becomes one process of the plan. What libtest itself prints then are foreign lines.
 
 use crate::common::{Client, ClientPlan, Ledger, LedgerRules, Scratch, eventually, in_system, of_kind};
-use conformance::{Case, Next, PATIENCE};
+use conformance::{Case, Next, PATIENCE as TIMEOUT};
 use contract::cell::{Blueprint, blueprint};
 use contract::host::Liveness;
 use contract::{Duration, NodeId, Observed, Pid, ProcessId};
 use host::cluster::{How, RunLog};
 use host::{
-    Assignment, Cluster, ClusterConfig, Limits, LinkFault, Outage, Planned, ProcessConfig, Seat, Strike, drive,
+    Assignment, Cluster, ClusterConfig, Injection, Limits, LinkFault, Outage, Planned, ProcessConfig, Seat, drive,
     identity, run_process,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,7 +110,7 @@ fn drive_on(cluster: &mut Cluster, mut planned: Vec<Planned>, mut known: usize, 
 
 fn crash_at(millis: u64, process: ProcessId) -> Planned {
     let down = Duration::from_millis(30);
-    Planned { at: Duration::from_millis(millis), strike: Strike::Crash { process, down } }
+    Planned { at: Duration::from_millis(millis), strike: Injection::Crash { process, down } }
 }
 
 /// Every answered id was stored before, once; each recovery finds exactly what was stored before it.
@@ -228,7 +228,7 @@ fn a_paused_node_states_nothing_meanwhile_and_goes_on_afterwards() {
     assert_eq!(cluster.pause(LEDGER_NODE, lasts).unwrap(), 1);
     let from = cluster.started() + cluster.elapsed();
     // A kill during the pause must not bring the machine back early.
-    cluster.strike(Strike::Crash { process: LEDGER, down: Duration::ZERO }).unwrap();
+    cluster.inject(Injection::Crash { process: LEDGER, down: Duration::ZERO }).unwrap();
     drive_to(&mut cluster, Vec::new(), 400);
     let log = cluster.finish().unwrap();
     judge(&log);
@@ -269,7 +269,7 @@ fn every_fault_of_links_has_its_effect_and_work_goes_on_after_it() {
     ];
     drive_to(&mut cluster, Vec::new(), 20);
     for outage in &outages {
-        cluster.strike(Strike::Outage(outage.clone())).unwrap();
+        cluster.inject(Injection::Outage(outage.clone())).unwrap();
         let over = cluster.elapsed() + outage.lasts;
         assert_eq!(cluster.drive(&mut Vec::new(), over, &mut 0, |_| false), Ok(false));
         let known = cluster.marks_after(0).len();
@@ -292,7 +292,9 @@ fn injected_disk_errors_meet_recoveries_too_and_are_marked_as_injected() {
     let mut cluster = start(config(&dir), "endless");
     drive_to(&mut cluster, Vec::new(), 20);
     let (faults, lasts) = (vec![host::MachineFault::ReadOnly], Duration::from_secs(600));
-    cluster.ail(&host::Ailment { kind: "read_only", node: LEDGER_NODE, faults, links: None, lasts }).unwrap();
+    cluster
+        .disturb_node(&host::NodeFault { kind: "read_only", node: LEDGER_NODE, faults, links: None, lasts })
+        .unwrap();
     let before = cluster.incarnation(LEDGER);
     cluster.crash(LEDGER, Duration::ZERO).unwrap();
     let met = |seen: &Observed| seen.incarnation > before && seen.mark.flag("injected") == Some(true);
@@ -326,18 +328,18 @@ fn nothing_passes_a_cut_not_even_after_a_restart() {
 }
 
 #[test]
-fn a_disk_is_filled_for_real_and_relieved() {
+fn a_disk_is_filled_for_real_and_healed() {
     let dir = Scratch::new();
     let config = ClusterConfig { small_disks: BTreeMap::from([(LEDGER_NODE, 4 << 20)]), ..config(&dir) };
     let mut cluster = start(config, "filling");
     let full = |at| {
-        let strike = Strike::DiskFull { node: LEDGER_NODE, lasts: Duration::from_millis(300) };
-        Planned { at: Duration::from_millis(at), strike }
+        let injection = Injection::DiskFull { node: LEDGER_NODE, lasts: Duration::from_millis(300) };
+        Planned { at: Duration::from_millis(at), strike: injection }
     };
     drive_to(&mut cluster, vec![full(50), full(700), crash_at(150, LEDGER), crash_at(800, LEDGER)], 400);
     let log = cluster.finish().unwrap();
     judge(&log);
-    assert_eq!(of_kind(&log.marks, "test.answered").len(), 400, "all of it went on after the relief");
+    assert_eq!(of_kind(&log.marks, "test.answered").len(), 400, "all of it went on after the healing");
     if let Some(skipped) = log.skipped.first() {
         assert!(skipped.0.contains("no privilege") || skipped.0.contains("mounts no tmpfs"), "{skipped}");
         return skip::because(skipped);
@@ -398,18 +400,18 @@ fn pids(marks: &[Observed]) -> Vec<Pid> {
 }
 
 /// What a case asks for, as the cluster does it.
-fn strikes(case: &Case, strike: conformance::Strike) -> Vec<Strike> {
-    match strike {
+fn injections(case: &Case, injection: conformance::Strike) -> Vec<Injection> {
+    match injection {
         conformance::Strike::Kill { node } => {
             let down = Duration::from_millis(30);
             let victims = case.processes().filter(|(_, on, _)| *on == node);
-            victims.map(|(process, _, _)| Strike::Crash { process, down }).collect()
+            victims.map(|(process, _, _)| Injection::Crash { process, down }).collect()
         }
         conformance::Strike::Cut { node, lasts } => {
             let peers = (0..case.nodes.len()).filter(|other| *other != node).map(|other| NodeId(other as u32));
             let (node, peers) = (NodeId(node as u32), peers.collect());
             let cut = LinkFault::Cut;
-            vec![Strike::Outage(Outage {
+            vec![Injection::Outage(Outage {
                 kind: "partition",
                 node,
                 peers,
@@ -438,9 +440,11 @@ fn this_host_keeps_what_every_host_promises() {
             known += seen.len();
             match run.see(&seen).unwrap() {
                 Next::Passed => break,
-                Next::Strike(strike) => strikes(case, strike).into_iter().for_each(|it| cluster.strike(it).unwrap()),
+                Next::Strike(injection) => {
+                    injections(case, injection).into_iter().for_each(|it| cluster.inject(it).unwrap())
+                }
                 Next::Wait => {
-                    assert!(cluster.elapsed() < PATIENCE, "not within {:?}: {}", PATIENCE, case.promise);
+                    assert!(cluster.elapsed() < TIMEOUT, "not within {:?}: {}", TIMEOUT, case.promise);
                     cluster.poll().unwrap();
                     std::thread::sleep(Duration::from_millis(2));
                 }

@@ -6,7 +6,7 @@ use contract::codec::{self, RecordAt, read_record, write_record};
 use contract::{
     Actor, Addr, Context, DiskError, Duration, File, Halt, Observed, Open, ProcessId, inbox, mark, message,
 };
-use host::{Channel, Door, Limits, LocalProcess, Node, NodeConfig, ReservedPort};
+use host::{Channel, Limits, LocalProcess, Node, NodeConfig, ProcessHandle, ReservedPort};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -18,7 +18,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
 /// Nothing here takes longer unless it hangs.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 pub const CLUSTER: u64 = 77;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -225,7 +225,7 @@ impl Drop for Scratch {
 /// Runs a test inside an actix system, and fails it if it hangs.
 pub fn in_system(test: impl Future<Output = ()>) {
     actix::System::new().block_on(async {
-        tokio::time::timeout(PATIENCE * 2, test).await.expect("the test hangs");
+        tokio::time::timeout(TIMEOUT * 2, test).await.expect("the test hangs");
     });
 }
 
@@ -238,7 +238,7 @@ pub struct Marks {
 impl Marks {
     /// Waits until `enough` says so of all marks up to now.
     pub async fn until(&mut self, what: &str, mut enough: impl FnMut(&[Observed]) -> bool) {
-        let limit = Instant::now() + PATIENCE;
+        let limit = Instant::now() + TIMEOUT;
         loop {
             self.seen.extend(self.receiver.try_iter());
             if enough(&self.seen) {
@@ -269,7 +269,7 @@ pub fn of_kind<'a>(seen: &'a [Observed], kind: &str) -> Vec<&'a Observed> {
 
 /// Waits until `condition` holds.
 pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let limit = Instant::now() + PATIENCE;
+    let limit = Instant::now() + TIMEOUT;
     while !condition() {
         assert!(Instant::now() < limit, "waited in vain: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
@@ -282,7 +282,7 @@ pub struct Setup {
     pub peers: BTreeMap<ProcessId, SocketAddr>,
     pub limits: Limits,
     pub incarnation: u32,
-    pub door: Option<Door>,
+    pub door: Option<ProcessHandle>,
 }
 
 pub fn port() -> ReservedPort {

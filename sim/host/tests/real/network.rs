@@ -405,8 +405,8 @@ fn a_program_outside_the_cluster_is_answered_and_refused_by_another_cluster() {
         let refused = Caller::connect(address, CLUSTER + 1, 1, Limits::default()).await;
         assert_eq!(refused.err(), Some(End::Closed));
         let caller = Caller::connect(address, CLUSTER, 1, Limits::default()).await.unwrap();
-        let twin = Caller::connect(address, CLUSTER, 1, Limits::default()).await.unwrap();
-        assert_eq!(twin.run(|_, _| {}).await, End::Closed, "an id belongs to one connection");
+        let same_id = Caller::connect(address, CLUSTER, 1, Limits::default()).await.unwrap();
+        assert_eq!(same_id.run(|_, _| {}).await, End::Closed, "an id belongs to one connection");
         let outbox = caller.outbox().clone();
         for id in 0..100 {
             let ask = Ask { id, body: vec![7; 10], reply_to: addr(outbox.id()) };

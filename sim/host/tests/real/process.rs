@@ -5,7 +5,7 @@ use contract::cell::blueprint;
 use contract::host::Liveness;
 use contract::{Actor, Context, Duration, Halt, Pid, ProcessId, inbox, mark};
 use host::stats::Count;
-use host::{Door, ExitStatus, ReservedPort};
+use host::{ExitStatus, ProcessHandle, ReservedPort};
 
 const LEDGER: ProcessId = ProcessId(0);
 
@@ -27,15 +27,15 @@ fn processes_of_one_node_talk_without_sockets() {
 }
 
 #[test]
-fn work_on_a_thread_comes_back_through_the_door_as_a_message_to_oneself() {
+fn work_on_a_thread_comes_back_through_the_handle_as_a_message_to_oneself() {
     in_system(async {
         let dir = Scratch::new();
-        let door = Door::default();
+        let handle = ProcessHandle::default();
         let ask = |id| Ask { id, body: vec![], reply_to: crate::common::addr(LEDGER) };
-        assert!(!door.put(ask(1)), "it leads nowhere yet");
-        let setup = Setup { door: Some(door.clone()), ..Setup::new(&[]) };
+        assert!(!handle.put(ask(1)), "it leads nowhere yet");
+        let setup = Setup { door: Some(handle.clone()), ..Setup::new(&[]) };
         let (mut node, mut marks) = setup.start(&dir.0, vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
-        let inside = door.clone();
+        let inside = handle.clone();
         std::thread::spawn(move || assert!(inside.put(ask(2)))).join().unwrap();
         marks.until_count("test.stored", 1).await;
         let stored = of_kind(&marks.seen, "test.stored");

@@ -136,7 +136,7 @@ fn handles_are_bounded_and_never_mean_another_file() {
 }
 
 #[test]
-fn a_full_disk_says_so_after_short_writes_and_can_be_relieved() {
+fn a_full_disk_says_so_after_short_writes_and_can_be_healed() {
     let mut small = match SmallDisk::new(256 * 1024) {
         Ok(small) => small,
         Err(why) => return skip::because(why),
@@ -165,7 +165,7 @@ fn a_full_disk_says_so_after_short_writes_and_can_be_relieved() {
     small.fill().unwrap();
     let file = disk.open("g", Open::Create).unwrap();
     assert_eq!(disk.append(file, b"x"), Err(DiskError::NoSpace), "filled again, after something was freed");
-    small.relieve().unwrap();
+    small.heal().unwrap();
     assert_eq!(disk.append(file, b"x"), Ok(1));
     assert_eq!(disk.list("").unwrap(), ["g"], "the ballast is not among the actor's files");
 }

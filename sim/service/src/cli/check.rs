@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long `restart` and `down` wait for a node to become dispensable.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A node keeps this file on its disk for a cordon that `cluster up` ends.
 const PROVISIONAL_CORDON: &str = "cordoned-until-up";
@@ -115,10 +115,10 @@ impl Guard<'_> {
 
     /// Fails if the node's memory is still the only copy of some data after a while.
     pub(super) fn may_stop(&self, node: &Node) -> Result<(), String> {
-        if matches!(machine::look(self.cluster, node), State::Down) {
+        if matches!(machine::state_of(self.cluster, node), State::Down) {
             return Ok(());
         }
-        let answer = self.ask(node, Removal::Restart, Instant::now() + PATIENCE);
+        let answer = self.ask(node, Removal::Restart, Instant::now() + TIMEOUT);
         answer.map(drop).map_err(|why| format!("{} was not stopped: {why}\n  --force stops it anyway", node.name))
     }
 

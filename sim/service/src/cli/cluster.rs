@@ -82,7 +82,7 @@ enum Command {
         words: Words,
         /// The signal; `stop` pauses a node, and `cont` lets it go on.
         #[arg(long, value_enum, ignore_case = true, default_value = "kill")]
-        signal: Sent,
+        signal: SignalName,
     },
     /// Restarts the nodes one at a time, each when all others are ready. Use it after an upgrade of the program.
     Restart(Stopping),
@@ -147,7 +147,7 @@ struct Words {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Sent {
+enum SignalName {
     Kill,
     Stop,
     Cont,
@@ -283,7 +283,7 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
     ));
     let mut bad = Vec::new();
     for node in nodes {
-        let state = machine::look(cluster, node);
+        let state = machine::state_of(cluster, node);
         if !state.is_ready() {
             bad.push(&*node.name);
         }
@@ -313,7 +313,7 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
 }
 
 fn under_replicated<'a>(cluster: &Cluster, nodes: &[&'a Node]) -> impl Iterator<Item = &'a Node> {
-    nodes.iter().copied().filter(|node| machine::look(cluster, node).is_under_replicated())
+    nodes.iter().copied().filter(|node| machine::state_of(cluster, node).is_under_replicated())
 }
 
 /// A number of seconds in its two largest units.
@@ -393,12 +393,12 @@ fn follow_one(prefix: &str, reader: &mut BufReader<File>, out: &mut impl Write) 
     }
 }
 
-fn kill(cluster: &Cluster, nodes: &[&Node], sent: Sent) -> Result<(), String> {
+fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<(), String> {
     let signal = match sent {
-        Sent::Kill => Signal::KILL,
-        Sent::Stop => Signal::STOP,
-        Sent::Cont => Signal::CONT,
-        Sent::Term => Signal::TERM,
+        SignalName::Kill => Signal::KILL,
+        SignalName::Stop => Signal::STOP,
+        SignalName::Cont => Signal::CONT,
+        SignalName::Term => Signal::TERM,
     };
     let mut down = Vec::new();
     for node in nodes {
@@ -407,7 +407,7 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: Sent) -> Result<(), String> {
             continue;
         };
         machine::signal(pid, signal)?;
-        if let Sent::Kill | Sent::Term = sent {
+        if let SignalName::Kill | SignalName::Term = sent {
             machine::wait_down(cluster, node)?;
         }
     }

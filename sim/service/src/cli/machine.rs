@@ -11,15 +11,15 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// How long a node may take to become ready, and how long to stop.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 /// A running node writes its status more often than that.
 const SILENCE: Duration = Duration::from_secs(5);
 /// A longer log is moved away when its node starts, in bytes.
 const LOG_MAX: u64 = 64 << 20;
 /// How much of its log is shown when a node does not start, in bytes.
-const LAST_WORDS: u64 = 2_000;
+const LOG_TAIL_BYTES: u64 = 2_000;
 
 /// Whether a node runs, and what it says.
 pub(super) enum State {
@@ -51,7 +51,7 @@ pub(super) fn log_file(cluster: &Cluster, node: &Node) -> PathBuf {
 }
 
 /// Looks at a node.
-pub(super) fn look(cluster: &Cluster, node: &Node) -> State {
+pub(super) fn state_of(cluster: &Cluster, node: &Node) -> State {
     let folder = cluster.folder(node);
     let Some(pid) = folder::holder(&folder) else { return State::Down };
     match folder::status(&folder).filter(|(status, _)| status.pid == pid) {
@@ -100,9 +100,9 @@ pub(super) fn start(cluster: &Cluster, node: &Node) -> io::Result<Started> {
 pub(super) fn becomes_ready(cluster: &Cluster, node: &Node) -> bool {
     let began = Instant::now();
     loop {
-        match look(cluster, node) {
+        match state_of(cluster, node) {
             state if state.is_ready() => return true,
-            State::Up(..) if began.elapsed() < PATIENCE => std::thread::sleep(LOOK_EVERY),
+            State::Up(..) if began.elapsed() < TIMEOUT => std::thread::sleep(POLL_EVERY),
             _ => return false,
         }
     }
@@ -128,10 +128,10 @@ pub(super) fn wait_ready(
                 "{} ended ({status}). The end of {}:\n{}",
                 node.name,
                 log.display(),
-                last_words(&log, *log_start)
+                log_tail(&log, *log_start)
             ));
         }
-        let state = look(cluster, node);
+        let state = state_of(cluster, node);
         if state.is_ready() && matches!(state, State::Up(pid, _) if pid == child.id()) {
             return Ok(Progress::Ready);
         }
@@ -141,16 +141,16 @@ pub(super) fn wait_ready(
         {
             return Ok(Progress::Awaits(awaited.replace(',', ", ")));
         }
-        if at.elapsed() > PATIENCE {
+        if at.elapsed() > TIMEOUT {
             let says = if let State::Up(_, status) = state { status.says } else { String::new() };
             return Err(format!(
                 "{} runs, but is not ready after {} s ({says}); see `logs {}`",
                 node.name,
-                PATIENCE.as_secs(),
+                TIMEOUT.as_secs(),
                 node.name
             ));
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_EVERY);
     }
 }
 
@@ -171,11 +171,11 @@ pub(super) fn ask_to_stop(cluster: &Cluster, node: &Node) -> Result<(), String> 
 pub(super) fn wait_down(cluster: &Cluster, node: &Node) -> Result<(), String> {
     let started = Instant::now();
     while folder::holder(&cluster.folder(node)).is_some() {
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             let name = &node.name;
-            return Err(format!("{name} has not stopped after {} s; `kill {name}` ends it", PATIENCE.as_secs()));
+            return Err(format!("{name} has not stopped after {} s; `kill {name}` ends it", TIMEOUT.as_secs()));
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_EVERY);
     }
     Ok(())
 }
@@ -190,13 +190,13 @@ pub(super) fn signal(pid: u32, signal: Signal) -> Result<(), String> {
     }
 }
 
-fn last_words(log: &Path, start: u64) -> String {
+fn log_tail(log: &Path, start: u64) -> String {
     let read = || -> io::Result<String> {
         let mut file = std::fs::File::open(log)?;
         let len = file.metadata()?.len();
-        file.seek(SeekFrom::Start(len.saturating_sub(LAST_WORDS).max(start)))?;
+        file.seek(SeekFrom::Start(len.saturating_sub(LOG_TAIL_BYTES).max(start)))?;
         let mut bytes = Vec::new();
-        file.take(LAST_WORDS).read_to_end(&mut bytes)?;
+        file.take(LOG_TAIL_BYTES).read_to_end(&mut bytes)?;
         Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
     };
     read().unwrap_or_else(|error| format!("(cannot be read: {error})"))

@@ -175,11 +175,11 @@ impl<'a> Keeper<'a> {
         Err(explain::rejection(self.cluster, &self.cluster.nodes[self.node], mismatch, &[witness.node]))
     }
 
-    /// Exchanges cookies with the peers that answer within `patience`.
-    pub(crate) async fn ask_peers(&self, monitor: &Monitor, patience: Duration) -> Result<(), StartError> {
+    /// Exchanges cookies with the peers that answer within `wait_max`.
+    pub(crate) async fn ask_peers(&self, monitor: &Monitor, wait_max: Duration) -> Result<(), StartError> {
         self.gate.state().disputed = false;
         let peers =
-            peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie()), patience).await;
+            peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie()), wait_max).await;
         let admitted = self.gate.state().cookie.admit(&peers);
         let node = &self.cluster.nodes[self.node];
         admitted.map_err(|it| explain::rejection(self.cluster, node, it.mismatch, &it.witnesses))?;

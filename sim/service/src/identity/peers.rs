@@ -20,7 +20,7 @@ pub(super) async fn running(
     node: usize,
     trust: Option<Trust>,
     ours: Option<Vec<u8>>,
-    patience: Duration,
+    wait_max: Duration,
 ) -> Vec<Cookie> {
     let first_process = |node: usize| cluster.plan.on_node(NodeId(node as u32)).next();
     let Some(from) = first_process(node) else { return Vec::new() };
@@ -30,7 +30,7 @@ pub(super) async fn running(
         let Some(to) = first_process(index).filter(|_| index != node) else { continue };
         let (prober, peer, ours) = (prober.clone(), peer.clone(), ours.clone());
         probes.spawn(async move {
-            let bytes = timeout(patience, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
+            let bytes = timeout(wait_max, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
             stored::decode::<Cookie>(&bytes).filter(|cookie| cookie.node == peer.name)
         });
     }

@@ -10,7 +10,7 @@ use ureq::tls::{Certificate, ClientCert, PrivateKey, TlsConfig};
 use ureq::{Agent, Error};
 
 /// OpenTelemetry's own default.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// It has no `Debug`, because the URL and the headers may hold secrets.
 pub(super) struct Collector {
@@ -57,7 +57,7 @@ impl Collector {
 
     /// Reads the certificates anew, so that they can be rotated.
     fn agent(&self) -> Result<Agent, String> {
-        let mut config = Agent::config_builder().timeout_global(Some(PATIENCE));
+        let mut config = Agent::config_builder().timeout_global(Some(TIMEOUT));
         if self.request.uri().scheme_str() == Some("https") {
             let roots = converted(&authorities()?).into();
             config = config.tls_config(TlsConfig::builder().root_certs(roots).client_cert(identity()?).build());

@@ -1,7 +1,7 @@
 //! etcd: transactions that compare and change, reads at a revision, leases, watches.
 //!
 //! Calls block, each for so long at most as the connection says, and may come from many threads, but not from those
-//! of a runtime: a process that runs on one gives calls to threads and gets answers through a [`Door`](crate::Door).
+//! of a runtime: a process that runs on one gives calls to threads and gets answers through a [`ProcessHandle`](crate::ProcessHandle).
 //! One server is spoken to until it fails, then the next: a call that failed is not repeated here, because only the
 //! caller knows whether it may be.
 //!
@@ -33,7 +33,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-/// The usual patience with a call; a server that has not answered by then is left for the next.
+/// The usual timeout with a call; a server that has not answered by then is left for the next.
 pub const CALL_MAX: Duration = Duration::from_secs(2);
 
 /// What an answer may have in bytes: pages are the caller's business.
@@ -44,7 +44,7 @@ pub struct Etcd {
     runtime: Runtime,
     servers: Vec<Server>,
     current: AtomicUsize,
-    patience: Duration,
+    timeout: Duration,
     access: Access,
 }
 
@@ -62,9 +62,9 @@ impl Etcd {
         Etcd::connect_with(addresses, first, CALL_MAX)
     }
 
-    /// The same with another patience than [`CALL_MAX`].
-    pub fn connect_with(addresses: &[String], first: usize, patience: Duration) -> Result<Arc<Etcd>, String> {
-        Etcd::prepare(addresses, first, patience, Access::default())
+    /// The same with another timeout than [`CALL_MAX`].
+    pub fn connect_with(addresses: &[String], first: usize, timeout: Duration) -> Result<Arc<Etcd>, String> {
+        Etcd::prepare(addresses, first, timeout, Access::default())
     }
 
     /// Like [`Etcd::connect`], with TLS or a login. Their files are read for each new connection, and a token that
@@ -76,7 +76,7 @@ impl Etcd {
         Etcd::prepare(addresses, first, CALL_MAX, access.clone())
     }
 
-    fn prepare(addresses: &[String], first: usize, patience: Duration, access: Access) -> Result<Arc<Etcd>, String> {
+    fn prepare(addresses: &[String], first: usize, timeout: Duration, access: Access) -> Result<Arc<Etcd>, String> {
         if addresses.is_empty() {
             return Err("no address of an etcd server: write HOST:PORT".to_owned());
         }
@@ -96,7 +96,7 @@ impl Etcd {
         let servers = std::thread::scope(|scope| scope.spawn(prepare_all).join());
         let servers = servers.map_err(|_| "the preparation of connections to etcd panicked".to_owned())??;
         let current = AtomicUsize::new(first % servers.len());
-        Ok(Arc::new(Etcd { runtime, servers, current, patience, access }))
+        Ok(Arc::new(Etcd { runtime, servers, current, timeout, access }))
     }
 
     /// Compares and changes, all or nothing.
@@ -192,7 +192,7 @@ impl Etcd {
     fn attempt<T>(&self, number: usize, ask: impl Fn(&Arc<Connection>) -> Result<T, Failure>) -> Result<T, Failure> {
         let server = &self.servers[number];
         let once = || {
-            let connection = server.connection(|| self.within_patience(server.dial(&self.access, self.patience))?);
+            let connection = server.connection(|| self.with_timeout(server.dial(&self.access, self.timeout))?);
             let connection = connection.inspect_err(|failure| self.react(number, None, failure))?;
             ask(&connection).inspect_err(|failure| self.react(number, Some(&connection), failure))
         };
@@ -213,13 +213,13 @@ impl Etcd {
     }
 
     fn wait<T>(&self, answer: impl Future<Output = Result<T, Error>>) -> Result<T, Failure> {
-        self.within_patience(answer)?.map_err(|error| Failure::of(&error))
+        self.with_timeout(answer)?.map_err(|error| Failure::of(&error))
     }
 
-    fn within_patience<T>(&self, answer: impl Future<Output = T>) -> Result<T, Failure> {
-        let answer = self.runtime.block_on(async { tokio::time::timeout(self.patience, answer).await });
+    fn with_timeout<T>(&self, answer: impl Future<Output = T>) -> Result<T, Failure> {
+        let answer = self.runtime.block_on(async { tokio::time::timeout(self.timeout, answer).await });
         let remedy = "check that it can be reached, and that it and a majority of the members are running";
-        answer.map_err(|_| Failure::Connection(format!("no reply within {:?} ({remedy})", self.patience)))
+        answer.map_err(|_| Failure::Connection(format!("no reply within {:?} ({remedy})", self.timeout)))
     }
 
     /// Goes on to the next server, unless another thread did so already.

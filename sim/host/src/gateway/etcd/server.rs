@@ -53,8 +53,8 @@ impl Server {
     }
 
     /// Connects, and logs in if there is a user.
-    pub async fn dial(&self, access: &Access, patience: Duration) -> Result<Client, Failure> {
-        let options = self.options(access, patience).map_err(Failure::Server)?;
+    pub async fn dial(&self, access: &Access, timeout: Duration) -> Result<Client, Failure> {
+        let options = self.options(access, timeout).map_err(Failure::Server)?;
         Client::connect([&self.address], Some(options)).await.map_err(|error| match Failure::of(&error) {
             // It is the login that was refused, and not the caller's request.
             Failure::Request(error) => Failure::Server(error.to_string()),
@@ -62,9 +62,9 @@ impl Server {
         })
     }
 
-    fn options(&self, access: &Access, patience: Duration) -> Result<ConnectOptions, String> {
+    fn options(&self, access: &Access, timeout: Duration) -> Result<ConnectOptions, String> {
         let mut options = ConnectOptions::new()
-            .with_connect_timeout(patience)
+            .with_connect_timeout(timeout)
             .with_keep_alive(PING, PING)
             .with_keep_alive_while_idle(false)
             .with_require_leader(true);

@@ -60,7 +60,7 @@ impl Etcd {
             Err(EtcdError::Compacted(_)) => {}
             other => return other.map(|_| 0),
         }
-        match self.watch(&read.keys, 1)?.next(self.patience) {
+        match self.watch(&read.keys, 1)?.next(self.timeout) {
             Err(EtcdError::Compacted(floor)) => Ok(floor),
             Err(error) => Err(error),
             Ok(_) => Err(EtcdError::Unavailable("it did not say how far it is compacted".to_owned())),

@@ -1,4 +1,4 @@
-//! The way back into a process for work that it has given to threads of its own.
+//! Lets a process give work to threads of its own, and receive their results.
 
 use crate::gateway::Health;
 use contract::{Halt, Message, Payload, ProcessId};
@@ -6,7 +6,10 @@ use net::{Content, Delivery, Mailbox};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-/// What is put in arrives as a message of the process to itself. Closed until the process starts; clones are the same door.
+pub use Door as ProcessHandle;
+
+/// Sends messages to a process from its own threads. They arrive as messages of the process to itself.
+/// The handle is closed until the process starts, and clones share it. New code calls it [`ProcessHandle`].
 #[derive(Clone, Default)]
 pub struct Door {
     inside: Arc<OnceLock<Inside>>,
@@ -21,14 +24,14 @@ struct Inside {
     mailbox: Arc<dyn Mailbox>,
 }
 
-impl Door {
-    /// The address of the program behind a process's door. No plan and no client has it.
+impl ProcessHandle {
+    /// The address of the program behind a process's handle. No plan and no client has it.
     pub const OUTSIDE: ProcessId = ProcessId(u32::MAX >> 1);
 
-    /// A door that also leads out: `outlet` gets what the process sends to [`Door::OUTSIDE`], as a value of any size. It
+    /// A handle that also leads out: `outlet` gets what the process sends to [`ProcessHandle::OUTSIDE`], as a value of any size. It
     /// runs on the process's thread and must not block.
-    pub fn with_outlet(outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> Door {
-        Door { outlet: Some(Arc::new(outlet)), ..Door::default() }
+    pub fn with_outlet(outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> ProcessHandle {
+        ProcessHandle { outlet: Some(Arc::new(outlet)), ..ProcessHandle::default() }
     }
 
     /// Where a gateway reports on the service behind it.
@@ -36,7 +39,7 @@ impl Door {
         &self.health
     }
 
-    /// Where messages to [`Door::OUTSIDE`] go.
+    /// Where messages to [`ProcessHandle::OUTSIDE`] go.
     pub(crate) fn outlet(&self) -> Option<Outlet> {
         self.outlet.clone()
     }
@@ -54,21 +57,21 @@ impl Door {
 
     /// Leads into this process from now on, once.
     pub(crate) fn open(&self, process: ProcessId, mailbox: Arc<dyn Mailbox>) {
-        assert!(self.inside.set(Inside { process, mailbox }).is_ok(), "a door leads into one process");
+        assert!(self.inside.set(Inside { process, mailbox }).is_ok(), "a handle leads into one process");
     }
 }
 
-impl std::fmt::Debug for Door {
+impl std::fmt::Debug for ProcessHandle {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.inside.get() {
-            Some(inside) => write!(f, "door of process {}", inside.process.0),
-            None => f.write_str("closed door"),
+            Some(inside) => write!(f, "handle of process {}", inside.process.0),
+            None => f.write_str("closed handle"),
         }
     }
 }
 
 /// Starts a thread for async work that an actor cannot do itself. Returns where its requests go in; more than `room` that wait
-/// are refused. Answers come through a [`Door`]. The thread ends when the actor is dropped and `work` returns.
+/// are refused. Answers come through a [`ProcessHandle`]. The thread ends when the actor is dropped and `work` returns.
 ///
 /// # Errors
 /// If the machine has no thread left.

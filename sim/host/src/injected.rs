@@ -27,7 +27,9 @@ pub struct Outage {
     pub lasts: Duration,
 }
 
-/// A fault of one node's machine.
+pub use Ailment as NodeFault;
+
+/// A fault of one node's disk, clocks or processor. New code calls it [`NodeFault`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ailment {
     /// Its kind, as in a scenario file.
@@ -44,14 +46,14 @@ pub struct Ailment {
 
 /// The faults that have been ordered and not ended.
 #[derive(Debug, Default)]
-pub(crate) struct Outages {
+pub(crate) struct ActiveFaults {
     active: Vec<(ProcessId, Begun)>,
     /// What each process's clocks have gained in drifts that are over.
     gained: BTreeMap<ProcessId, i64>,
     next: u64,
 }
 
-impl Outages {
+impl ActiveFaults {
     /// What a process finds when it starts.
     pub(crate) fn of(&self, process: ProcessId) -> Inherited {
         let faults = self.active.iter().filter(|(of, _)| *of == process).map(|(_, begun)| begun.clone()).collect();
@@ -79,30 +81,41 @@ impl Cluster {
     }
 
     /// Disturbs a machine for a while.
-    pub fn ail(&mut self, ailment: &Ailment) -> Result<(), ClusterError> {
-        self.count(ailment.kind, 1, 0);
-        for &fault in &ailment.faults {
-            self.inject(&[ailment.node], ailment.kind, ailment.lasts, &Fault::Machine(fault))?;
+    pub fn disturb_node(&mut self, node_fault: &NodeFault) -> Result<(), ClusterError> {
+        self.count(node_fault.kind, 1, 0);
+        for &fault in &node_fault.faults {
+            self.order_fault(&[node_fault.node], node_fault.kind, node_fault.lasts, &Fault::Machine(fault))?;
         }
-        ailment.links.iter().try_for_each(|outage| self.disturb_links(outage))
+        node_fault.links.iter().try_for_each(|outage| self.disturb_links(outage))
     }
 
     fn disturb_links(&mut self, outage: &Outage) -> Result<(), ClusterError> {
         let (here, there) = (&[outage.node][..], &outage.peers[..]);
         let directions = [(outage.outward, here, there), (outage.inward, there, here)];
         for (_, senders, receivers) in directions.into_iter().filter(|(affected, ..)| *affected) {
-            self.inject(senders, outage.kind, outage.lasts, &Fault::Links(self.on_nodes(receivers), outage.fault))?;
+            self.order_fault(
+                senders,
+                outage.kind,
+                outage.lasts,
+                &Fault::Links(self.on_nodes(receivers), outage.fault),
+            )?;
         }
         Ok(())
     }
 
-    fn inject(&mut self, nodes: &[NodeId], kind: &str, lasts: Duration, fault: &Fault) -> Result<(), ClusterError> {
-        let (id, now) = (self.outages.next, clock::monotonic());
-        self.outages.next += 1;
+    fn order_fault(
+        &mut self,
+        nodes: &[NodeId],
+        kind: &str,
+        lasts: Duration,
+        fault: &Fault,
+    ) -> Result<(), ClusterError> {
+        let (id, now) = (self.active_faults.next, clock::monotonic());
+        self.active_faults.next += 1;
         let begun = Begun { id, kind: kind.to_owned(), during: (now, now + lasts), fault: fault.clone() };
         for process in self.on_nodes(nodes) {
             self.order(process, &Order::Begin(begun.clone()))?;
-            self.outages.active.push((process, begun.clone()));
+            self.active_faults.active.push((process, begun.clone()));
         }
         Ok(())
     }

@@ -6,19 +6,21 @@
 use contract::plan::Plan;
 use contract::time::{Duration, nanos};
 use contract::{NodeId, ProcessId};
-use host::{Ailment, LinkFault, MachineFault, Outage, Planned, Skipped, Strike, drive};
+use host::{Injection, LinkFault, MachineFault, NodeFault, Outage, Planned, Skipped, drive};
 use kernel::{FaultKind, FaultSpec, Span, World};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use runner::draw::Drawn;
 use std::collections::BTreeSet;
 
-/// The most strikes of one slot in a run.
-const STRIKES_MAX: usize = 100_000;
+/// The most injections of one slot in a run.
+const OCCURRENCES_MAX: usize = 100_000;
 /// A reset waits for the next write. A quiet link writes a heartbeat within this time.
 const RESET_WAIT: Duration = Duration::from_secs(1);
 
-/// The faults planned for one run.
+pub use Storm as Schedule;
+
+/// The faults planned for one run. New code calls it [`Schedule`].
 pub struct Storm {
     /// In slot order; the cluster sorts them by time.
     pub strikes: Vec<Planned>,
@@ -29,41 +31,41 @@ pub struct Storm {
 }
 
 /// Plans the faults for one seed.
-pub fn plan(drawn: &Drawn) -> Storm {
-    let mut storm = Storm { strikes: Vec::new(), small_disks: BTreeSet::new(), skipped: Vec::new() };
+pub fn plan(drawn: &Drawn) -> Schedule {
+    let mut schedule = Schedule { strikes: Vec::new(), small_disks: BTreeSet::new(), skipped: Vec::new() };
     let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
     for (slot, spec) in drawn.settings.faults.iter().enumerate().filter(|(slot, _)| drawn.present[*slot]) {
         let unattended = || Skipped("the operator acts only in the simulator; each command runs once".to_owned());
         if let Err(skipped) = spec.action().map_or(drive::supports(spec.kind.name()), |_| Err(unattended())) {
-            if !storm.skipped.contains(&skipped) {
-                storm.skipped.push(skipped);
+            if !schedule.skipped.contains(&skipped) {
+                schedule.skipped.push(skipped);
             }
             continue;
         }
         if spec.kind == FaultKind::DiskFull {
-            storm.small_disks.extend(&spec.targets);
+            schedule.small_disks.extend(&spec.targets);
         }
         let rng = &mut stream(drawn.seed, slot);
-        for (at, lasts, nodes) in world.schedule(slot).take(STRIKES_MAX).take_while(|(at, ..)| *at < drawn.safety) {
-            let strikes = nodes.into_iter().filter_map(|node| strike(spec, node, lasts, &drawn.plan, rng));
-            storm.strikes.extend(strikes.map(|strike| Planned { at, strike }));
+        for (at, lasts, nodes) in world.schedule(slot).take(OCCURRENCES_MAX).take_while(|(at, ..)| *at < drawn.safety) {
+            let injections = nodes.into_iter().filter_map(|node| injection(spec, node, lasts, &drawn.plan, rng));
+            schedule.strikes.extend(injections.map(|injection| Planned { at, strike: injection }));
         }
     }
-    storm
+    schedule
 }
 
-fn strike(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Strike> {
+fn injection(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Injection> {
     match spec.kind {
         FaultKind::ProcessCrash => {
             let processes: Vec<ProcessId> = plan.on_node(node).collect();
             let process = *processes.get(below(rng, processes.len().max(1) as u64) as usize)?;
-            Some(Strike::Crash { process, down: lasts })
+            Some(Injection::Crash { process, down: lasts })
         }
-        FaultKind::Pause => Some(Strike::Pause { node, lasts }),
-        FaultKind::DiskFull => Some(Strike::DiskFull { node, lasts }),
+        FaultKind::Pause => Some(Injection::Pause { node, lasts }),
+        FaultKind::DiskFull => Some(Injection::DiskFull { node, lasts }),
         kind => match (machine_faults(spec, rng), outage(spec, node, lasts, plan, rng)) {
-            (faults, links) if faults.is_empty() => links.map(Strike::Outage),
-            (faults, links) => Some(Strike::Ailment(Ailment { kind: kind.name(), node, faults, links, lasts })),
+            (faults, links) if faults.is_empty() => links.map(Injection::Outage),
+            (faults, links) => Some(Injection::Ailment(NodeFault { kind: kind.name(), node, faults, links, lasts })),
         },
     }
 }
