@@ -4,10 +4,10 @@
 //! id, and its messages go to whichever process of the node accepts them.
 
 use crate::clients;
+use crate::context::Context;
 use crate::gate::read_cookie;
 use crate::limits::Limits;
 use crate::link;
-use crate::network::Context;
 use crate::queue::OutQueue;
 use crate::router::{Trace, Unsendable};
 use crate::stats::End;

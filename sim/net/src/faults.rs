@@ -3,10 +3,10 @@
 //! All but the slow reader act where a link sends. To disturb both directions between two processes, make the fault on
 //! both sides. Without a fault, a link checks one flag for each message and each write.
 
-use crate::link::random_fraction;
 use crate::queue::OutQueue;
 use contract::Duration;
 use serde::{Deserialize, Serialize};
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, mpsc};
@@ -179,6 +179,12 @@ impl Active {
         let wait = least + most.saturating_sub(least).mul_f64(random_fraction());
         self.late.try_send((wait, frame.to_vec())).is_ok()
     }
+}
+
+/// A random fraction of one. Its quality does not matter, as long as processes differ.
+pub(crate) fn random_fraction() -> f64 {
+    // The standard library keys each hasher differently. madsim makes the keys follow from its seed.
+    f64::from(RandomState::new().hash_one(()) as u32) / f64::from(u32::MAX)
 }
 
 /// Queues each message after its wait.

@@ -5,9 +5,9 @@
 //! receiver is not taken for a dead one.
 
 use crate::clients;
+use crate::context::Context;
 use crate::gate::Gate;
 use crate::link;
-use crate::network::Context;
 use crate::queue::OutQueue;
 use crate::router::{Content, Delivery, Mailbox, Router};
 use crate::stats::{Count, End};

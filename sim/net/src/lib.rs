@@ -18,6 +18,7 @@
 
 mod caller;
 mod clients;
+mod context;
 mod faults;
 pub mod gate;
 mod inbound;

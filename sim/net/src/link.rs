@@ -4,14 +4,14 @@
 //! connects again, after an exponential backoff with jitter, as soon as a message is queued. Frames already written to a
 //! connection that fails are lost, as the contract allows.
 
+use crate::context::Context;
+use crate::faults::random_fraction;
 use crate::gate::read_cookie;
-use crate::network::Context;
 use crate::planted::{self, Defect};
 use crate::queue::OutQueue;
 use crate::stats::{Count, End};
 use crate::wire::{self, FrameReader, Greeting, ReadHalf, WriteHalf};
 use contract::{Duration, ProcessId};
-use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{sleep, timeout};
@@ -155,12 +155,6 @@ impl Backoff {
         let half = wait / 2;
         half + half.mul_f64(random_fraction())
     }
-}
-
-/// A random fraction of one. Its quality does not matter, as long as processes differ.
-pub(crate) fn random_fraction() -> f64 {
-    // The standard library keys each hasher differently. madsim makes the keys follow from its seed.
-    f64::from(RandomState::new().hash_one(()) as u32) / f64::from(u32::MAX)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The network of one node: its router, its links, and the connections that it accepts.
 
-use crate::clients::Clients;
+use crate::context::Context;
 use crate::gate::Gate;
 use crate::inbound::Acceptor;
 use crate::limits::Limits;
@@ -11,20 +11,9 @@ use crate::tls::Trust;
 use contract::ProcessId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-
-/// What all connections of a node share.
-#[derive(Debug, Default)]
-pub(crate) struct Context {
-    pub(crate) cluster: u64,
-    pub(crate) limits: Limits,
-    pub(crate) stats: Arc<Stats>,
-    pub(crate) clients: Clients,
-    pub(crate) trust: OnceLock<Trust>,
-    pub(crate) gate: OnceLock<Arc<dyn Gate>>,
-}
 
 /// The network of one node. Dropping it closes all connections.
 pub struct Network {

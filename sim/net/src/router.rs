@@ -3,16 +3,16 @@
 //! Sending never blocks. Messages that cannot be delivered are dropped and counted, as the contract allows.
 
 use crate::clients;
+use crate::context::Context;
 use crate::faults::{Faults, LinkFault};
 use crate::link::Link;
-use crate::network::Context;
 use crate::queue::OutQueue;
 use crate::stats::Count;
 use crate::wire;
+pub use crate::wire::Trace;
 use contract::codec::{CodecError, FRAME_HEADER, Frame};
 use contract::{Payload, ProcessId, Protocol};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -20,16 +20,6 @@ use std::sync::{Arc, OnceLock};
 
 /// Memory that is set aside for the encoding of a message. Longer ones need more than one allocation.
 const USUAL_BODY: usize = 256;
-
-/// The number of a request that is followed through all processes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trace(pub u64);
-
-impl fmt::Display for Trace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
-}
 
 /// A message for a process.
 #[derive(Debug)]

@@ -6,17 +6,26 @@
 
 use crate::limits::Limits;
 use crate::planted::{self, Defect};
-use crate::router::Trace;
 use crate::stats::End;
 use crate::tls::Credentials;
 use contract::codec::{self, BODY_MAX, FRAME_HEADER, Frame};
 use contract::{Duration, ProcessId, Protocol};
 use serde::{Deserialize, Serialize};
-use std::io;
 use std::net::SocketAddr;
+use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+
+/// The number of a request that is followed through all processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Trace(pub u64);
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
 
 /// The receiving half of a connection.
 pub(crate) type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
