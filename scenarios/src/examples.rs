@@ -7,6 +7,7 @@
 use clap::Parser;
 use runner::{Exit, Extra, Registry};
 use std::ffi::OsString;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -55,13 +56,13 @@ fn main(args: &[OsString]) -> ExitCode {
 }
 
 /// Writes the files that are missing, and counts them.
-fn write(folder: &Path) -> Result<usize, String> {
+fn write(folder: &Path) -> io::Result<usize> {
     let mut written = 0;
     for (path, text) in FILES {
         let path = folder.join(path);
         if path.symlink_metadata().is_err() {
             output::replace(&path, text.as_bytes())
-                .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+                .map_err(|error| io::Error::new(error.kind(), format!("cannot write {}: {error}", path.display())))?;
             written += 1;
         } else if !std::fs::read(&path).is_ok_and(|present| present == text.as_bytes()) {
             output::say(format!("kept {}, which differs from this version's; delete it to get that", path.display()));

@@ -72,16 +72,9 @@ impl ClusterConfig {
 }
 
 /// Why a cluster cannot go on. Never the fault of what is judged: infrastructure.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct ClusterError(pub String);
-
-impl std::fmt::Display for ClusterError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for ClusterError {}
 
 /// The end of one incarnation.
 #[derive(Clone, Debug, PartialEq, Eq)]

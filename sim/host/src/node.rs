@@ -68,16 +68,9 @@ pub struct NodeConfig {
 }
 
 /// Why a node did not start.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct NodeError(pub String);
-
-impl std::fmt::Display for NodeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for NodeError {}
 
 /// A running node. Dropping it cuts its connections and stops its arbiters at the next event.
 pub struct Node {

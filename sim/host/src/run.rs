@@ -69,32 +69,23 @@ pub struct ProcessConfig {
 }
 
 /// How [`run_process`] ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ExitStatus {
-    /// It was asked to.
+    /// The process was asked to stop.
+    #[error("the node stopped as asked")]
     Stopped,
     /// The actor could not go on; its supervisor may start it again after a pause.
+    #[error("the node halted: {0}")]
     Halted(Halt),
     /// An assertion failed.
+    #[error("the node panicked: {0}")]
     Panicked(String),
-    /// It was asked to stop, but did not end the event that it was in: most likely its disk hangs.
+    /// The process was asked to stop, but did not finish its current event. Most likely its disk hangs.
+    #[error("the node did not stop in time: its disk may hang")]
     Stuck,
-    /// It never began: the address, the data directory or the process table did not play along.
+    /// The address, the data directory or the process table could not be used.
+    #[error("{0}")]
     CouldNotStart(String),
-}
-
-impl std::error::Error for ExitStatus {}
-
-impl std::fmt::Display for ExitStatus {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            ExitStatus::Stopped => f.write_str("the node stopped as asked"),
-            ExitStatus::Halted(halt) => write!(f, "the node halted: {halt}"),
-            ExitStatus::Panicked(why) => write!(f, "the node panicked: {why}"),
-            ExitStatus::Stuck => f.write_str("the node did not stop in time: its disk may hang"),
-            ExitStatus::CouldNotStart(why) => f.write_str(why),
-        }
-    }
 }
 
 impl ExitStatus {
@@ -108,6 +99,13 @@ impl ExitStatus {
             ExitStatus::CouldNotStart(_) => 22,
             ExitStatus::Stuck => 24,
         }
+    }
+
+    /// Whether a full disk or an exhausted quota is the cause. Halts and panics carry only text, so this looks for the
+    /// operating system's words for `ENOSPC` and `EDQUOT`. [`contract::DiskError::NoSpace`] uses them too.
+    pub fn is_out_of_space(&self) -> bool {
+        let text = self.to_string().to_lowercase();
+        text.contains("no space left") || text.contains("quota exceeded")
     }
 }
 

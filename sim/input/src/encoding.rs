@@ -12,6 +12,27 @@ pub(crate) enum Encoding {
     Utf16Be,
 }
 
+/// Bytes that do not fit the detected encoding.
+#[derive(Debug)]
+pub(crate) enum Malformed {
+    Utf8Byte(u8),
+    HalfOfUtf16,
+}
+
+impl std::fmt::Display for Malformed {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        const CODE_PAGE: &str = "the encoding may be Windows-1252 or another code page";
+        match self {
+            Malformed::Utf8Byte(byte) => {
+                write!(out, "the byte {byte:#04x} is not UTF-8, so {CODE_PAGE}; save it as UTF-8")
+            }
+            Malformed::HalfOfUtf16 => {
+                out.write_str("it begins as UTF-16, but has half a character here; save it again as UTF-8")
+            }
+        }
+    }
+}
+
 /// Whether input that may also be binary begins with a byte order mark. Two bytes are weak evidence, so UTF-16 must
 /// continue with a character of Latin-1.
 pub fn is_marked_text(start: &[u8]) -> bool {
@@ -43,7 +64,7 @@ impl Encoding {
     }
 
     /// Moves the valid start of `raw` to `text`. An incomplete character stays in `raw`, unless the input has `ended`.
-    pub(crate) fn decode(self, raw: &mut Vec<u8>, ended: bool, text: &mut String) -> Result<(), String> {
+    pub(crate) fn decode(self, raw: &mut Vec<u8>, ended: bool, text: &mut String) -> Result<(), Malformed> {
         let used = match self {
             Encoding::Utf8 => utf8(raw, ended, text),
             Encoding::Utf16Le => utf16(raw, u16::from_le_bytes, ended, text),
@@ -54,20 +75,17 @@ impl Encoding {
     }
 }
 
-fn utf8(raw: &[u8], ended: bool, text: &mut String) -> Result<usize, String> {
+fn utf8(raw: &[u8], ended: bool, text: &mut String) -> Result<usize, Malformed> {
     let valid = raw.utf8_chunks().next().map_or("", |chunk| chunk.valid());
     text.push_str(valid);
     let rest = &raw[valid.len()..];
     match std::str::from_utf8(rest) {
-        Err(error) if ended || error.error_len().is_some() => Err(format!(
-            "the byte {:#04x} is not UTF-8, so the encoding may be Windows-1252 or another code page; save it as UTF-8",
-            rest[0]
-        )),
+        Err(error) if ended || error.error_len().is_some() => Err(Malformed::Utf8Byte(rest[0])),
         _ => Ok(valid.len()),
     }
 }
 
-fn utf16(raw: &[u8], unit: fn([u8; 2]) -> u16, ended: bool, text: &mut String) -> Result<usize, String> {
+fn utf16(raw: &[u8], unit: fn([u8; 2]) -> u16, ended: bool, text: &mut String) -> Result<usize, Malformed> {
     const SURROGATE_PAIR_BYTES: usize = 4;
     let mut used = 0;
     for character in char::decode_utf16(raw.as_chunks().0.iter().copied().map(unit)).map_while(Result::ok) {
@@ -77,6 +95,6 @@ fn utf16(raw: &[u8], unit: fn([u8; 2]) -> u16, ended: bool, text: &mut String) -
     match raw.len() - used {
         0 => Ok(used),
         1..SURROGATE_PAIR_BYTES if !ended => Ok(used),
-        _ => Err("it begins as UTF-16, but has half a character here; save it again as UTF-8".to_owned()),
+        _ => Err(Malformed::HalfOfUtf16),
     }
 }

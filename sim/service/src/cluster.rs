@@ -15,7 +15,7 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
-use crate::{Addresses, Catalog, Frontend, UnknownNode, settings};
+use crate::{Addresses, Catalog, Frontend, StartError, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId};
@@ -189,21 +189,22 @@ impl Cluster {
             let Some(url) = section.string(role)? else { continue };
             self.engines.insert(role, access::beside(url, self.path.parent().unwrap_or(Path::new(""))));
             let node = self.plan.nodes.iter().position(|node| node.role == role).unwrap_or_default();
-            let mut processes = self.plan.on_node(NodeId(node as u32));
-            processes.try_for_each(|process| self.stand_in(process).map(drop)).map_err(|why| {
-                let message = format!("`{}` cannot take the place of `{role}`", access::redacted(url));
-                file.text.error(&section.table[role].span(), message, &why)
-            })?;
+            for process in self.plan.on_node(NodeId(node as u32)) {
+                if let Err(why) = self.stand_in(process) {
+                    let message = format!("`{}` cannot be the engine for `{role}`", access::redacted(url));
+                    return Err(file.text.error(&section.table[role].span(), message, &why.to_string()));
+                }
+            }
         }
         Ok(())
     }
 
     /// What replaces a process, if an outside service takes the place of its role.
-    pub(crate) fn stand_in(&self, process: ProcessId) -> Result<Option<StandIn>, String> {
+    pub(crate) fn stand_in(&self, process: ProcessId) -> Result<Option<StandIn>, StartError> {
         let replaced = Replaced::of(&self.plan, process);
         let Some(url) = self.engines.get(replaced.role) else { return Ok(None) };
-        let stand_ins = self.stand_ins.ok_or("this program knows no such services: remove [engines]")?;
-        stand_ins.stand_in(url, &replaced).map(Some)
+        let missing = || StartError::Invalid("this program supports no engines: remove [engines]".to_owned());
+        self.stand_ins.ok_or_else(missing)?.stand_in(url, &replaced).map(Some).map_err(StartError::Invalid)
     }
 
     /// Lets this program talk to a process that it [embeds](crate::Embedded) without a socket. `handle` is called at each
@@ -251,11 +252,12 @@ impl Cluster {
     }
 
     /// Reads the certificates of a node, if the cluster uses any.
-    pub(crate) fn trust(&self, node: usize) -> Result<Option<Trust>, String> {
+    pub(crate) fn trust(&self, node: usize) -> Result<Option<Trust>, StartError> {
         let Some(folder) = &self.tls else { return Ok(None) };
-        let credentials = Credentials::load(folder, &self.name, &self.nodes[node].name)?;
+        let credentials = Credentials::load(folder, &self.name, &self.nodes[node].name).map_err(StartError::Invalid)?;
         let nodes = self.plan.processes.iter().map(|process| self.nodes[process.node.0 as usize].name.clone());
-        Trust::new(credentials, self.plan.nodes[node].role, (0..).map(ProcessId).zip(nodes).collect()).map(Some)
+        let trust = Trust::new(credentials, self.plan.nodes[node].role, (0..).map(ProcessId).zip(nodes).collect());
+        trust.map(Some).map_err(StartError::Invalid)
     }
 
     /// Where every process listens.
@@ -368,11 +370,10 @@ fn read_settings(
         let mut knobs = Knobs::defaults(role.knobs);
         for knob in role.knobs {
             let Some(value) = of_role.table.get(knob.name) else { continue };
-            let read = settings::read(knob, value.get_ref());
-            let read = read.map_err(|help| {
-                let message = format!("this is no value for `{}` ({})", knob.name, knob.about);
-                file.text.error(&value.span(), message, &help)
-            })?;
+            let Some(read) = settings::read(knob, value.get_ref()) else {
+                let message = format!("invalid value for `{}` ({})", knob.name, knob.about);
+                return Err(file.text.error(&value.span(), message, &settings::help(knob)));
+            };
             knobs.set(knob, read);
         }
         all.insert(role.name, knobs);
@@ -483,12 +484,12 @@ pub(crate) mod tests {
         }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Cluster, String> {
+    pub(crate) fn parse(text: &str) -> Result<Cluster, FileError> {
         let roles =
             vec![role("store", RoleKind::System), role("gate", RoleKind::System), role("load", RoleKind::Workload)];
         let frontends = &[Frontend { section: "web", role: "store", start: |_, _, _| Ok(Box::new(())) }];
         let catalog = Catalog { roles, apart: &["gate"], frontends, ..Catalog::default() };
-        Cluster::parse(Path::new("etc/c.toml"), text, &catalog).map_err(|error| error.to_string())
+        Cluster::parse(Path::new("etc/c.toml"), text, &catalog)
     }
 
     #[test]
@@ -533,7 +534,7 @@ pub(crate) mod tests {
             (
                 format!("{node}[settings.store]\ntimeout = \"9s\""),
                 5,
-                "no value for `timeout`",
+                "invalid value for `timeout`",
                 "from \"50ms\" to \"5s\"",
             ),
             (format!("{node}[engines]\ngate = \"a://b\""), 5, "unknown key `gate` in engines", "known: store"),
@@ -541,7 +542,7 @@ pub(crate) mod tests {
             (format!("{node}x"), 4, "not TOML", "correct the syntax"),
         ];
         for (text, line, message, help) in cases {
-            let error = parse(&text).map(|_| ()).unwrap_err();
+            let error = parse(&text).map(drop).unwrap_err().to_string();
             assert!(error.starts_with(&format!("etc/c.toml:{line}: ")), "{error}");
             assert!(error.contains(message) && error.contains(help), "{text}\n{error}");
         }

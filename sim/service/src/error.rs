@@ -1,12 +1,12 @@
 //! Why nodes do not start. Errors in the cluster file itself are [`FileError`](crate::FileError)s.
 
 use host::ExitStatus;
-use std::fmt;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
 
 /// The cluster file has no node of that name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no node `{name}` in {help}")]
 #[non_exhaustive]
 pub struct UnknownNode {
     /// The name that was asked for.
@@ -15,29 +15,27 @@ pub struct UnknownNode {
     pub(crate) help: String,
 }
 
-impl fmt::Display for UnknownNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "no node `{}` in {}", self.name, self.help)
-    }
-}
-
-impl std::error::Error for UnknownNode {}
-
 /// Why nodes did not start, by what to do next. Each text names the cause and the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
     /// Correct the node's name.
-    UnknownNode(UnknownNode),
+    #[error(transparent)]
+    UnknownNode(#[from] UnknownNode),
     /// Another process has the node's folder or one of its ports. Stop it, or try again once it has ended.
+    #[error("{0}")]
     InUse(String),
     /// An address, a certificate, an environment variable or the folder's content does not suit this node. Correct it first.
+    #[error("{0}")]
     Invalid(String),
     /// The disk or the operating system failed. Repair the machine.
+    #[error("{0}")]
     System(String),
     /// Nodes ran, but did not become ready in time. Start their peers, and try again.
+    #[error("{0}")]
     NotReady(String),
     /// A node ended before all were ready, because its actors kept failing. Read the log.
+    #[error("{0}")]
     Ended(ExitStatus),
 }
 
@@ -58,26 +56,6 @@ impl StartError {
             }
             _ => StartError::System(why),
         }
-    }
-}
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StartError::UnknownNode(error) => error.fmt(f),
-            StartError::InUse(why) | StartError::Invalid(why) | StartError::System(why) | StartError::NotReady(why) => {
-                f.write_str(why)
-            }
-            StartError::Ended(status) => status.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
-
-impl From<UnknownNode> for StartError {
-    fn from(error: UnknownNode) -> Self {
-        StartError::UnknownNode(error)
     }
 }
 

@@ -14,7 +14,6 @@
 
 use crate::StartError;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, FileExt};
@@ -54,16 +53,9 @@ struct Identity {
 }
 
 /// Why a folder cannot be used, and what to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct FolderError(pub String);
-
-impl fmt::Display for FolderError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for FolderError {}
 
 /// What a running node says of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,6 +209,8 @@ fn read_identity(path: &Path) -> io::Result<Option<String>> {
 }
 
 /// Why a node cannot use a folder.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}: {remedy}")]
 pub(crate) struct Flaw {
     /// Continues a sentence that begins with the folder.
     pub(crate) what: String,
@@ -228,12 +222,6 @@ pub(crate) struct Flaw {
 impl Flaw {
     fn new(what: impl Into<String>, remedy: &'static str) -> Flaw {
         Flaw { what: what.into(), remedy, foreign: false }
-    }
-}
-
-impl fmt::Display for Flaw {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.what, self.remedy)
     }
 }
 
@@ -344,7 +332,8 @@ mod tests {
 
     #[test]
     fn a_folder_belongs_to_one_node_and_one_process() {
-        let path = std::env::temp_dir().join(format!("stormproof-folder-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let path = scratch.path().join("rcs-0");
         let mut folder = Folder::claim(&path, "demo", "rcs-0").unwrap();
         assert_eq!((folder.begin(), folder.begin()), (Ok(1), Ok(2)));
         assert_eq!(holder(&path), Some(std::process::id()));
@@ -368,6 +357,5 @@ mod tests {
         std::fs::create_dir(path.join("disk")).unwrap();
         std::fs::remove_file(path.join("node.toml")).unwrap();
         assert!(refused(&path, "demo", "rcs-0").contains("no node.toml"));
-        std::fs::remove_dir_all(&path).unwrap();
     }
 }

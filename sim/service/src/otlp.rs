@@ -7,6 +7,7 @@ mod collector;
 
 use crate::Monitor;
 use crate::series::{Point, Series};
+use anyhow::{Context, Result};
 use collector::Collector;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -18,11 +19,11 @@ const EVERY_MS: u64 = 60_000;
 const CUMULATIVE: u8 = 2;
 
 /// Exports on a thread of its own, for as long as the monitor exists.
-pub(crate) fn start(monitor: &Arc<Monitor>, cluster: &str) -> Result<(), String> {
+pub(crate) fn start(monitor: &Arc<Monitor>, cluster: &str) -> Result<()> {
     let Some(collector) = Collector::from_environment()? else { return Ok(()) };
     let every =
         variable("METRIC_EXPORT_INTERVAL").map_or(Some(EVERY_MS), |text| text.parse().ok().filter(|ms| *ms > 0));
-    let every = Duration::from_millis(every.ok_or("OTEL_METRIC_EXPORT_INTERVAL: write milliseconds, such as 10000")?);
+    let every = Duration::from_millis(every.context("OTEL_METRIC_EXPORT_INTERVAL: write milliseconds, such as 10000")?);
     let service = variable("SERVICE_NAME").unwrap_or_else(|| "stormproof".to_owned());
     let names = [
         ("service.name", service),
@@ -36,7 +37,7 @@ pub(crate) fn start(monitor: &Arc<Monitor>, cluster: &str) -> Result<(), String>
             let metrics: Vec<Value> = series.iter().map(|series| metric(series, &since, &now())).collect();
             let scope = json!({ "scope": { "name": "stormproof" }, "metrics": metrics });
             let body = json!({ "resourceMetrics": [{ "resource": resource, "scopeMetrics": [scope] }] });
-            let failure = collector.post(body.to_string()).err();
+            let failure = collector.post(body.to_string()).err().map(|error| error.to_string());
             match &failure {
                 _ if failure == last_failure => {}
                 Some(why) => tracing::warn!(
@@ -48,11 +49,8 @@ pub(crate) fn start(monitor: &Arc<Monitor>, cluster: &str) -> Result<(), String>
             std::thread::sleep(every);
         }
     };
-    std::thread::Builder::new()
-        .name("otlp".to_owned())
-        .spawn(export)
-        .map(drop)
-        .map_err(|error| format!("no thread: {error}"))
+    std::thread::Builder::new().name("otlp".to_owned()).spawn(export).context("cannot start the exporter's thread")?;
+    Ok(())
 }
 
 /// The value of `OTEL_name`. An empty one counts as unset.

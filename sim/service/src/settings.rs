@@ -16,11 +16,8 @@ const TIMES: [(&str, u64); 7] = [
 /// Size units in bytes.
 const SIZES: [(&str, u64); 4] = [("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
 
-/// The value in the setting's unit.
-///
-/// # Errors
-/// What to write instead.
-pub(crate) fn read(knob: &Knob, value: &DeValue<'_>) -> Result<u64, String> {
+/// The value in the setting's unit; `None` if it is malformed or out of range.
+pub(crate) fn read(knob: &Knob, value: &DeValue<'_>) -> Option<u64> {
     let number = match knob.unit {
         Unit::Flag => value.as_bool().map(u64::from),
         Unit::Time => value.as_str().and_then(|text| quantity(text, &TIMES)),
@@ -31,11 +28,13 @@ pub(crate) fn read(knob: &Knob, value: &DeValue<'_>) -> Result<u64, String> {
             _ => integer(value).and_then(|rate| rate.checked_mul(1_000_000)),
         },
     };
-    let legal = |number: &u64| (knob.least..=knob.most).contains(number);
-    number.filter(legal).ok_or_else(|| {
-        let [least, most, default] = [knob.least, knob.most, knob.default].map(|value| show(knob.unit, value));
-        format!("write a value from {least} to {most}; the default is {default}")
-    })
+    number.filter(|number| (knob.least..=knob.most).contains(number))
+}
+
+/// The remedy for an invalid value.
+pub(crate) fn help(knob: &Knob) -> String {
+    let [least, most, default] = [knob.least, knob.most, knob.default].map(|value| show(knob.unit, value));
+    format!("write a value from {least} to {most}; the default is {default}")
 }
 
 fn integer(value: &DeValue<'_>) -> Option<u64> {
@@ -75,7 +74,7 @@ fn show(unit: Unit, value: u64) -> String {
 mod tests {
     use super::*;
 
-    fn parse(knob: &Knob, text: &str) -> Result<u64, String> {
+    fn parse(knob: &Knob, text: &str) -> Option<u64> {
         let source = format!("x = {text}");
         let table = toml::de::DeTable::parse(&source).unwrap();
         let (_, value) = table.get_ref().iter().next().unwrap();
@@ -85,16 +84,16 @@ mod tests {
     #[test]
     fn each_unit_reads_its_own_form_and_only_legal_values() {
         let time = Knob::millis("t", "", 300, 50, 5_000);
-        assert_eq!(parse(&time, "\"1.5s\""), Ok(1_500_000_000));
-        let refused = Err("write a value from \"50ms\" to \"5s\"; the default is \"300ms\"".to_owned());
+        assert_eq!(parse(&time, "\"1.5s\""), Some(1_500_000_000));
+        assert_eq!(help(&time), "write a value from \"50ms\" to \"5s\"; the default is \"300ms\"");
         for bad in ["\"6s\"", "\"-1s\"", "300", "\"300\"", "\"3 parsecs\"", "\"nans\"", "\"infs\"", "true"] {
-            assert_eq!(parse(&time, bad), refused, "{bad}");
+            assert_eq!(parse(&time, bad), None, "{bad}");
         }
         let bytes = Knob::bytes("b", "", 4096, 1, 1 << 30);
-        assert_eq!([parse(&bytes, "\"64KiB\""), parse(&bytes, "0x10")], [Ok(65_536), Ok(16)]);
-        assert_eq!(parse(&Knob::count("c", "", 1, 0, 9), "9"), Ok(9));
-        assert_eq!(parse(&Knob::rate("r", "", 1, 0, 9), "0.5"), Ok(500_000));
-        assert_eq!(parse(&Knob::flag("f", "", false), "true"), Ok(1));
-        assert!(parse(&Knob::count("c", "", 1, 0, 9), "-1").is_err());
+        assert_eq!([parse(&bytes, "\"64KiB\""), parse(&bytes, "0x10")], [Some(65_536), Some(16)]);
+        assert_eq!(parse(&Knob::count("c", "", 1, 0, 9), "9"), Some(9));
+        assert_eq!(parse(&Knob::rate("r", "", 1, 0, 9), "0.5"), Some(500_000));
+        assert_eq!(parse(&Knob::flag("f", "", false), "true"), Some(1));
+        assert!(parse(&Knob::count("c", "", 1, 0, 9), "-1").is_none());
     }
 }

@@ -101,13 +101,13 @@ async fn prepare(
 ) -> Result<Supervisor<'_>, StartError> {
     let described = &cluster.nodes[node];
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
-    let trust = cluster.trust(node).map_err(StartError::Invalid)?;
+    let trust = cluster.trust(node)?;
     if trust.is_none() && !described.address.ip().is_loopback() {
         tracing::warn!(address = %described.address, "whoever reaches this address can do anything: set `tls` in the cluster file");
     }
     let keeper = Keeper::admit(cluster, node, trust.clone()).await?;
     let credentials = trust.as_ref().map(Trust::credentials);
-    otlp::start(&monitor, &cluster.name).map_err(StartError::Invalid)?;
+    otlp::start(&monitor, &cluster.name).map_err(|why| StartError::Invalid(format!("{why:#}")))?;
     let endpoint = match described.metrics {
         Some(address) => {
             let endpoint = endpoint::listen(address, Arc::clone(&monitor), credentials.cloned()).await;
@@ -146,12 +146,6 @@ enum Ended {
     Interrupted(Interruption),
 }
 
-/// A halt carries only text, which quotes the error of the disk or of the operating system.
-fn is_out_of_space(failure: &impl ToString) -> bool {
-    let text = failure.to_string().to_lowercase();
-    text.contains("no space left") || text.contains("quota exceeded")
-}
-
 impl Supervisor<'_> {
     async fn supervise(mut self) -> Result<ExitStatus, StartError> {
         let mut failures = 0;
@@ -161,7 +155,8 @@ impl Supervisor<'_> {
             }
             let started = Instant::now();
             let status = match self.run_once().await {
-                Err(error) if failures == 0 && !is_out_of_space(&error) => return Err(error),
+                // A node that cannot start at all needs its operator, unless it only waits for free space.
+                Err(error) if failures == 0 && !ExitStatus::from(error.clone()).is_out_of_space() => return Err(error),
                 Err(error) => error.into(),
                 Ok(Ended::Stopped(status) | Ended::Failed(status @ ExitStatus::Stuck)) => return Ok(status),
                 Ok(Ended::Failed(status)) => status,
@@ -170,7 +165,7 @@ impl Supervisor<'_> {
             };
             failures = if started.elapsed() > GOOD_RUN { 1 } else { FAILURES_MAX.min(failures + 1) };
             let node = &*self.cluster.nodes[self.node].name;
-            if failures == FAILURES_MAX && !is_out_of_space(&status) && !self.folder.is_full() {
+            if failures == FAILURES_MAX && !status.is_out_of_space() && !self.folder.is_full() {
                 tracing::error!(node, ?status, failures, "the node keeps failing and is given up");
                 return Ok(status);
             }
@@ -221,7 +216,7 @@ impl Supervisor<'_> {
         self.keeper.before_boot()?;
         self.monitor.begin(incarnation);
         let address = self.cluster.nodes[self.node].address;
-        let config = self.config(incarnation).map_err(StartError::Invalid)?;
+        let config = self.config(incarnation)?;
         let node =
             host::Node::start_guarded(config, self.trust.clone(), Some(self.keeper.gate()), Some(&self.keeper.hook()));
         let mut node = node.map_err(|error| StartError::of_server(address, error.0, StartError::System))?;
@@ -261,9 +256,10 @@ impl Supervisor<'_> {
         })
     }
 
-    fn config(&self, incarnation: u32) -> Result<NodeConfig, String> {
+    fn config(&self, incarnation: u32) -> Result<NodeConfig, StartError> {
         let names: Arc<[String]> = self.cluster.plan.processes.iter().map(|process| process.name.clone()).collect();
-        let process = |id: ProcessId| {
+        let mut processes = Vec::new();
+        for id in self.cluster.plan.on_node(NodeId(self.node as u32)) {
             let (blueprint, handle) = match self.cluster.stand_in(id)? {
                 Some(StandIn { blueprint, door: handle }) => (blueprint, Some(handle)),
                 None => (
@@ -273,19 +269,9 @@ impl Supervisor<'_> {
             };
             let (monitor, names) = (Arc::clone(&self.monitor), Arc::clone(&names));
             let marks = Box::new(MarkLogger { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
-            Ok(LocalProcess {
-                id,
-                incarnation,
-                blueprint,
-                data_dir: self.folder.disk(),
-                seed: None,
-                marks,
-                door: handle,
-            })
-        };
-        let processes: Result<Vec<_>, String> =
-            self.cluster.plan.on_node(NodeId(self.node as u32)).map(process).collect();
-        let mut processes = processes?;
+            let data_dir = self.folder.disk();
+            processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, marks, door: handle });
+        }
         self.monitor.follow(processes.iter().filter_map(|it| Some(it.door.as_ref()?.health().clone())).collect());
         // The gateway to an engine has threads of its own, and could not be replayed.
         if self.cluster.record && !self.cluster.engines.contains_key(self.cluster.plan.nodes[self.node].role) {

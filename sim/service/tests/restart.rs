@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use service::{Catalog, Cluster, Embedded, ExitStatus, StartError};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
 use std::sync::Arc;
 
 /// Asks whether it stands.
@@ -123,14 +122,14 @@ fn get(address: SocketAddr, path: &str) -> String {
 
 #[test]
 fn a_node_survives_failed_starts_and_shows_its_numbers() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("shaky-{}", std::process::id()));
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let ports = [(); 3].map(|()| ReservedPort::on_loopback().unwrap());
     let [first, second, metrics] = ports.each_ref().map(ReservedPort::address);
     let text = format!(
         "name = \"t\"\n[nodes]\nshaky-0 = \"{first}\"\nshaky-1 = \"{second}\"\n[metrics]\nshaky-0 = \"{metrics}\"\n"
     );
     let catalog = Catalog { roles: roles(), metrics: METRICS.to_vec(), ..Catalog::default() };
-    let cluster = || Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap();
+    let cluster = || Cluster::parse(&scratch.path().join("cluster.toml"), &text, &catalog).unwrap();
     let nodes = Embedded::launch(cluster(), &catalog).unwrap();
     assert!(get(metrics, "/readyz").starts_with("HTTP/1.1 200 OK"));
     let shown = get(metrics, "/metrics");
@@ -148,18 +147,21 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     let again = Embedded::launch(cluster(), &catalog).unwrap();
     assert!(get(metrics, "/metrics").contains("\nshaky_starts 3.0\n"), "the data is kept");
     drop(again);
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
 fn a_failed_start_says_what_to_do_next() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("refused-{}", std::process::id()));
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let ports = [(); 2].map(|()| ReservedPort::on_loopback().unwrap());
     let [taken, free] = ports.each_ref().map(ReservedPort::address);
     let catalog = Catalog { roles: roles(), ..Catalog::default() };
     let launch = |node: &str, address: SocketAddr, more: &str| {
         let text = format!("nodes.shaky-0 = '{address}'\nsettings.shaky.failures = 0\n{more}");
-        Embedded::launch_nodes(Cluster::parse(&folder.join("c.toml"), &text, &catalog).unwrap(), &[node], &catalog)
+        Embedded::launch_nodes(
+            Cluster::parse(&scratch.path().join("c.toml"), &text, &catalog).unwrap(),
+            &[node],
+            &catalog,
+        )
     };
     let refused = |address, more: &str| launch("shaky-0", address, more).map(drop).unwrap_err();
 
@@ -175,23 +177,28 @@ fn a_failed_start_says_what_to_do_next() {
     assert!(matches!(refused(free, "name = 't'\ndata = 'data/shaky-0/lock'"), StartError::System(_)));
     let unknown = launch("shaky-1", free, "name = 't'").map(drop).unwrap_err();
     assert!(matches!(unknown, StartError::UnknownNode(node) if node.name == "shaky-1"));
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
 fn children_fail_spin_and_talk_to_other_nodes_while_their_node_goes_on() {
     const ANSWERED: &[component::metrics::Metric] =
         &[component::metrics::last("parent_answered", "answered", &[("parent.answered", "yes")]).needed()];
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("parent-{}", std::process::id()));
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let ports = [(); 2].map(|()| ReservedPort::on_loopback().unwrap());
     let text =
         format!("name = 't'\nnodes = {{ parent-0 = '{}', parent-1 = '{}' }}", ports[0].address(), ports[1].address());
     let metrics = vec![component::metrics::Role { role: "parent", metrics: ANSWERED }];
     let catalog = Catalog { roles: roles(), metrics, ..Catalog::default() };
     let nodes =
-        Embedded::launch(Cluster::parse(&folder.join("cluster.toml"), &text, &catalog).unwrap(), &catalog).unwrap();
+        Embedded::launch(Cluster::parse(&scratch.path().join("cluster.toml"), &text, &catalog).unwrap(), &catalog)
+            .unwrap();
     assert_eq!(nodes.stop(), ExitStatus::Stopped);
-    assert_eq!(std::fs::read_dir(folder.join("data/parent-0/disk/shaky")).unwrap().count(), 3, "the child's starts");
-    assert!(std::fs::read_to_string(folder.join("data/parent-0/node.toml")).unwrap().contains("incarnation = 1"));
-    std::fs::remove_dir_all(&folder).unwrap();
+    assert_eq!(
+        std::fs::read_dir(scratch.path().join("data/parent-0/disk/shaky")).unwrap().count(),
+        3,
+        "the child's starts"
+    );
+    assert!(
+        std::fs::read_to_string(scratch.path().join("data/parent-0/node.toml")).unwrap().contains("incarnation = 1")
+    );
 }

@@ -156,8 +156,9 @@ impl Replay {
     /// # Errors
     /// If it is none, or damaged.
     pub fn of(bytes: Vec<u8>) -> Result<Replay, String> {
-        let mut tape = Reader::new(bytes)?;
-        let label = tape.take().ok_or("its process ended before the first event was written")?;
+        let mut tape = Reader::new(bytes).map_err(|error| error.to_string())?;
+        let label =
+            tape.take().ok_or("the recording is empty: its process ended before the first event was written")?;
         Ok(Replay { label, tape, me: ProcessId(0), cell: None })
     }
 

@@ -73,6 +73,15 @@ impl Writer {
     }
 }
 
+/// Why a file cannot be replayed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Malformed {
+    #[error("the file is not a recording of this version: use the program that wrote it")]
+    Version,
+    #[error("the recording is damaged at byte {0}: truncate a copy there, and replay the copy")]
+    DamagedAt(usize),
+}
+
 pub(super) struct Reader {
     bytes: Vec<u8>,
     at: usize,
@@ -83,16 +92,16 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Checks all records, and keeps those of whole events.
-    pub(super) fn new(mut bytes: Vec<u8>) -> Result<Reader, String> {
+    pub(super) fn new(mut bytes: Vec<u8>) -> Result<Reader, Malformed> {
         if !bytes.starts_with(MAGIC) {
-            return Err("it is no recording of this version: use the program that wrote it".to_owned());
+            return Err(Malformed::Version);
         }
         let (mut at, mut whole) = (MAGIC.len(), MAGIC.len());
         while let RecordAt::Record(body, next) = codec::read_record(&bytes, at) {
             (at, whole) = (next, if body[0] == END { next } else { whole });
         }
         if let RecordAt::Damaged { resumes_at: Some(_) } = codec::read_record(&bytes, at) {
-            return Err(format!("it is damaged at byte {at}: a copy of only the bytes before that can be replayed"));
+            return Err(Malformed::DamagedAt(at));
         }
         bytes.truncate(whole);
         Ok(Reader { bytes, at: MAGIC.len(), missed: false, fingerprint: 0 })

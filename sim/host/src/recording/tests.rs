@@ -73,18 +73,18 @@ fn live(test: &str, limit: u64) -> (Vec<u8>, String) {
     (bytes, cell.inspect())
 }
 
-fn again(bytes: &[u8], version: Version) -> Result<(u32, Option<Ending>, String), String> {
-    let (mut replay, mut events, mut end) = (Replay::of(bytes.to_vec())?, 0, None);
+fn again(bytes: &[u8], version: Version) -> Option<(u32, Option<Ending>, String)> {
+    let (mut replay, mut events, mut end) = (Replay::of(bytes.to_vec()).ok()?, 0, None);
     while let Some(step) = end.is_none().then(|| replay.step(&*blueprint::<Diary>(version))).flatten() {
         (events, end) = (events + 1, step.end);
     }
-    Ok((events, end, replay.inspect()))
+    Some((events, end, replay.inspect()))
 }
 
 #[test]
 fn the_same_code_reaches_the_same_state_and_panic_and_other_code_is_noticed_where_it_differs() {
     let (bytes, state) = live("same", u64::MAX);
-    assert_eq!(again(&bytes, Version::Same), Ok((4, Some(Ending::Panicked("too much".to_owned())), state)));
+    assert_eq!(again(&bytes, Version::Same), Some((4, Some(Ending::Panicked("too much".to_owned())), state)));
     for (version, event) in [(Version::AsksMore, 2), (Version::WritesOtherBytes, 3), (Version::DoesNotPanic, 4)] {
         let (events, end, _) = again(&bytes, version).unwrap();
         assert_eq!((events, end), (event, Some(Ending::Diverged)), "{version:?}");
@@ -97,13 +97,13 @@ fn no_cut_and_no_flipped_bit_is_taken_for_a_difference() {
     for at in 0..bytes.len() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1 << (at % 8);
-        assert!(matches!(again(&flipped, Version::Same), Err(_) | Ok((3, None, _))), "bit in byte {at}");
-        assert!(matches!(again(&bytes[..at], Version::Same), Err(_) | Ok((1..=3, None, _))), "cut at {at}");
+        assert!(matches!(again(&flipped, Version::Same), None | Some((3, None, _))), "bit in byte {at}");
+        assert!(matches!(again(&bytes[..at], Version::Same), None | Some((1..=3, None, _))), "cut at {at}");
     }
 }
 
 #[test]
 fn a_recording_ends_at_its_limit_and_the_actor_goes_on() {
     let (bytes, _) = live("limited", 450);
-    assert!(bytes.len() <= 450 && matches!(again(&bytes, Version::Same), Ok((1 | 2, None, _))));
+    assert!(bytes.len() <= 450 && matches!(again(&bytes, Version::Same), Some((1 | 2, None, _))));
 }

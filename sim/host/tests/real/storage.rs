@@ -136,6 +136,15 @@ fn handles_are_bounded_and_never_mean_another_file() {
 }
 
 #[test]
+fn an_exit_for_lack_of_space_is_recognised() {
+    use host::ExitStatus::{CouldNotStart, Halted};
+    use rustix::io::Errno;
+    assert!(Halted(DiskError::NoSpace.into()).is_out_of_space());
+    assert!(!Halted(DiskError::Io.into()).is_out_of_space());
+    assert!([Errno::NOSPC, Errno::DQUOT].iter().all(|errno| CouldNotStart(errno.to_string()).is_out_of_space()));
+}
+
+#[test]
 fn a_full_disk_says_so_after_short_writes_and_can_be_healed() {
     let mut small = match SmallDisk::new(256 * 1024) {
         Ok(small) => small,

@@ -2,6 +2,7 @@
 
 use crate::folder;
 use crate::identity::stored::ROSTER;
+use anyhow::{Context, Result, bail};
 use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader, Write};
@@ -16,17 +17,17 @@ pub(super) type Listing = BTreeSet<String>;
 
 /// Adds the path to an I/O error.
 pub(crate) trait At<T> {
-    fn at(self, path: &Path) -> Result<T, String>;
+    fn at(self, path: &Path) -> Result<T>;
 }
 
 impl<T> At<T> for io::Result<T> {
-    fn at(self, path: &Path) -> Result<T, String> {
-        self.map_err(|error| format!("{}: {error}", path.display()))
+    fn at(self, path: &Path) -> Result<T> {
+        self.with_context(|| path.display().to_string())
     }
 }
 
 /// Copies a node's identity and disk into the new folder `to`.
-pub(super) fn copy_node(from: &Path, to: &Path, node: &str) -> Result<Listing, String> {
+pub(super) fn copy_node(from: &Path, to: &Path, node: &str) -> Result<Listing> {
     let mut listing = Listing::new();
     make_folder(to)?;
     let roster = from.join(ROSTER).exists().then_some(ROSTER);
@@ -37,7 +38,7 @@ pub(super) fn copy_node(from: &Path, to: &Path, node: &str) -> Result<Listing, S
     Ok(listing)
 }
 
-fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<(), String> {
+fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()> {
     if from.metadata().at(from)?.is_file() {
         listing.insert(format!("{name}\t{}", copy_file(from, to)?));
         return Ok(());
@@ -47,7 +48,7 @@ fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<(),
     for entry in from.read_dir().at(from)? {
         let entry = entry.at(from)?;
         if entry.path().is_symlink() {
-            return Err(format!("{} is a symbolic link, which no node creates: remove it", entry.path().display()));
+            bail!("{} is a symbolic link, which no node creates: remove it", entry.path().display());
         }
         let name = format!("{name}/{}", entry.file_name().as_encoded_bytes().escape_ascii());
         copy(&entry.path(), &to.join(entry.file_name()), &name, listing)?;
@@ -56,7 +57,7 @@ fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<(),
 }
 
 /// Returns the size and the checksum, as text.
-fn copy_file(from: &Path, to: &Path) -> Result<String, String> {
+fn copy_file(from: &Path, to: &Path) -> Result<String> {
     let mut source = BufReader::with_capacity(BUFFER_BYTES, File::open(from).at(from)?);
     let mut target = File::create_new(to).at(to)?;
     let (mut checksum, mut size) = (Xxh3::new(), 0_u64);
@@ -75,7 +76,7 @@ fn copy_file(from: &Path, to: &Path) -> Result<String, String> {
 }
 
 /// Creates a private folder and its missing parents, durably.
-pub(crate) fn make_folder(path: &Path) -> Result<(), String> {
+pub(crate) fn make_folder(path: &Path) -> Result<()> {
     let path = std::path::absolute(path).at(path)?;
     let missing = path.ancestors().take_while(|path| !path.exists()).count();
     folder::make(&path).at(&path)?;
@@ -83,16 +84,16 @@ pub(crate) fn make_folder(path: &Path) -> Result<(), String> {
 }
 
 /// Replaces a file atomically and durably.
-pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), String> {
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<()> {
     folder::replace(path, bytes, true).at(path)
 }
 
-pub(crate) fn sync(path: &Path) -> Result<(), String> {
+pub(crate) fn sync(path: &Path) -> Result<()> {
     File::open(path).and_then(|file| file.sync_all()).at(path)
 }
 
 /// Removes a file durably, if it exists.
-pub(crate) fn remove(path: &Path) -> Result<(), String> {
+pub(crate) fn remove(path: &Path) -> Result<()> {
     if !path.exists() {
         return Ok(());
     }
@@ -101,14 +102,14 @@ pub(crate) fn remove(path: &Path) -> Result<(), String> {
 }
 
 /// A name for data that is set aside, which none of the nodes' `folders` has yet.
-pub(crate) fn unused_name(folders: &[PathBuf]) -> Result<String, String> {
+pub(crate) fn unused_name(folders: &[PathBuf]) -> Result<String> {
     let mut names = (1..u32::MAX).map(|number| format!("replaced-{number}"));
     let unused = names.find(|name| folders.iter().all(|folder| !folder.join(name).exists()));
-    unused.ok_or_else(|| "too much data was set aside: remove the folders replaced-*".to_owned())
+    unused.context("too much data was set aside: remove the folders replaced-*")
 }
 
 /// Root may prepare a node's `folder` in `data` for a service's user, who must be able to write the files.
-pub(crate) fn hand_over(folder: &Path, data: &Path) -> Result<(), String> {
+pub(crate) fn hand_over(folder: &Path, data: &Path) -> Result<()> {
     let mut owners = [folder, data].into_iter().filter_map(|path| path.metadata().ok());
     match owners.find(|owner| owner.uid() != 0) {
         Some(owner) if rustix::process::geteuid().is_root() => set_owner(&folder.join("."), &owner),
@@ -117,9 +118,11 @@ pub(crate) fn hand_over(folder: &Path, data: &Path) -> Result<(), String> {
 }
 
 /// Gives `path` and all below it the owner of `model`, without following links.
-fn set_owner(path: &Path, model: &Metadata) -> Result<(), String> {
+fn set_owner(path: &Path, model: &Metadata) -> Result<()> {
     if path.symlink_metadata().at(path)?.is_dir() {
-        path.read_dir().at(path)?.try_for_each(|entry| set_owner(&entry.at(path)?.path(), model))?;
+        for entry in path.read_dir().at(path)? {
+            set_owner(&entry.at(path)?.path(), model)?;
+        }
     }
     lchown(path, Some(model.uid()), Some(model.gid())).at(path)
 }

@@ -20,6 +20,7 @@ pub(crate) use restore::{last_restore, restore};
 use crate::cluster::{Cluster, Node};
 use crate::folder;
 use crate::identity::stored::ROSTER;
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use files::{At, Listing};
 use std::fs::File;
 use std::net::TcpStream;
@@ -36,28 +37,28 @@ const HEADER_1: &str = "stormproof backup 1";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Copies `nodes` into the new or empty folder `target`.
-pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<(), String> {
+pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<()> {
     check_apart(cluster, target)?;
     if target.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(format!("{} is not empty: name a new folder", target.display()));
+        bail!("{} is not empty: name a new folder", target.display());
     }
     if let Some(node) = nodes.iter().find(|node| !has_data(cluster, node)) {
         let (name, data) = (&node.name, cluster.data.display());
-        return Err(format!("{name} has no data in {data}: start it once, or name only the nodes of this machine"));
+        bail!("{name} has no data in {data}: start it once, or name only the nodes of this machine");
     }
     let _locks = lock_stopped(cluster, nodes)?;
     for node in nodes {
         let path = cluster.folder(node);
         if let Some(flaw) = folder::flaw(&path, &cluster.name, &node.name) {
-            return Err(format!("{} {flaw}", path.display()));
+            bail!("{} {flaw}", path.display());
         }
     }
     parts::check_present(cluster, nodes)?;
     let written = write(cluster, nodes, target);
-    written.map_err(|why| format!("{why}\n  the backup is incomplete: remove {} and try again", target.display()))
+    written.map_err(|why| anyhow!("{why:#}\n  the backup is incomplete: remove {} and try again", target.display()))
 }
 
-fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<(), String> {
+fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<()> {
     files::make_folder(target)?;
     files::write(&target.join(CLUSTER_FILE), cluster.source.as_bytes())?;
     let mut listing = Listing::new();
@@ -78,48 +79,46 @@ fn has_data(cluster: &Cluster, node: &Node) -> bool {
 }
 
 /// Refuses a backup that is the data directory, or is inside a node's folder.
-fn check_apart(cluster: &Cluster, backup: &Path) -> Result<(), String> {
+fn check_apart(cluster: &Cluster, backup: &Path) -> Result<()> {
     let absolute = std::path::absolute(backup).at(backup)?;
     let existing = absolute.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
     let mut folders = cluster.nodes.iter().filter_map(|node| cluster.folder(node).canonicalize().ok());
     let is_data = backup.exists() && cluster.data.canonicalize().is_ok_and(|data| data == existing);
     if is_data || folders.any(|folder| existing.starts_with(folder)) {
-        return Err(format!("{} is part of the cluster's data: name a folder outside it", backup.display()));
+        bail!("{} is part of the cluster's data: name a folder outside it", backup.display());
     }
     Ok(())
 }
 
 /// Checks that the whole cluster is stopped. `nodes` cannot start until the result is dropped.
-fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>, String> {
+fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>> {
     check_others(cluster, nodes)?;
-    let lock = |node: &&Node| {
+    let mut locks = Vec::new();
+    for node in nodes {
         let path = cluster.folder(node);
         files::make_folder(&path)?;
         let in_use = || format!("{} is in use: stop all nodes first, with `cluster down`", node.name);
-        let lock = folder::reserve(&path).at(&path)?.ok_or_else(in_use)?;
+        locks.push(folder::reserve(&path).at(&path)?.with_context(in_use)?);
         // A node whose folder was removed holds no lock here.
-        check_stopped(node).map_err(|why| format!("{why}: stop all nodes first"))?;
-        Ok(lock)
-    };
-    nodes.iter().map(lock).collect()
+        check_stopped(node).map_err(|why| anyhow!("{why:#}: stop all nodes first"))?;
+    }
+    Ok(locks)
 }
 
 /// Checks that all but `nodes` are on other machines, and do not run.
-fn check_others(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+fn check_others(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     for other in cluster.nodes.iter().filter(|other| !nodes.contains(other)) {
         let name = &other.name;
         if has_data(cluster, other) {
-            return Err(format!("{name} has data here too, and all nodes must be from the same moment: name it too"));
+            bail!("{name} has data here too, and all nodes must be from the same moment: name it too");
         }
-        check_stopped(other).map_err(|why| format!("{why}: stop the nodes on all machines first"))?;
+        check_stopped(other).map_err(|why| anyhow!("{why:#}: stop the nodes on all machines first"))?;
     }
     Ok(())
 }
 
 /// Checks that nothing listens at the node's address, which may be on another machine.
-pub(crate) fn check_stopped(Node { name, address, .. }: &Node) -> Result<(), String> {
-    if TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok() {
-        return Err(format!("{name} runs at {address}"));
-    }
+pub(crate) fn check_stopped(Node { name, address, .. }: &Node) -> Result<()> {
+    ensure!(TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_err(), "{name} runs at {address}");
     Ok(())
 }

@@ -3,6 +3,7 @@
 use super::files::Listing;
 use crate::cluster::{Cluster, Node};
 use crate::identity::stored;
+use anyhow::{Result, anyhow, bail};
 use contract::Wall;
 use contract::admission::{Cookie, Roster};
 use std::collections::BTreeSet;
@@ -10,9 +11,9 @@ use std::path::Path;
 use xxhash_rust::xxh3::Xxh3;
 
 /// Refuses to back up folders that could not be restored together.
-pub(super) fn check_present(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+pub(super) fn check_present(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let checked = read(nodes, &cluster.data).and_then(|cookies| check_together(&cookies, &cluster.data));
-    checked.map_err(|why| format!("{why}: mount the right volumes; `cluster up` shows which are wrong"))
+    checked.map_err(|why| anyhow!("{why:#}: mount the right volumes; `cluster up` shows which are wrong"))
 }
 
 /// The cookies that `nodes` have after the restore.
@@ -23,8 +24,8 @@ pub(super) fn restored_cookies(
     checksums: Option<&Listing>,
     at: Wall,
     without: &[String],
-) -> Result<Vec<Cookie>, String> {
-    let unusable = |why| format!("{why}: use another backup");
+) -> Result<Vec<Cookie>> {
+    let unusable = |why| anyhow!("{why:#}: use another backup");
     let mut cookies = read(nodes, source).map_err(unusable)?;
     check_together(&cookies, source).map_err(unusable)?;
     let names = BTreeSet::from_iter(cluster.nodes.iter().map(|node| node.name.clone()));
@@ -39,7 +40,7 @@ pub(super) fn restored_cookies(
     for peer in cookies.clone() {
         for cookie in cookies.iter_mut().filter(|cookie| cookie.node != peer.node) {
             if cookie.meet(&peer).is_err() {
-                return Err(unusable(format!("{} and {} are not from the same moment", cookie.node, peer.node)));
+                return Err(unusable(anyhow!("{} and {} are not from the same moment", cookie.node, peer.node)));
             }
         }
     }
@@ -47,41 +48,41 @@ pub(super) fn restored_cookies(
 }
 
 /// Refuses to replace the data of another cluster that has the same name.
-pub(super) fn check_same_cluster(cluster: &Cluster, nodes: &[&Node], source: &Path) -> Result<(), String> {
+pub(super) fn check_same_cluster(cluster: &Cluster, nodes: &[&Node], source: &Path) -> Result<()> {
     for Node { name, .. } in nodes {
         if let Ok(saved) = stored::read_cookie(&source.join(name), name)
             && let Ok(present) = stored::read_cookie(&cluster.data.join(name), name)
             && !saved.roster.disputed(&present.roster).is_empty()
         {
             let remedy = "use another backup, or add --force to replace the present cluster";
-            return Err(format!("{} is from another cluster than the data of {name}: {remedy}", source.display()));
+            bail!("{} is from another cluster than the data of {name}: {remedy}", source.display());
         }
     }
     Ok(())
 }
 
 /// The files of a running node are copied at different moments, and may not fit each other.
-pub(super) fn check_stopped_cleanly(nodes: &[&Node], source: &Path) -> Result<(), String> {
+pub(super) fn check_stopped_cleanly(nodes: &[&Node], source: &Path) -> Result<()> {
     for Node { name, .. } in nodes {
         if stored::read_stamp(&source.join(name)).ok().flatten().is_some_and(|file| file.running) {
             let remedy = "use another backup, or add --force if no node ran during the copy";
-            return Err(format!("{} was copied while {name} was running or had crashed: {remedy}", source.display()));
+            bail!("{} was copied while {name} was running or had crashed: {remedy}", source.display());
         }
     }
     Ok(())
 }
 
-fn read(nodes: &[&Node], root: &Path) -> Result<Vec<Cookie>, String> {
-    nodes.iter().map(|node| stored::read_cookie(&root.join(&node.name), &node.name)).collect()
+fn read(nodes: &[&Node], root: &Path) -> Result<Vec<Cookie>> {
+    nodes.iter().map(|node| Ok(stored::read_cookie(&root.join(&node.name), &node.name)?)).collect()
 }
 
-fn check_together(cookies: &[Cookie], root: &Path) -> Result<(), String> {
+fn check_together(cookies: &[Cookie], root: &Path) -> Result<()> {
     let mut all = Cookie::new("", None, Roster::default());
     // The second pass checks each folder against what the later ones know.
     for cookie in cookies.iter().chain(cookies) {
         if all.meet(cookie).is_err() {
             let path = root.join(&cookie.node);
-            return Err(format!("{} is not from the same cluster and moment as the rest", path.display()));
+            bail!("{} is not from the same cluster and moment as the rest", path.display());
         }
     }
     Ok(())

@@ -4,6 +4,7 @@
 //! values, since the outside service keeps the conversations that came after the backup.
 
 use super::files::{self, At, Listing};
+use anyhow::{Result, bail};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ const KEY: &str = "key";
 const CHECKSUMS: &str = "backup-placeholders.txt";
 const HEADER: &str = "stormproof placeholders 1";
 
-pub(super) fn back_up(data: &Path, target: &Path) -> Result<(), String> {
+pub(super) fn back_up(data: &Path, target: &Path) -> Result<()> {
     let (from, to) = (data.join(FOLDER), target.join(FOLDER));
     if !from.exists() {
         return Ok(());
@@ -26,17 +27,17 @@ pub(super) fn back_up(data: &Path, target: &Path) -> Result<(), String> {
 }
 
 /// Plain copies and the backups of earlier releases have no checksums for this folder.
-pub(super) fn verify(source: &Path) -> Result<(), String> {
+pub(super) fn verify(source: &Path) -> Result<()> {
     let (path, folder) = (source.join(CHECKSUMS), source.join(FOLDER));
     if path.exists() && (!folder.exists() || read(&path)? != checksums(&folder)?.as_bytes()) {
         let shown = source.display();
-        return Err(format!("{shown} is damaged, as {FOLDER} does not match {CHECKSUMS}: use another backup"));
+        bail!("{shown} is damaged, as {FOLDER} does not match {CHECKSUMS}: use another backup");
     }
     Ok(())
 }
 
 /// Can be repeated after an interruption.
-pub(super) fn restore(source: &Path, data: &Path) -> Result<(), String> {
+pub(super) fn restore(source: &Path, data: &Path) -> Result<()> {
     let (from, to) = (source.join(FOLDER), data.join(FOLDER));
     if !from.exists() {
         return Ok(());
@@ -63,7 +64,7 @@ pub(super) fn restore(source: &Path, data: &Path) -> Result<(), String> {
 }
 
 /// The key and the files of values.
-fn names(folder: &Path) -> Result<Vec<PathBuf>, String> {
+fn names(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut names = Vec::new();
     for entry in folder.read_dir().at(folder)? {
         let name = entry.at(folder)?.file_name();
@@ -74,7 +75,7 @@ fn names(folder: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(names)
 }
 
-fn checksums(folder: &Path) -> Result<String, String> {
+fn checksums(folder: &Path) -> Result<String> {
     let mut listing = Listing::new();
     for name in names(folder)? {
         let checksum = xxhash_rust::xxh3::xxh3_128(&read(&folder.join(&name))?);
@@ -84,12 +85,12 @@ fn checksums(folder: &Path) -> Result<String, String> {
 }
 
 /// The gateway limits a file to a few MiB.
-fn read(path: &Path) -> Result<Vec<u8>, String> {
+fn read(path: &Path) -> Result<Vec<u8>> {
     fs::read(path).at(path)
 }
 
 /// The private folder protects the file until its own mode is set.
-fn write_private(path: &Path, bytes: &[u8]) -> Result<(), String> {
+fn write_private(path: &Path, bytes: &[u8]) -> Result<()> {
     files::write(path, bytes)?;
     fs::set_permissions(path, Permissions::from_mode(0o600)).at(path)
 }

@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, Node};
 use crate::folder::{self, BACKUP, RESTORING};
 use crate::identity::last_run;
 use crate::identity::stored::{self, ROSTER};
+use anyhow::{Result, anyhow, bail, ensure};
 use component::operator::{RESTORED, restore_record, restored_at};
 use contract::Wall;
 use contract::admission::Roster;
@@ -40,7 +41,7 @@ pub(crate) fn restore(
     at: Wall,
     force: bool,
     without: &[String],
-) -> Result<Restored, String> {
+) -> Result<Restored> {
     check_apart(cluster, source)?;
     let checksums = read_checksums(cluster, source)?;
     nodes.iter().try_for_each(|node| check_source(cluster, node, source))?;
@@ -59,42 +60,45 @@ pub(crate) fn restore(
     if let Err(why) = nodes.iter().zip(&cookies).try_for_each(|(node, cookie)| restore.stage(node, &cookie.roster)) {
         // The next restore removes what remains.
         folders.iter().for_each(|folder| _ = fs::remove_dir_all(folder.join(STAGED)));
-        return Err(format!("{why}\n  nothing was changed"));
+        bail!("{why:#}\n  nothing was changed");
     }
     let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders));
-    let kept = switched.map_err(|why| format!("{why}\n  the restore is unfinished: run it again"))?;
+    let kept = switched.map_err(|why| anyhow!("{why:#}\n  the restore is unfinished: run it again"))?;
     last_run::forget(cluster);
     Ok(Restored { verified: restore.checksums.is_some(), kept })
 }
 
 /// `None` for a plain copy of the data directory.
-fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>, String> {
-    source.read_dir().at(source).map_err(|why| format!("{why}: name the folder of a backup"))?;
+fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>> {
+    source.read_dir().at(source).map_err(|why| anyhow!("{why:#}: name the folder of a backup"))?;
     let (path, shown) = (source.join(CHECKSUMS), source.display());
     if !path.exists() {
-        let incomplete = format!("{shown} is incomplete, as {CHECKSUMS} is missing: use another backup");
-        return if source.join(CLUSTER_FILE).exists() { Err(incomplete) } else { Ok(None) };
+        let is_plain_copy = !source.join(CLUSTER_FILE).exists();
+        ensure!(is_plain_copy, "{shown} is incomplete, as {CHECKSUMS} is missing: use another backup");
+        return Ok(None);
     }
     let text = String::from_utf8_lossy(&fs::read(&path).at(&path)?).into_owned();
     let mut lines = text.lines();
     if !matches!(lines.next(), Some(HEADER | HEADER_1)) {
-        return Err(format!("{shown} is damaged or from a newer program: use another backup, or that program"));
+        bail!("{shown} is damaged or from a newer program: use another backup, or that program");
     }
     let mut names = lines.clone().filter_map(|line| line.split('/').next());
     if let Some(name) = names.find(|name| cluster.index_of(name).is_err()) {
-        return Err(format!("{shown} has a node {name:?}, but the cluster file does not: see {shown}/{CLUSTER_FILE}"));
+        bail!("{shown} has a node {name:?}, but the cluster file does not: see {shown}/{CLUSTER_FILE}");
     }
     Ok(Some(lines.map(str::to_owned).collect()))
 }
 
-fn check_source(cluster: &Cluster, node: &Node, source: &Path) -> Result<(), String> {
+fn check_source(cluster: &Cluster, node: &Node, source: &Path) -> Result<()> {
     let path = source.join(&node.name);
     if let Some(missing) = ["node.toml", "disk"].map(|name| path.join(name)).iter().find(|path| !path.exists()) {
         let remedy = "use a complete backup with the [nodes] of its time, or name only the nodes of this machine";
-        return Err(format!("{} is missing: {remedy}", missing.display()));
+        bail!("{} is missing: {remedy}", missing.display());
     }
-    let flaw = folder::flaw(&path, &cluster.name, &node.name);
-    flaw.map_or(Ok(()), |flaw| Err(format!("{} {}: use another backup", path.display(), flaw.what)))
+    if let Some(flaw) = folder::flaw(&path, &cluster.name, &node.name) {
+        bail!("{} {}: use another backup", path.display(), flaw.what);
+    }
+    Ok(())
 }
 
 struct Restore<'a> {
@@ -107,7 +111,7 @@ struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    fn stage(&self, node: &Node, roster: &Roster) -> Result<(), String> {
+    fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
         let present = self.cluster.folder(node);
         self.check_present(node, &present)?;
         let staged = present.join(STAGED);
@@ -120,7 +124,7 @@ impl Restore<'_> {
             let remedy =
                 "correct the clock or --at; if the first time is wrong, give a day more with --at and --ignore-clock";
             let [last, at] = [last, self.at].map(|time| time.0 / 1_000_000_000);
-            return Err(format!("{} was restored at {last}, and {at} is not later: {remedy}", node.name));
+            bail!("{} was restored at {last}, and {at} is not later: {remedy}", node.name);
         }
         files::write(&staged.join("disk").join(RESTORED), &restore_record(self.at))?;
         folder::inherit_starts(&staged, &present).at(&staged)?;
@@ -128,24 +132,24 @@ impl Restore<'_> {
         files::hand_over(&present, &self.cluster.data)
     }
 
-    fn check_present(&self, node: &Node, present: &Path) -> Result<(), String> {
+    fn check_present(&self, node: &Node, present: &Path) -> Result<()> {
         if let Some(flaw) = folder::flaw(present, &self.cluster.name, &node.name).filter(|flaw| flaw.foreign) {
-            return Err(format!("{} {flaw}", present.display()));
+            bail!("{} {flaw}", present.display());
         }
         let (disk, device) = (present.join("disk"), present.metadata().at(present)?.dev());
         if disk.metadata().is_ok_and(|found| found.dev() != device) {
-            return Err(format!("{} is on another file system: put the node's whole folder there", disk.display()));
+            bail!("{} is on another file system: put the node's whole folder there", disk.display());
         }
         Ok(())
     }
 
-    fn verify(&self, node: &Node, found: &Listing) -> Result<(), String> {
+    fn verify(&self, node: &Node, found: &Listing) -> Result<()> {
         let Some(all) = &self.checksums else { return Ok(()) };
         let prefix = format!("{}/", node.name);
         let expected: Listing = all.iter().filter(|line| line.starts_with(&prefix)).cloned().collect();
         let Some(line) = expected.symmetric_difference(found).next() else { return Ok(()) };
         let (shown, file) = (self.source.display(), line.split('\t').next().unwrap_or(line));
-        Err(format!("{shown} is damaged, as {file} was changed, removed or added: use another backup"))
+        bail!("{shown} is damaged, as {file} was changed, removed or added: use another backup")
     }
 }
 
@@ -156,7 +160,7 @@ pub(crate) fn last_restore(folder: &Path) -> Option<Wall> {
 }
 
 /// Puts the staged data in place, and returns where the previous data is kept.
-fn switch(folders: &[PathBuf]) -> Result<Option<String>, String> {
+fn switch(folders: &[PathBuf]) -> Result<Option<String>> {
     let exists = |name: &str| folders.iter().any(|folder| folder.join(name).exists());
     let kept = files::unused_name(folders)?;
     folders.iter().try_for_each(|folder| files::write(&folder.join(RESTORING), b""))?;
@@ -173,7 +177,7 @@ fn switch(folders: &[PathBuf]) -> Result<Option<String>, String> {
     Ok(exists(&kept).then_some(kept))
 }
 
-fn move_data(from: &Path, to: &Path) -> Result<(), String> {
+fn move_data(from: &Path, to: &Path) -> Result<()> {
     // Recordings describe the history that the restore discards.
     for name in ["disk", "node.toml", ROSTER, BACKUP, "recordings"].into_iter().filter(|name| from.join(name).exists())
     {

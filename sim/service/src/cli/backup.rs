@@ -2,6 +2,7 @@
 
 use crate::backup;
 use crate::cluster::{Cluster, Node};
+use anyhow::{Context, Result, bail};
 use clap::Args;
 use contract::Wall;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ pub(super) struct RestoreArgs {
     without: Vec<String>,
 }
 
-pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<(), String> {
+pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<()> {
     backup::back_up(cluster, nodes, folder)?;
     output::say(format_args!("{} has {} of {} nodes", folder.display(), nodes.len(), cluster.nodes.len()));
     for role in cluster.engines.keys() {
@@ -42,22 +43,22 @@ pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Resu
     Ok(())
 }
 
-pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) -> Result<(), String> {
+pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) -> Result<()> {
     if let Some(role) = cluster.engines.keys().next().filter(|_| !args.engines_restored) {
         let mut remedy = "restore it to the same moment, then add --engines-restored".to_owned();
         if cluster.engines.values().any(|url| url.starts_with("etcd:")) {
             remedy += "\n  restore etcd with --bump-revision and --mark-compacted, or fencing tokens will repeat";
         }
-        return Err(format!("the backup lacks the data of the engine for `{role}`: {remedy}"));
+        bail!("the backup lacks the data of the engine for `{role}`: {remedy}");
     }
     if nodes.len() < cluster.nodes.len() && args.at.is_none() {
         let remedy = "name no nodes, or run this on each machine with the same --at";
-        return Err(format!("all nodes must be restored together: {remedy}"));
+        bail!("all nodes must be restored together: {remedy}");
     }
     for name in &args.without {
-        let absent = &cluster.nodes[cluster.index_of(name).map_err(|error| error.to_string())?];
+        let absent = &cluster.nodes[cluster.index_of(name)?];
         if nodes.contains(&absent) {
-            return Err(format!("{name} would be restored here, but --without names it: name the nodes to restore"));
+            bail!("{name} would be restored here, but --without names it: name the nodes to restore");
         }
     }
     let restored = backup::restore(cluster, nodes, &args.folder, time(args)?, args.force, &args.without)?;
@@ -71,12 +72,12 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
     Ok(())
 }
 
-fn time(args: &RestoreArgs) -> Result<Wall, String> {
+fn time(args: &RestoreArgs) -> Result<Wall> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let at = args.at.map_or(now, Duration::from_secs);
     if at.abs_diff(now) > AT_TOLERANCE && !args.ignore_clock {
-        return Err(format!("--at must be within a day of the present time, {}", now.as_secs()));
+        bail!("--at must be within a day of the present time, {}", now.as_secs());
     }
     let nanos = i64::try_from(at.as_nanos()).ok().filter(|_| !at.is_zero() && at < AT_MAX);
-    nanos.map(Wall).ok_or_else(|| "the time is not between 1970 and 2200: correct the clock or --at".to_owned())
+    nanos.map(Wall).context("the time is not between 1970 and 2200: correct the clock or --at")
 }

@@ -2,6 +2,7 @@
 
 use super::{USAGE, failed, parse};
 use crate::{Catalog, Cluster, certs};
+use anyhow::{Context, Result};
 use clap::Parser;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -36,11 +37,12 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
     output::finish(made.err().unwrap_or(ExitCode::SUCCESS))
 }
 
-fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Result<(), String> {
-    let cluster = Cluster::load(file, catalog).map_err(|error| error.to_string())?;
+fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Result<()> {
+    let cluster = Cluster::load(file, catalog)?;
     let missing = || format!("{} does not use certificates: write tls = \"certs\" below its name", file.display());
-    let (folder, holders) = (cluster.tls.as_ref().ok_or_else(missing)?, certs::holders(&cluster, client)?);
-    certs::issue(folder, &holders, *days)?;
+    let folder = cluster.tls.as_ref().with_context(missing)?;
+    let holders = certs::holders(&cluster, client).map_err(anyhow::Error::msg)?;
+    certs::issue(folder, &holders, *days).map_err(anyhow::Error::msg)?;
     for (holder, names) in holders {
         output::say(format_args!("{holder:<16} {}", Vec::from_iter(names).join(" ")));
     }

@@ -3,6 +3,7 @@
 use super::machine::{self, State};
 use crate::cluster::{Cluster, Node};
 use crate::identity::permit;
+use anyhow::{anyhow, ensure};
 use clap::Args;
 use std::time::{Duration, Instant};
 
@@ -91,7 +92,7 @@ pub(super) struct Guard<'a> {
 }
 
 impl Guard<'_> {
-    pub(super) fn report(&self, nodes: &[&Node], args: &CheckArgs) -> Result<(), String> {
+    pub(super) fn report(&self, nodes: &[&Node], args: &CheckArgs) -> anyhow::Result<()> {
         let removal = if args.keep_disk { Removal::Stop } else { Removal::Wipe };
         let until = Instant::now() + Duration::from_secs(if args.wait { args.deadline.into() } else { 0 });
         let mut needed = Vec::new();
@@ -110,20 +111,21 @@ impl Guard<'_> {
         if nodes.len() > 1 {
             output::say("each answer is for that node alone: check again after taking one away");
         }
-        if needed.is_empty() { Ok(()) } else { Err(format!("do not take away: {}", needed.join(", "))) }
+        ensure!(needed.is_empty(), "do not take away: {}", needed.join(", "));
+        Ok(())
     }
 
     /// Fails if the node's memory is still the only copy of some data after a while.
-    pub(super) fn may_stop(&self, node: &Node) -> Result<(), String> {
+    pub(super) fn may_stop(&self, node: &Node) -> anyhow::Result<()> {
         if matches!(machine::state_of(self.cluster, node), State::Down) {
             return Ok(());
         }
         let answer = self.ask(node, Removal::Restart, Instant::now() + TIMEOUT);
-        answer.map(drop).map_err(|why| format!("{} was not stopped: {why}\n  --force stops it anyway", node.name))
+        answer.map(drop).map_err(|why| anyhow!("{} was not stopped: {why}\n  --force stops it anyway", node.name))
     }
 
-    fn ask(&self, node: &Node, removal: Removal, until: Instant) -> Result<String, String> {
-        let index = self.cluster.index_of(&node.name).map_err(|error| error.to_string())?;
+    fn ask(&self, node: &Node, removal: Removal, until: Instant) -> anyhow::Result<String> {
+        let index = self.cluster.index_of(&node.name)?;
         let mut announced = false;
         loop {
             match (self.check)(self.cluster, index, removal) {
@@ -133,7 +135,7 @@ impl Guard<'_> {
                     }
                     std::thread::sleep(PAUSE);
                 }
-                answer => return answer,
+                answer => return answer.map_err(anyhow::Error::msg),
             }
         }
     }

@@ -8,6 +8,7 @@ use super::{USAGE, failed, parse};
 use crate::cluster::{Cluster, Node};
 use crate::identity::{self, last_run, permit};
 use crate::{Catalog, folder};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use rustix::process::Signal;
 use std::collections::{BTreeSet, VecDeque};
@@ -239,7 +240,7 @@ fn distinct(nodes: Vec<usize>) -> impl Iterator<Item = usize> {
 }
 
 /// Starts those that do not run, all at once: one alone may never become ready.
-fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let mut started = Vec::new();
     for node in nodes {
         if let Some(pid) = folder::holder(&cluster.folder(node)) {
@@ -247,34 +248,35 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
             continue;
         }
         if permit::take(cluster, node) {
-            identity::replace(cluster, cluster.index_of(&node.name).map_err(|error| error.to_string())?, false)?;
+            identity::replace(cluster, cluster.index_of(&node.name)?, false)?;
             output::say(format_args!("{} gets an empty disk, as `cluster check` allowed", node.name));
         }
-        let one = machine::start(cluster, node).map_err(|error| format!("cannot start {}: {error}", node.name))?;
-        started.push((node, one));
+        let process = machine::start(cluster, node).with_context(|| format!("cannot start {}", node.name))?;
+        started.push((node, process));
     }
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     let mut is_waiting = false;
-    for (node, mut one) in started {
-        match machine::wait_ready(cluster, node, &mut one) {
+    for (node, mut process) in started {
+        match machine::wait_ready(cluster, node, &mut process) {
             Ok(machine::Progress::Awaits(peers)) => {
                 output::say(format_args!("{} waits for {peers} to confirm the restore", node.name));
                 is_waiting = true;
             }
             Ok(machine::Progress::Ready) => {
-                output::say(format_args!("{} is ready at {}, process {}", node.name, node.address, one.child.id()));
+                output::say(format_args!("{} is ready at {}, process {}", node.name, node.address, process.child.id()));
             }
-            Err(why) => wrong.push(why),
+            Err(why) => failures.push(format!("{why:#}")),
         }
     }
     if is_waiting {
         eprintln!("help: {}", identity::AWAIT_HELP);
     }
     last_run::record(cluster);
-    if wrong.is_empty() { Ok(()) } else { Err(wrong.join("\n")) }
+    ensure!(failures.is_empty(), failures.join("\n"));
+    Ok(())
 }
 
-fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
+fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let up_for = |since: u64| if since == 0 { String::new() } else { duration(now.saturating_sub(since)) };
     output::say(format_args!(
@@ -309,7 +311,8 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<(), String> {
     if !reporting.is_empty() {
         eprintln!("warning: under-replicated data, reported by {}: see `cluster check`", reporting.join(", "));
     }
-    if bad.is_empty() { Ok(()) } else { Err(format!("not ready: {}", bad.join(", "))) }
+    ensure!(bad.is_empty(), "not ready: {}", bad.join(", "));
+    Ok(())
 }
 
 fn under_replicated<'a>(cluster: &Cluster, nodes: &[&'a Node]) -> impl Iterator<Item = &'a Node> {
@@ -326,19 +329,19 @@ fn duration(seconds: u64) -> String {
     }
 }
 
-fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bool) -> Result<(), String> {
+fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bool) -> Result<()> {
     let mut open: Vec<(String, BufReader<File>)> = Vec::new();
     let mut found = Vec::new();
     for node in nodes {
         let path = machine::log_file(cluster, node);
         let file = File::open(&path);
         let file = file.map_err(|error| {
-            format!("cannot read {} ({error}): only nodes that `up` has started write one", path.display())
+            anyhow!("cannot read {} ({error}): only nodes that `up` has started write one", path.display())
         })?;
         // A single log needs no names.
         let prefix = if nodes.len() > 1 { format!("{} | ", node.name) } else { String::new() };
         let mut reader = BufReader::new(file);
-        let last = last_lines(&mut reader, lines, grep).map_err(|error| error.to_string())?;
+        let last = last_lines(&mut reader, lines, grep)?;
         found.extend(last.into_iter().map(|(time, line)| (time, format!("{prefix}{line}"))));
         open.push((prefix, reader));
     }
@@ -352,7 +355,7 @@ fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bo
     loop {
         std::thread::sleep(FOLLOW_EVERY);
         for (prefix, reader) in &mut open {
-            follow_one(prefix, reader, &mut out).map_err(|error| error.to_string())?;
+            follow_one(prefix, reader, &mut out)?;
         }
     }
 }
@@ -393,7 +396,7 @@ fn follow_one(prefix: &str, reader: &mut BufReader<File>, out: &mut impl Write) 
     }
 }
 
-fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<(), String> {
+fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<()> {
     let signal = match sent {
         SignalName::Kill => Signal::KILL,
         SignalName::Stop => Signal::STOP,
@@ -411,16 +414,17 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<(), Stri
             machine::wait_down(cluster, node)?;
         }
     }
-    if down.is_empty() { Ok(()) } else { Err(format!("did not run: {}", down.join(", "))) }
+    ensure!(down.is_empty(), "did not run: {}", down.join(", "));
+    Ok(())
 }
 
-fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<(), String> {
+fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
     let cluster = guard.cluster;
     for node in nodes {
         for other in cluster.nodes.iter().filter(|other| other.name != node.name) {
             if !machine::becomes_ready(cluster, other) {
                 let (broken, name) = (&other.name, &node.name);
-                return Err(format!("not ready: {broken}. Without {name} too, the cluster could stand still"));
+                bail!("not ready: {broken}. Without {name} too, the cluster could stand still");
             }
         }
         guard.may_stop(node)?;
@@ -430,7 +434,7 @@ fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<(), String> {
     Ok(())
 }
 
-fn down(guard: &Guard<'_>, nodes: &[&Node]) -> Result<(), String> {
+fn down(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
     let cluster = guard.cluster;
     if nodes.len() > 1 {
         // The check assumed that the other nodes stay.

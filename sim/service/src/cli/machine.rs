@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, Node};
 use crate::folder::{self, Status};
 use crate::monitor::AWAITS;
+use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::OpenOptions;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -120,16 +121,11 @@ pub(super) fn wait_ready(
     cluster: &Cluster,
     node: &Node,
     Started { child, at, log_start }: &mut Started,
-) -> Result<Progress, String> {
+) -> Result<Progress> {
     loop {
-        if let Some(status) = child.try_wait().map_err(|error| error.to_string())? {
+        if let Some(status) = child.try_wait()? {
             let log = log_file(cluster, node);
-            return Err(format!(
-                "{} ended ({status}). The end of {}:\n{}",
-                node.name,
-                log.display(),
-                log_tail(&log, *log_start)
-            ));
+            bail!("{} ended ({status}). The end of {}:\n{}", node.name, log.display(), log_tail(&log, *log_start));
         }
         let state = state_of(cluster, node);
         if state.is_ready() && matches!(state, State::Up(pid, _) if pid == child.id()) {
@@ -143,37 +139,37 @@ pub(super) fn wait_ready(
         }
         if at.elapsed() > TIMEOUT {
             let says = if let State::Up(_, status) = state { status.says } else { String::new() };
-            return Err(format!(
+            bail!(
                 "{} runs, but is not ready after {} s ({says}); see `logs {}`",
                 node.name,
                 TIMEOUT.as_secs(),
                 node.name
-            ));
+            );
         }
         std::thread::sleep(POLL_EVERY);
     }
 }
 
 /// Asks a node to stop, and waits until it has.
-pub(super) fn stop(cluster: &Cluster, node: &Node) -> Result<(), String> {
+pub(super) fn stop(cluster: &Cluster, node: &Node) -> Result<()> {
     ask_to_stop(cluster, node)?;
     wait_down(cluster, node)
 }
 
 /// Asks a node to stop, even if it is paused.
-pub(super) fn ask_to_stop(cluster: &Cluster, node: &Node) -> Result<(), String> {
+pub(super) fn ask_to_stop(cluster: &Cluster, node: &Node) -> Result<()> {
     let Some(pid) = folder::holder(&cluster.folder(node)) else { return Ok(()) };
     signal(pid, Signal::TERM)?;
     signal(pid, Signal::CONT)
 }
 
 /// Waits until a node's process has ended.
-pub(super) fn wait_down(cluster: &Cluster, node: &Node) -> Result<(), String> {
+pub(super) fn wait_down(cluster: &Cluster, node: &Node) -> Result<()> {
     let started = Instant::now();
     while folder::holder(&cluster.folder(node)).is_some() {
         if started.elapsed() > TIMEOUT {
             let name = &node.name;
-            return Err(format!("{name} has not stopped after {} s; `kill {name}` ends it", TIMEOUT.as_secs()));
+            bail!("{name} has not stopped after {} s; `kill {name}` ends it", TIMEOUT.as_secs());
         }
         std::thread::sleep(POLL_EVERY);
     }
@@ -181,12 +177,12 @@ pub(super) fn wait_down(cluster: &Cluster, node: &Node) -> Result<(), String> {
 }
 
 /// Sends a signal to a process that holds a node's folder.
-pub(super) fn signal(pid: u32, signal: Signal) -> Result<(), String> {
-    let target = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or("no such process")?;
+pub(super) fn signal(pid: u32, signal: Signal) -> Result<()> {
+    let target = i32::try_from(pid).ok().and_then(Pid::from_raw).context("no such process")?;
     match kill_process(target, signal) {
         // It ended by itself in the meantime.
         Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
-        Err(error) => Err(format!("cannot signal process {pid}: {error}")),
+        Err(error) => bail!("cannot signal process {pid}: {error}"),
     }
 }
 

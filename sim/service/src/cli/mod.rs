@@ -57,6 +57,6 @@ fn parse<P: Parser>(args: &[OsString]) -> Result<P, ExitCode> {
 
 /// Prints an error and returns its exit code.
 fn failed(code: u8, error: impl std::fmt::Display) -> ExitCode {
-    eprintln!("error: {error}");
+    eprintln!("error: {error:#}");
     ExitCode::from(code)
 }

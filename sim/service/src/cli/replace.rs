@@ -3,6 +3,7 @@
 use super::check::{Guard, Removal};
 use crate::cluster::Node;
 use crate::identity;
+use anyhow::{Result, anyhow};
 use clap::Args;
 
 #[derive(Args)]
@@ -15,13 +16,13 @@ pub(super) struct ReplaceArgs {
     force: bool,
 }
 
-pub(super) fn replace(guard: &Guard<'_>, nodes: &[&Node], args: &ReplaceArgs) -> Result<(), String> {
+pub(super) fn replace(guard: &Guard<'_>, nodes: &[&Node], args: &ReplaceArgs) -> Result<()> {
     let cluster = guard.cluster;
     for Node { name, .. } in nodes {
-        let index = cluster.index_of(name).map_err(|error| error.to_string())?;
+        let index = cluster.index_of(name)?;
         if !args.force && !args.keep_data {
             let allowed = (guard.check)(cluster, index, Removal::Replace);
-            allowed.map_err(|why| format!("{name} was not replaced: {why}\n  --force replaces it anyway"))?;
+            allowed.map_err(|why| anyhow!("{name} was not replaced: {why}\n  --force replaces it anyway"))?;
         }
         if let Some(kept) = identity::replace(cluster, index, args.keep_data)? {
             output::say(format_args!("the previous data of {name} is in {}", kept.display()));

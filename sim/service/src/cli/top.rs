@@ -78,7 +78,7 @@ async fn watch(cluster: &Cluster, credentials: Option<&Credentials>, json: bool)
         let (now, after) = (Instant::now(), read_all(cluster, credentials).await);
         let rows = before.iter().zip(&after).map(|(before, after)| match after {
             Ok(after) => Row::of(before.as_ref().unwrap_or(after), after, (now - then).as_secs_f64()),
-            Err(why) => Row { error: Some(why.clone()), ..Row::default() },
+            Err(why) => Row { error: Some(why.to_string()), ..Row::default() },
         });
         let rows: Vec<(&str, Row)> = cluster.nodes.iter().map(|node| &*node.name).zip(rows).collect();
         let code = ExitCode::from(u8::from(rows.iter().any(|(_, row)| !row.ready)));
@@ -96,12 +96,11 @@ async fn watch(cluster: &Cluster, credentials: Option<&Credentials>, json: bool)
     }
 }
 
-async fn read_all(cluster: &Cluster, credentials: Option<&Credentials>) -> Vec<Result<Values, String>> {
+async fn read_all(cluster: &Cluster, credentials: Option<&Credentials>) -> Vec<io::Result<Values>> {
     let ask = |node: &Node| tokio::spawn(timeout(EVERY, read(node.clone(), credentials.cloned())));
     let mut all = Vec::new();
     for asked in cluster.nodes.iter().map(ask).collect::<Vec<_>>() {
-        let answer = asked.await.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
-        all.push(answer.map_err(|error| error.to_string()));
+        all.push(asked.await.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
     }
     all
 }

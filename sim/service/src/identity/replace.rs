@@ -7,6 +7,7 @@ use super::stored::{self, ROSTER, StampFile};
 use crate::backup::files::{self, At};
 use crate::cluster::Cluster;
 use crate::folder::{self, BACKUP, RESTORING};
+use anyhow::{Context, Result, anyhow, bail};
 use contract::admission::{Cookie, Roster, Stamp};
 use host::storage::STAMP;
 use std::fs;
@@ -14,15 +15,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Returns where the node's previous data is kept, if it had any. With `keep_data`, the data stays in use.
-pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result<Option<PathBuf>, String> {
+pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result<Option<PathBuf>> {
     let (name, path) = (&cluster.nodes[node].name, cluster.folder(&cluster.nodes[node]));
-    crate::backup::check_stopped(&cluster.nodes[node]).map_err(|why| format!("{why}: stop it first"))?;
+    crate::backup::check_stopped(&cluster.nodes[node]).map_err(|why| anyhow!("{why:#}: stop it first"))?;
     files::make_folder(&path)?;
-    let _lock = folder::reserve(&path).at(&path)?.ok_or_else(|| format!("{name} is in use: stop it first"))?;
+    let _lock = folder::reserve(&path).at(&path)?.with_context(|| format!("{name} is in use: stop it first"))?;
     if let Some(flaw) = folder::flaw(&path, &cluster.name, name)
         && (flaw.foreign || keep_data || path.join(RESTORING).exists())
     {
-        return Err(format!("{} {flaw}", path.display()));
+        bail!("{} {flaw}", path.display());
     }
     let stamp = new_stamp(cluster, node)?;
     let disk = path.join("disk");
@@ -43,7 +44,7 @@ pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result
 }
 
 /// `None` if all nodes agree that this one never had data.
-fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>, String> {
+fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>> {
     let (name, path) = (&cluster.nodes[node].name, cluster.folder(&cluster.nodes[node]));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().at(&path)?;
     let mut known = runtime.block_on(peers::all(cluster, node, cluster.trust(node)?));
@@ -55,10 +56,10 @@ fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>, String> {
     Ok(Some(Stamp::replacement(name, host::random_id().at(&path)?, super::now(), &known)))
 }
 
-fn set_aside(folder: &Path) -> Result<PathBuf, String> {
+fn set_aside(folder: &Path) -> Result<PathBuf> {
     let disk = folder.join("disk");
     if disk.is_symlink() || disk.metadata().at(&disk)?.dev() != folder.metadata().at(folder)?.dev() {
-        return Err(format!("{} is a volume of its own, and has data: mount an empty one", disk.display()));
+        bail!("{} is a volume of its own, and has data: mount an empty one", disk.display());
     }
     let kept = folder.join(files::unused_name(&[folder.to_owned()])?);
     files::make_folder(&kept)?;

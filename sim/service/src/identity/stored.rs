@@ -6,7 +6,7 @@ use host::storage::STAMP;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The roster is outside `disk/`, so it remains when that volume is missing.
@@ -20,6 +20,17 @@ pub(crate) struct StampFile {
     pub(crate) stamp: Stamp,
     /// False after a clean stop.
     pub(crate) running: bool,
+}
+
+/// Why a node's identity cannot be read from its folder.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("{0} is damaged or from a newer program")]
+    Malformed(PathBuf),
+    #[error("cannot read {0} ({1})")]
+    Io(PathBuf, io::Error),
+    #[error("{folder} has the disk of {node}")]
+    OtherNode { folder: PathBuf, node: String },
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
@@ -37,25 +48,24 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 /// `None` if the file does not exist.
-pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, String> {
-    let shown = path.display();
+pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, ReadError> {
     match std::fs::read(path) {
-        Ok(bytes) => decode(&bytes).map(Some).ok_or_else(|| format!("{shown} is damaged or from a newer program")),
+        Ok(bytes) => decode(&bytes).map(Some).ok_or_else(|| ReadError::Malformed(path.into())),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
-        Err(error) => Err(format!("cannot read {shown} ({error})")),
+        Err(error) => Err(ReadError::Io(path.into(), error)),
     }
 }
 
-pub(crate) fn read_stamp(folder: &Path) -> Result<Option<StampFile>, String> {
+pub(crate) fn read_stamp(folder: &Path) -> Result<Option<StampFile>, ReadError> {
     read(&folder.join("disk").join(STAMP))
 }
 
 /// A new folder and one of an earlier release have a blank cookie.
-pub(crate) fn read_cookie(folder: &Path, node: &str) -> Result<Cookie, String> {
+pub(crate) fn read_cookie(folder: &Path, node: &str) -> Result<Cookie, ReadError> {
     // A running node writes in the opposite order, so the stamp never seems outdated.
     let roster = read(&folder.join(ROSTER))?.unwrap_or_default();
     match read_stamp(folder)? {
-        Some(file) if file.node != node => Err(format!("{} has the disk of {}", folder.display(), file.node)),
+        Some(file) if file.node != node => Err(ReadError::OtherNode { folder: folder.into(), node: file.node }),
         file => Ok(Cookie::new(node, file.map(|file| file.stamp), roster)),
     }
 }

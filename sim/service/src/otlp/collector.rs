@@ -1,6 +1,7 @@
 //! Where metrics go, as the variables of OpenTelemetry's exporter specification say.
 
 use super::variable;
+use anyhow::{Context, Result, anyhow, bail};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
@@ -26,7 +27,7 @@ struct Setting {
 
 impl Collector {
     /// `None` if no endpoint is set.
-    pub fn from_environment() -> Result<Option<Collector>, String> {
+    pub fn from_environment() -> Result<Option<Collector>> {
         let general = variable("EXPORTER_OTLP_ENDPOINT");
         let general = general.map(|base| format!("{}/v1/metrics", base.trim_end_matches('/')));
         let Some(url) = variable("EXPORTER_OTLP_METRICS_ENDPOINT").or(general) else { return Ok(None) };
@@ -34,29 +35,29 @@ impl Collector {
         if let Some(headers) = Setting::of("HEADERS") {
             for pair in headers.value.split(',') {
                 let wrong = || format!("{}: write NAME=VALUE,NAME=VALUE", headers.name);
-                let (name, value) = pair.split_once('=').ok_or_else(wrong)?;
+                let (name, value) = pair.split_once('=').with_context(wrong)?;
                 let value: Vec<u8> = percent_encoding::percent_decode_str(value.trim()).collect();
                 request = request.header(name.trim(), value);
             }
         }
         let request = request.body(()).ok().filter(|request| request.uri().scheme().is_some());
         let request =
-            request.ok_or("OTEL_EXPORTER_OTLP_*: write a URL such as http://localhost:4318, and valid headers")?;
+            request.context("OTEL_EXPORTER_OTLP_*: write a URL such as http://localhost:4318, and valid headers")?;
         let collector = Collector { request };
         collector.agent()?;
         Ok(Some(collector))
     }
 
     /// An error gives the cause, but not the URL.
-    pub fn post(&self, body: String) -> Result<(), String> {
+    pub fn post(&self, body: String) -> Result<()> {
         self.agent()?.run(self.request.clone().map(|()| body)).map(drop).map_err(|error| match error {
-            Error::BadUri(_) => "the URL is invalid".to_owned(),
-            error => error.to_string(),
+            Error::BadUri(_) => anyhow!("the URL is invalid"),
+            error => anyhow!("{error}"),
         })
     }
 
     /// Reads the certificates anew, so that they can be rotated.
-    fn agent(&self) -> Result<Agent, String> {
+    fn agent(&self) -> Result<Agent> {
         let mut config = Agent::config_builder().timeout_global(Some(TIMEOUT));
         if self.request.uri().scheme_str() == Some("https") {
             let roots = converted(&authorities()?).into();
@@ -73,22 +74,22 @@ impl Setting {
         names.iter().find_map(|name| Some(Setting { value: variable(name)?, name: format!("OTEL_{name}") }))
     }
 
-    fn wrong(&self, why: &str) -> String {
-        format!("{}={}: {why}", self.name, self.value)
+    fn wrong(&self, why: &str) -> anyhow::Error {
+        anyhow!("{}={}: {why}", self.name, self.value)
     }
 
-    fn read(&self) -> Result<String, String> {
+    fn read(&self) -> Result<String> {
         input::read(&self.value).map_err(|error| self.wrong(&format!("{}; name a PEM file", error.reason())))
     }
 
-    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>> {
         let found = CertificateDer::pem_slice_iter(self.read()?.as_bytes()).collect::<Result<Vec<_>, _>>();
         found.ok().filter(|found| !found.is_empty()).ok_or_else(|| self.wrong("no certificate; name a PEM file"))
     }
 }
 
 /// Those of the file, or else the system's and Mozilla's: a system may have none.
-fn authorities() -> Result<Vec<CertificateDer<'static>>, String> {
+fn authorities() -> Result<Vec<CertificateDer<'static>>> {
     match Setting::of("CERTIFICATE") {
         Some(file) => file.certificates(),
         None => {
@@ -97,11 +98,11 @@ fn authorities() -> Result<Vec<CertificateDer<'static>>, String> {
     }
 }
 
-fn identity() -> Result<Option<ClientCert>, String> {
+fn identity() -> Result<Option<ClientCert>> {
     let (certificate, key) = match (Setting::of("CLIENT_CERTIFICATE"), Setting::of("CLIENT_KEY")) {
         (Some(certificate), Some(key)) => (certificate, key),
         (None, None) => return Ok(None),
-        _ => return Err("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY belong together: set both".to_owned()),
+        _ => bail!("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY belong together: set both"),
     };
     let (chain, pem) = (certificate.certificates()?, key.read()?);
     let no_key = || key.wrong("no private key; name a PEM file without a passphrase");

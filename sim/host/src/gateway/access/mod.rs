@@ -15,6 +15,7 @@ mod tls;
 pub use secret::{Secret, redacted};
 pub use tls::{Identity, Tls};
 
+use anyhow::{bail, ensure};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -62,34 +63,30 @@ impl Access {
                 return Err(format!("`{name}` is given twice: remove one"));
             }
         }
-        Ok((base, Access::of(options)?))
+        Ok((base, Access::of(options).map_err(|why| format!("{why:#}"))?))
     }
 
-    fn of(mut options: BTreeMap<String, String>) -> Result<Access, String> {
+    fn of(mut options: BTreeMap<String, String>) -> anyhow::Result<Access> {
         let mut secret = |name| options.remove(name).map(|source| Secret::parse(name, &source)).transpose();
         let (password, token) = (secret("password")?, secret("token")?);
         let user = options.remove("user");
-        if user.is_some() != password.is_some() {
-            return Err("`user` and `password` belong together: add the other".to_owned());
-        }
-        if user.is_some() && token.is_some() {
-            return Err("there is a `user` and a `token`: remove one".to_owned());
-        }
+        ensure!(user.is_some() == password.is_some(), "`user` and `password` belong together: add the other");
+        ensure!(user.is_none() || token.is_none(), "the URL has both a `user` and a `token`: remove one");
         let mut path = |name| options.remove(name).map(PathBuf::from);
         let authorities = path("ca");
         let identity = match (path("cert"), path("key")) {
             (Some(certificate), Some(key)) => Some(Identity { certificate, key }),
             (None, None) => None,
-            _ => return Err("`cert` and `key` belong together: add the other".to_owned()),
+            _ => bail!("`cert` and `key` belong together: add the other"),
         };
         let has_files = authorities.is_some() || identity.is_some();
         let switch = options.remove("tls");
         let is_secure = match switch.as_deref() {
             None => has_files,
             Some("true") => true,
-            Some("false") if has_files => return Err("`ca` and `cert` need TLS: remove `tls=false`".to_owned()),
+            Some("false") if has_files => bail!("`ca` and `cert` need TLS: remove `tls=false`"),
             Some("false") => false,
-            Some(_) => return Err("write `tls=true` or `tls=false`".to_owned()),
+            Some(_) => bail!("write `tls=true` or `tls=false`"),
         };
         let tls = is_secure.then_some(Tls { authorities, identity });
         Ok(Access { tls, declines_tls: switch.is_some() && !is_secure, user, password, token, others: options })

@@ -1,5 +1,6 @@
 //! Passwords and tokens. Only their source is kept, so nothing that is printed or stored can contain them.
 
+use anyhow::bail;
 use std::path::PathBuf;
 
 /// What stands in for a secret.
@@ -16,11 +17,11 @@ pub enum Secret {
 }
 
 impl Secret {
-    pub(super) fn parse(option: &str, source: &str) -> Result<Secret, String> {
+    pub(super) fn parse(option: &str, source: &str) -> anyhow::Result<Secret> {
         match source.split_once(':') {
             Some(("file", path)) if !path.is_empty() => Ok(Secret::File(path.into())),
             Some(("env", name)) if !name.is_empty() => Ok(Secret::Variable(name.to_owned())),
-            _ => Err(format!("a URL is no place for a secret: write `{option}=file:PATH` or `{option}=env:VARIABLE`")),
+            _ => bail!("a URL must not contain a secret: write `{option}=file:PATH` or `{option}=env:VARIABLE`"),
         }
     }
 

@@ -1,5 +1,6 @@
 //! TLS towards an outside service.
 
+use anyhow::{Context, anyhow, ensure};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -31,7 +32,7 @@ impl Tls {
     /// # Errors
     /// Which file cannot be used, and what to do about it.
     pub fn config(&self) -> Result<ClientConfig, String> {
-        self.trusting(self.roots()?)
+        self.roots().and_then(|roots| self.trusting(roots)).map_err(|why| format!("{why:#}"))
     }
 
     /// For a client that expects plain text but needs a configuration: it trusts the system's authorities, if there are any.
@@ -40,42 +41,42 @@ impl Tls {
     /// If rustls was built without a safe version of TLS.
     pub fn fallback() -> Result<ClientConfig, String> {
         let system = Tls::default();
-        system.trusting(system.roots().unwrap_or_else(|_| RootCertStore::empty()))
+        system.trusting(system.roots().unwrap_or_else(|_| RootCertStore::empty())).map_err(|why| format!("{why:#}"))
     }
 
-    fn trusting(&self, roots: RootCertStore) -> Result<ClientConfig, String> {
+    fn trusting(&self, roots: RootCertStore) -> anyhow::Result<ClientConfig> {
         let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        let builder = builder.with_root_certificates(roots);
+        let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots);
         let Some(Identity { certificate, key }) = &self.identity else { return Ok(builder.with_no_client_auth()) };
         let private = PrivateKeyDer::from_pem_slice(read(key)?.as_bytes());
         let private =
-            private.map_err(|_| format!("{}: no private key; name a PEM file without a passphrase", key.display()))?;
+            private.map_err(|_| anyhow!("{}: no private key; name a PEM file without a passphrase", key.display()))?;
         builder
             .with_client_auth_cert(certificates(certificate)?, private)
-            .map_err(|error| format!("{}: {error}; name the key of {}", key.display(), certificate.display()))
+            .map_err(|error| anyhow!("{}: {error}; name the key of {}", key.display(), certificate.display()))
     }
 
-    pub(crate) fn roots(&self) -> Result<RootCertStore, String> {
+    pub(crate) fn roots(&self) -> anyhow::Result<RootCertStore> {
         let mut roots = RootCertStore::empty();
         let Some(path) = &self.authorities else {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
             let help = "this system trusts no certificate authority: install ca-certificates, or add `ca=PATH`";
-            return if roots.is_empty() { Err(help.to_owned()) } else { Ok(roots) };
+            ensure!(!roots.is_empty(), help);
+            return Ok(roots);
         };
         for certificate in certificates(path)? {
-            roots.add(certificate).map_err(|error| format!("{}: {error}; name an authority's file", path.display()))?;
+            roots.add(certificate).map_err(|error| anyhow!("{}: {error}; name an authority's file", path.display()))?;
         }
         Ok(roots)
     }
 }
 
-fn read(path: &Path) -> Result<String, String> {
-    input::read(path).map_err(|error| format!("{}: {}; name a PEM file", path.display(), error.reason()))
+fn read(path: &Path) -> anyhow::Result<String> {
+    input::read(path).map_err(|error| anyhow!("{}: {}; name a PEM file", path.display(), error.reason()))
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let found = CertificateDer::pem_slice_iter(read(path)?.as_bytes()).collect::<Result<Vec<_>, _>>();
     let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| format!("{}: no certificate; name a PEM file", path.display()))
+    found.with_context(|| format!("{}: no certificate; name a PEM file", path.display()))
 }

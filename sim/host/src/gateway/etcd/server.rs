@@ -81,7 +81,8 @@ impl Server {
         // The library takes no finished configuration, and its own errors name no file.
         tls.config()?;
         let host = self.address.rsplit_once(':').map_or(&*self.address, |(host, _)| host);
-        let options = TlsOptions::new().domain_name(host.trim_matches(['[', ']'])).trust_anchors(tls.roots()?.roots);
+        let roots = tls.roots().map_err(|why| format!("{why:#}"))?.roots;
+        let options = TlsOptions::new().domain_name(host.trim_matches(['[', ']'])).trust_anchors(roots);
         let Some(identity) = &tls.identity else { return Ok(options) };
         let read = |path: &Path| input::read(path).map_err(|error| error.to_string());
         Ok(options.identity(Identity::from_pem(read(&identity.certificate)?, read(&identity.key)?)))
