@@ -96,7 +96,7 @@ fn unavailable(role: &str, url: &str) -> String {
         snapshots::ROLE => build("other object stores", "objects"),
         logbook::ROLE | CANDIDATE => build("S2", "s2"),
         _ => format!(
-            "no service can stand in for role `{role}`; only for rcs, rls, candidate, stream, pds, directory, relay and dss_store"
+            "the role `{role}` has no engine; engines exist only for rcs, rls, candidate, stream, pds, directory, relay and dss_store"
         ),
     }
 }

@@ -65,7 +65,10 @@ fn write(folder: &Path) -> io::Result<usize> {
                 .map_err(|error| io::Error::new(error.kind(), format!("cannot write {}: {error}", path.display())))?;
             written += 1;
         } else if !std::fs::read(&path).is_ok_and(|present| present == text.as_bytes()) {
-            output::say(format!("kept {}, which differs from this version's; delete it to get that", path.display()));
+            output::say(format!(
+                "kept {}, which differs from the shipped file; delete it to get a new copy",
+                path.display()
+            ));
         }
     }
     Ok(written)

@@ -23,5 +23,5 @@ fn etcd(cluster: &Cluster, node: &str, addresses: &Addresses) -> Result<Running,
 
 #[cfg(not(feature = "grpc"))]
 fn etcd(_: &Cluster, _: &str, _: &Addresses) -> Result<Running, String> {
-    Err("this build does not speak etcd's protocol: build it with `--features grpc`, or remove [etcd]".to_owned())
+    Err("this build cannot serve etcd's API: build it with `--features grpc`, or remove [etcd]".to_owned())
 }

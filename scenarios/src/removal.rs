@@ -66,7 +66,7 @@ fn unknown(error: impl std::fmt::Display) -> String {
 fn member(survey: &Survey<'_>) -> Answer {
     let client = rcs::Client::new(&survey.peers).map_err(unknown)?;
     survey.runtime.block_on(client.may_lose(survey.node))?;
-    Ok("the other members are up to date, and a majority".to_owned())
+    Ok("the other members are up to date and form a majority".to_owned())
 }
 
 /// The other services keep their metadata in the routing service, so it must not begin anew beside them.
@@ -91,7 +91,7 @@ fn bookie(survey: &Survey<'_>) -> Answer {
     let others = |holders: &[String]| holders.iter().filter(|holder| *holder != survey.node).count();
     match shortfalls.iter().find(|shortfall| others(&shortfall.holders) + 1 < shortfall.wanted.max(2)) {
         Some(shortfall) => Err(format!("{shortfall}: start or replace the bookies that are down, and wait")),
-        None => Ok("without it, no record lacks more than one copy".to_owned()),
+        None => Ok("every record keeps all but one of its copies without it".to_owned()),
     }
 }
 
@@ -103,7 +103,9 @@ fn cordon_edge(survey: &Survey<'_>) -> Answer {
 fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
     let client = custody::Client::new(&survey.peers).map_err(unknown)?;
     match survey.runtime.block_on(client.cordon_provisionally(survey.node)) {
-        Ok(Cordoned::Holds(records)) => Err(format!("it has the only copy of {records} records: let it deliver")),
+        Ok(Cordoned::Holds(records)) => {
+            Err(format!("it has the only copy of {records} records: wait until it has delivered them"))
+        }
         reply => explain_cordon(reply).map(|why| format!("{why}, or until `cluster up`")),
     }
 }
@@ -111,11 +113,11 @@ fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
 fn explain_cordon(reply: Result<Cordoned, String>) -> Answer {
     match reply {
         Ok(Cordoned::Empty(lasts)) => {
-            Ok(format!("it has delivered all records, and stores no new one for {} s", lasts.as_secs()))
+            Ok(format!("it has delivered all records, and accepts no new ones for {} s", lasts.as_secs()))
         }
-        Ok(Cordoned::Holds(records)) => {
-            Err(format!("it has the only copy of {records} records, and stores no new one: let it deliver"))
-        }
+        Ok(Cordoned::Holds(records)) => Err(format!(
+            "it has the only copy of {records} records, and accepts no new ones: wait until it has delivered them"
+        )),
         Ok(_) => {
             Err("it is empty, but its disk fails, so a restart would let it store records again: stop it now"
                 .to_owned())
@@ -134,7 +136,7 @@ fn edge(survey: &Survey<'_>) -> Answer {
             "it has delivered all records, but may store new ones: run `cluster check {} --wait`",
             survey.node
         )),
-        records => Err(format!("it has the only copy of {records} records: let it deliver")),
+        records => Err(format!("it has the only copy of {records} records: wait until it has delivered them")),
     }
 }
 

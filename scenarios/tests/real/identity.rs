@@ -130,7 +130,7 @@ fn machines_must_restore_the_same_backup_together() {
     site.cluster(&format!("down a.toml; restore b-monday b.toml primary-0 --at {at}; up a.toml rcs-0"));
     site.refused("up b.toml primary-0", "was not restored from the same backup as rcs-0");
     site.refused("status a.toml rcs-0", "awaits=primary-0");
-    assert!(site.0.check(&["rcs", "put", "early", "write", "--deadline", "1"], 3).contains("no node could be asked"));
+    assert!(site.0.check(&["rcs", "put", "early", "write", "--deadline", "1"], 3).contains("no node could be reached"));
     let at = at + 1;
     site.cluster(&format!("down a.toml; restore a-monday a.toml rcs-0 --at {at} --without primary-0"));
     site.cluster("up a.toml rcs-0; status a.toml rcs-0");

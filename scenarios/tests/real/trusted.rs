@@ -150,7 +150,7 @@ fn a_certificate_gives_only_the_rights_that_it_names() {
     let as_shop = |args: &[&str]| running.command(args).env("STORMPROOF_IDENTITY", "shop").output().unwrap();
     assert!(as_shop(&["edge", "put", "record"]).status.success());
     let refused = String::from_utf8(as_shop(&["rcs", "put", "a", "b", "--deadline", "2"]).stderr).unwrap();
-    assert!(refused.contains("may not ask its role"), "{refused}");
+    assert!(refused.contains("lacks its role"), "{refused}");
 
     // The same names from another authority, whose holder trusts both.
     let (ours, theirs) = (running.folder.join("certs"), running.folder.join("theirs"));
@@ -221,7 +221,7 @@ fn what_nodes_record_is_replayed_and_judged() {
     let folder = |node| running.folder.join(format!("data/{node}/recordings"));
     let files = NODES.into_iter().flat_map(|node| folder(node).read_dir().unwrap()).map(|entry| entry.unwrap().path());
     for file in files.filter(|file| file.extension().unwrap() == "recording") {
-        assert!(running.check(&["replay", file.to_str().unwrap()], 0).contains("did what it did then"));
+        assert!(running.check(&["replay", file.to_str().unwrap()], 0).contains("matches the recording"));
     }
     let shown = running.check(&["replay", "data/rcs-0/recordings/member-2.recording", "--until", "2", "--trace"], 0);
     assert!(shown.contains("send to") && shown.contains("rcs-0/member: 2 events"), "{shown}");

@@ -244,7 +244,7 @@ impl<Q: Question> Asking<Q> {
     fn silence(&self) -> Option<&'static str> {
         match self.state {
             State::Sent => Some("it did not reply"),
-            State::Unsent => Some("it could not be connected to in time"),
+            State::Unsent => Some("connecting to it timed out"),
             State::Paused => None,
         }
     }

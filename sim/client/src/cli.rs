@@ -69,7 +69,7 @@ impl Failure {
 
 impl From<ClusterError> for Failure {
     fn from(ClusterError(error): ClusterError) -> Failure {
-        let remedy = "take another file: --cluster FILE or STORMPROOF_CLUSTER".to_owned();
+        let remedy = "name another file with --cluster FILE or STORMPROOF_CLUSTER".to_owned();
         Failure { code: USAGE, error, remedy }
     }
 }

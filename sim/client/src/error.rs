@@ -42,7 +42,7 @@ impl AskError {
 impl fmt::Display for AskError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            AskError::Unreached(tried) => write!(f, "no node could be asked {tried}"),
+            AskError::Unreached(tried) => write!(f, "no node could be reached for {tried}"),
             AskError::Unanswered(tried) => write!(f, "no reply to {tried}"),
             AskError::Unsendable(why) => write!(f, "the request cannot be sent: {why}"),
         }

@@ -43,7 +43,7 @@ impl Link {
                     }
                 },
                 Err(End::Closed) if tls.is_some() => {
-                    "it refused the connection: this certificate may not ask its role, or it is full or awaits its peers"
+                    "it refused the connection: our certificate lacks its role, or it is full or waits for its peers"
                 }
                 Err(end) => unreachable(end),
             };
@@ -91,13 +91,13 @@ pub(crate) fn look(stages: &mut watch::Receiver<Stage>) -> Stage {
 fn unreachable(end: End) -> &'static str {
     match end {
         End::System => "nothing listens there, or it cannot be reached",
-        End::HandshakeTimeout => "it did not answer the connection in time",
+        End::HandshakeTimeout => "the connection or handshake timed out",
         End::Closed | End::Cluster => {
-            "it refused the connection: it is of another cluster, has too many clients, or awaits its peers"
+            "it refused the connection: it belongs to another cluster, has too many clients, or waits for its peers"
         }
-        End::Tls => "TLS failed: it has none, or its certificate or ours is not valid for this cluster",
+        End::Tls => "TLS failed: the node does not use TLS, or its certificate or ours is not valid for this cluster",
         End::Version => "it runs another version of the program",
-        _ => "what listens there is not a node of this cluster, or needs `tls` in the cluster file",
+        _ => "the program at that address is not a node of this cluster, or needs `tls` in the cluster file",
     }
 }
 
@@ -107,6 +107,6 @@ fn lost(end: End) -> &'static str {
         End::IdleTimeout | End::WriteTimeout => "it stopped sending heartbeats or reading",
         End::Closed => "it closed the connection: it stopped, or none of its processes handles this request",
         End::System | End::Torn => "the connection broke",
-        _ => "it sent what is not a valid message",
+        _ => "it sent a malformed message",
     }
 }

@@ -38,7 +38,7 @@ impl SmallDisk {
             Errno::PERM | Errno::ACCESS => {
                 Skipped("no privilege to mount a tmpfs: run as root or in a user namespace".to_owned())
             }
-            other => Skipped(format!("this system mounts no tmpfs: {other}")),
+            other => Skipped(format!("cannot mount a tmpfs: {other}")),
         })?;
         mkdirat(&root, DATA, Mode::from_raw_mode(0o755))
             .map_err(|errno| Skipped(format!("the tmpfs cannot be used: {errno}")))?;

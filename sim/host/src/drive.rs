@@ -8,7 +8,7 @@ use contract::{Duration, NodeId, Observed, ProcessId};
 /// The pause between two looks at the cluster.
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
-/// The fault kinds that the real host can make, as in a scenario file.
+/// The fault kinds that the real host can inject, as in a scenario file.
 pub const SUPPORTED: [&str; 24] = [
     "process_crash",
     "pause",
@@ -36,11 +36,11 @@ pub const SUPPORTED: [&str; 24] = [
     "slow_machine",
 ];
 
-/// Whether the real host can make `kind`; if not, the sentence to show.
+/// Whether the real host can inject `kind`; if not, the sentence to show.
 pub fn supports(kind: &str) -> Result<(), Skipped> {
     match SUPPORTED.contains(&kind) {
         true => Ok(()),
-        false => Err(Skipped(format!("{kind}: the real host cannot make this fault"))),
+        false => Err(Skipped(format!("{kind}: the real host cannot inject this fault"))),
     }
 }
 

@@ -103,7 +103,8 @@ impl Node {
     ) -> Result<Node, NodeError> {
         let listener = bind(config.listen).map_err(|error| NodeError(cannot_listen(config.listen, &error)))?;
         let address = listener.local_addr().map_err(|error| NodeError(error.to_string()))?;
-        let identity = identity::identity().map_err(|error| NodeError(format!("identity: {error}")))?;
+        let identity = identity::identity()
+            .map_err(|error| NodeError(format!("cannot read the process's identity from /proc: {error}")))?;
         let NodeConfig { cluster, peers, limits, .. } = config;
         let ids = config.processes.iter().map(|local| (local.id, local.incarnation));
         let mut network = Network::new(cluster, ids, peers, limits);
@@ -237,7 +238,8 @@ fn process_host(
     limits: &Limits,
 ) -> Result<ProcessHost, NodeError> {
     let opened = DirStorage::open_dir(&local.data_dir, limits.open_files);
-    let storage = opened.map_err(|error| NodeError(format!("data directory {}: {error}", local.data_dir.display())))?;
+    let storage = opened
+        .map_err(|error| NodeError(format!("cannot open the data directory {}: {error}", local.data_dir.display())))?;
     let rng = match local.seed {
         // Each process and each of its starts has its own stream, or identities drawn from it would repeat.
         Some(fixed) => {
@@ -247,7 +249,7 @@ fn process_host(
             seed[12..16].copy_from_slice(&local.incarnation.to_le_bytes());
             ChaCha8Rng::from_seed(seed)
         }
-        None => random::generator().map_err(|error| NodeError(format!("randomness: {error}")))?,
+        None => random::generator().map_err(|error| NodeError(format!("cannot get random bytes: {error}")))?,
     };
     Ok(ProcessHost {
         me: local.id,

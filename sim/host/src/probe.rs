@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// # Errors
 /// If the nodes do not start, or the disk fails or hangs.
 pub fn measure(folder: &Path) -> Result<BTreeMap<String, Vec<u64>>, NodeError> {
-    let reserve = || ReservedPort::on_loopback().map_err(|error| NodeError(format!("no port: {error}")));
+    let reserve = || ReservedPort::on_loopback().map_err(|error| NodeError(format!("cannot reserve a port: {error}")));
     let ports = [reserve()?, reserve()?];
     let peers: BTreeMap<_, _> = (0..).map(ProcessId).zip(ports.iter().map(ReservedPort::address)).collect();
     let (sender, marks) = std::sync::mpsc::channel();

@@ -152,11 +152,11 @@ pub fn run_process(config: ProcessConfig) -> ExitStatus {
 async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
     let ProcessConfig { assignment, blueprint, limits, seed, stop_at_stdin_end, door: handle } = config;
     if stop_at_stdin_end {
-        die_with_parent().map_err(|error| NodeError(format!("parent's death signal: {error}")))?;
+        die_with_parent().map_err(|error| NodeError(format!("cannot set the parent-death signal: {error}")))?;
     }
-    let stop = stop_signal().map_err(|error| NodeError(format!("signals: {error}")))?;
+    let stop = stop_signal().map_err(|error| NodeError(format!("cannot install signal handlers: {error}")))?;
     tokio::pin!(stop);
-    let stdout = || JsonLines::stdout().map_err(|error| NodeError(format!("standard output: {error}")));
+    let stdout = || JsonLines::stdout().map_err(|error| NodeError(format!("cannot use standard output: {error}")));
     let Assignment { cluster, process, incarnation, listen, peers, data_dir, inherited } = assignment;
     inherited.apply();
     let (marks, mut stdout) = (Box::new(stdout()?), stdout()?);

@@ -422,7 +422,7 @@ impl<'a> Section<'a> {
     fn section(&self, key: &str, name: &'a str) -> Result<Option<Section<'a>>, FileError> {
         let Some(value) = self.table.get(key) else { return Ok(None) };
         let DeValue::Table(table) = value.get_ref() else {
-            return Err(self.text.error(&value.span(), format!("`{key}` is a table"), &format!("write [{key}]")));
+            return Err(self.text.error(&value.span(), format!("`{key}` must be a table"), &format!("write [{key}]")));
         };
         Ok(Some(Section { text: self.text, name, table }))
     }
@@ -430,13 +430,19 @@ impl<'a> Section<'a> {
     fn string(&self, key: &str) -> Result<Option<&'a str>, FileError> {
         let Some(value) = self.table.get(key) else { return Ok(None) };
         let text = value.get_ref().as_str().filter(|text| !text.is_empty());
-        let wrong = || self.text.error(&value.span(), format!("`{key}` is a text"), &format!("write {key} = \"...\""));
+        let wrong = || {
+            self.text.error(
+                &value.span(),
+                format!("`{key}` must be a non-empty string"),
+                &format!("write {key} = \"...\""),
+            )
+        };
         text.map(Some).ok_or_else(wrong)
     }
 
     fn flag(&self, key: &str) -> Result<bool, FileError> {
         let Some(value) = self.table.get(key) else { return Ok(false) };
-        let wrong = || self.text.error(&value.span(), format!("`{key}` is a flag"), "write true or false");
+        let wrong = || self.text.error(&value.span(), format!("`{key}` must be a Boolean"), "write true or false");
         value.get_ref().as_bool().ok_or_else(wrong)
     }
 
@@ -509,7 +515,7 @@ pub(crate) mod tests {
     fn an_error_names_its_line_and_the_remedy() {
         let node = "name = \"n\"\n[nodes]\nstore-0 = \"127.0.0.1:1\"\n";
         let cases = [
-            ("nodes = 3\nname = \"n\"".to_owned(), 1, "`nodes` is a table", "write [nodes]"),
+            ("nodes = 3\nname = \"n\"".to_owned(), 1, "`nodes` must be a table", "write [nodes]"),
             ("[nodes]\nstore-0 = \"127.0.0.1:1\"".to_owned(), 1, "the cluster has no name", "write name = "),
             ("name = \"n\"\n\nnode = 1".to_owned(), 3, "unknown key `node` in this file", "did you mean `nodes`?"),
             ("name = \"n\"\n[nodes]".to_owned(), 2, "the cluster has no nodes", "write ROLE-INDEX"),
@@ -538,7 +544,7 @@ pub(crate) mod tests {
                 "from \"50ms\" to \"5s\"",
             ),
             (format!("{node}[engines]\ngate = \"a://b\""), 5, "unknown key `gate` in engines", "known: store"),
-            (format!("{node}[engines]\nstore = 7"), 5, "`store` is a text", "write store = "),
+            (format!("{node}[engines]\nstore = 7"), 5, "`store` must be a non-empty string", "write store = "),
             (format!("{node}x"), 4, "not TOML", "correct the syntax"),
         ];
         for (text, line, message, help) in cases {

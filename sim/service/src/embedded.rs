@@ -66,7 +66,7 @@ impl Embedded {
         let thread = std::thread::Builder::new()
             .name("nodes".to_owned())
             .spawn(move || actix::System::new().block_on(run_together(Arc::new(cluster), nodes, for_thread)));
-        let thread = thread.map_err(|error| StartError::System(format!("no thread: {error}")))?;
+        let thread = thread.map_err(|error| StartError::System(format!("cannot start a thread: {error}")))?;
         let mut embedded = Embedded { stop, thread: Some(thread), monitors };
         let started = Instant::now();
         while !embedded.is_ready() {
@@ -102,7 +102,7 @@ impl Embedded {
     fn end(&mut self) -> Result<ExitStatus, StartError> {
         self.stop.send_replace(true);
         let Some(thread) = self.thread.take() else { return Ok(ExitStatus::Stopped) };
-        thread.join().unwrap_or_else(|_| Ok(ExitStatus::Panicked("the thread of the nodes".to_owned())))
+        thread.join().unwrap_or_else(|_| Ok(ExitStatus::Panicked("the supervisor's thread failed".to_owned())))
     }
 }
 

@@ -91,7 +91,7 @@ fn respond(method: &Method, path: &str, monitor: &Monitor, registry: &Registry) 
     let plain = "text/plain; charset=utf-8";
     let (status, kind, body) = match path {
         _ if method != Method::GET && method != Method::HEAD => {
-            (StatusCode::METHOD_NOT_ALLOWED, plain, "only GET is answered\n".to_owned())
+            (StatusCode::METHOD_NOT_ALLOWED, plain, "method not allowed: use GET or HEAD\n".to_owned())
         }
         "/metrics" => {
             let mut body = String::new();
@@ -103,7 +103,7 @@ fn respond(method: &Method, path: &str, monitor: &Monitor, registry: &Registry) 
         "/healthz" => (StatusCode::OK, plain, "ok\n".to_owned()),
         "/readyz" if monitor.is_ready() => (StatusCode::OK, plain, "ready\n".to_owned()),
         "/readyz" => (StatusCode::SERVICE_UNAVAILABLE, plain, format!("not ready: {}\n", monitor.status().says)),
-        _ => (StatusCode::NOT_FOUND, plain, "there are /metrics, /healthz and /readyz\n".to_owned()),
+        _ => (StatusCode::NOT_FOUND, plain, "not found: use /metrics, /healthz or /readyz\n".to_owned()),
     };
     let mut response = Response::new(Full::from(body));
     *response.status_mut() = status;

@@ -173,7 +173,9 @@ pub fn status(path: &Path) -> Option<(Status, Duration)> {
 fn lock(path: &Path) -> io::Result<Option<File>> {
     let Some(file) = reserve(path)? else { return Ok(None) };
     match overwrite(&file, format!("{}\n", std::process::id()).as_bytes()) {
-        Err(error) if is_out_of_space(&error) => tracing::warn!(%error, "`cluster` will not find this process"),
+        Err(error) if is_out_of_space(&error) => {
+            tracing::warn!(%error, "cannot record the process id, so `cluster` commands will not find this node")
+        }
         written => written?,
     }
     Ok(Some(file))
@@ -238,7 +240,7 @@ fn identify(path: &Path, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     match read_identity(&path.join("node.toml")) {
         Ok(Some(text)) => check(&text, cluster, node),
         Ok(None) if path.join("disk").exists() => Err(Flaw::new(
-            "has data, but no node.toml that says whose",
+            "has data, but no node.toml to identify it",
             "put node.toml back, or set the data aside with `cluster replace`",
         )),
         Ok(None) => Ok(Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation: 0 }),

@@ -23,8 +23,9 @@ pub enum LogFormat {
 /// If `RUST_LOG` is not valid, or the program logs already.
 pub fn start(format: LogFormat) -> Result<(), String> {
     let said = std::env::var("RUST_LOG").ok().filter(|said| !said.is_empty());
-    let filter = EnvFilter::try_new(said.as_deref().unwrap_or(USUAL))
-        .map_err(|error| format!("RUST_LOG: {error}; write a level such as debug, or parts such as info,mark=debug"))?;
+    let filter = EnvFilter::try_new(said.as_deref().unwrap_or(USUAL)).map_err(|error| {
+        format!("RUST_LOG: {error}; write a level such as debug, or filters such as info,mark=debug")
+    })?;
     let stderr = std::io::stderr();
     // A failed write would be reported with `eprintln!`, which panics if the log is on a full disk.
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).log_internal_errors(false);

@@ -80,7 +80,10 @@ impl MarkSink for MarkFile {
         let text = line(observed.mark.clone());
         self.room = self.room.saturating_sub(text.len() as u64);
         if self.room == 0 || lines.write_all(text.as_bytes()).is_err() {
-            tracing::warn!(process = observed.process.0, "no room for more marks: the oracles can read no further");
+            tracing::warn!(
+                process = observed.process.0,
+                "the marks file is full or unwritable: `judge` will stop here"
+            );
             // If this fails too, the warning is all that is left.
             let _ = lines.write_all(line(Mark::new(ENDED)).as_bytes());
             self.lines = None;

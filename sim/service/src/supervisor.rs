@@ -103,7 +103,7 @@ async fn prepare(
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
     let trust = cluster.trust(node)?;
     if trust.is_none() && !described.address.ip().is_loopback() {
-        tracing::warn!(address = %described.address, "whoever reaches this address can do anything: set `tls` in the cluster file");
+        tracing::warn!(address = %described.address, "anyone who can reach this address has full access: set `tls` in the cluster file");
     }
     let keeper = Keeper::admit(cluster, node, trust.clone()).await?;
     let credentials = trust.as_ref().map(Trust::credentials);
@@ -166,11 +166,11 @@ impl Supervisor<'_> {
             failures = if started.elapsed() > GOOD_RUN { 1 } else { FAILURES_MAX.min(failures + 1) };
             let node = &*self.cluster.nodes[self.node].name;
             if failures == FAILURES_MAX && !status.is_out_of_space() && !self.folder.is_full() {
-                tracing::error!(node, ?status, failures, "the node keeps failing and is given up");
+                tracing::error!(node, ?status, failures, "the node keeps failing and will not be restarted");
                 return Ok(status);
             }
             let pause = PAUSE_LONGEST.min(PAUSE_FIRST * 2_u32.pow(failures - 1));
-            tracing::error!(node, ?status, pause_ms = pause.as_millis() as u64, "the node failed and starts again");
+            tracing::error!(node, ?status, pause_ms = pause.as_millis() as u64, "the node failed and will restart");
             tokio::select! {
                 () = sleep(pause) => {}
                 _ = self.stop.wait_for(|stop| *stop) => return Ok(ExitStatus::Stopped),

@@ -39,10 +39,10 @@ struct Arguments {
     /// The oracles; `stormproof list` shows all.
     #[arg(long, required = true, value_delimiter = ',', value_name = "NAME,NAME")]
     oracles: Vec<String>,
-    /// Goes on until an invariant is broken, or Ctrl-C.
+    /// Keeps checking new marks until an invariant is broken, or Ctrl-C.
     #[arg(long, short)]
     follow: bool,
-    /// Prints a JSON object for each look.
+    /// Prints a JSON object whenever new marks were checked.
     #[arg(long)]
     json: bool,
 }
@@ -129,7 +129,7 @@ impl Reading {
                 let place = self.files.entry(file.clone()).or_default();
                 let read = read(file, place, horizon, &mut marks);
                 read.map_err(|error| {
-                    format!("{}:{}: no mark ({error}): restore the file", file.display(), place.1 + 1)
+                    format!("{}:{}: cannot read a mark ({error}): restore the file", file.display(), place.1 + 1)
                 })?;
             }
         }
@@ -140,7 +140,7 @@ impl Reading {
             if seen.incarnation > expected || seen.mark.kind == recordings::ENDED {
                 let name = cluster.plan.processes.get(seen.process.0 as usize).map_or("a process", |it| &it.name);
                 return Err(format!(
-                    "after {} marks without a violation, some of {name} are missing: \
+                    "after {} marks without a violation, marks of {name} are missing: \
                      restore its recordings, or start a new cluster with --record",
                     self.marks
                 ));

@@ -43,7 +43,7 @@ const SAY_EVERY: Duration = Duration::from_secs(60);
 /// How much of a panicked process's error output is shown, in bytes.
 const LOG_TAIL_BYTES: usize = 400;
 
-const NO_ENGINES: &str = "this program has no engines: leave it out";
+const NO_ENGINES: &str = "this program supports no engines: remove --engine";
 
 /// Runs scenarios on real processes.
 #[derive(Default)]
@@ -283,12 +283,15 @@ fn report(
     elapsed: Duration,
 ) -> Result<RealReport, String> {
     if log.marks_lost > 0 {
-        return Err(format!("{} marks did not fit: the run proves nothing; lower limits.requests", log.marks_lost));
+        return Err(format!(
+            "{} marks exceeded the limit, so the run cannot be checked: lower limits.requests",
+            log.marks_lost
+        ));
     }
     let unable = ExitStatus::CouldNotStart(String::new()).code();
     if let Some(exit) = log.exits.iter().find(|exit| exit.how == How::Code(i32::from(unable))) {
         let name = &job.drawn.plan.processes[exit.process.0 as usize].name;
-        return Err(format!("{name} could not start: the machine did not play along"));
+        return Err(format!("{name} could not start: its port, its data directory or /proc could not be used"));
     }
     log.marks.iter().all(|seen| judge.observe(seen));
     let count = |tally: &host::cluster::Tally| {

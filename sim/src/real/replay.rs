@@ -25,12 +25,14 @@ pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_
         end = step.end;
     }
     let (exit, sentence) = match end {
-        None => (Exit::Passed, "the actor did what it did then, event by event".to_owned()),
-        Some(Ending::Halted(halt)) => (Exit::Passed, format!("the actor did what it did then, and halted: {halt}")),
-        Some(Ending::Panicked(why)) => (Exit::Panicked, format!("the actor panicked, as it did then: {why}")),
+        None => (Exit::Passed, "the replay matches the recording, event by event".to_owned()),
+        Some(Ending::Halted(halt)) => {
+            (Exit::Passed, format!("the replay matches the recording; the actor halted: {halt}"))
+        }
+        Some(Ending::Panicked(why)) => (Exit::Panicked, format!("the actor panicked, as in the recording: {why}")),
         Some(Ending::Diverged) => {
             let why = "the code has changed, or it depends on something that does not come from its context";
-            (Exit::NotDeterministic, format!("in event {events} the actor did something else than then: {why}"))
+            (Exit::NotDeterministic, format!("the replay differs from the recording at event {events}: {why}"))
         }
     };
     let (name, fingerprint) = (&process.name, format!("{:016x}", replay.fingerprint()));

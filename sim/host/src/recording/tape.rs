@@ -67,7 +67,7 @@ impl Writer {
     fn append(&mut self, write: impl FnOnce(&mut Vec<u8>) -> Result<(), codec::CodecError>) {
         match self.file.is_some().then(|| write(&mut self.event)) {
             Some(Err(error)) => self.end(&error),
-            Some(Ok(())) if self.event.len() as u64 > self.room => self.end(&"it has reached its size"),
+            Some(Ok(())) if self.event.len() as u64 > self.room => self.end(&"the file has reached its size limit"),
             _ => {}
         }
     }

@@ -386,7 +386,7 @@ fn a_process_that_cannot_start_is_an_error_that_names_the_log() {
 fn what_this_host_cannot_do_is_said() {
     assert_eq!(drive::supports("pause"), Ok(()));
     let no = drive::supports("power_loss").unwrap_err();
-    assert_eq!(no.to_string(), "power_loss: the real host cannot make this fault");
+    assert_eq!(no.to_string(), "power_loss: the real host cannot inject this fault");
     let dir = Scratch::new();
     let mut cluster = start(config(&dir), "plain");
     assert_eq!(cluster.fill_disk(LEDGER_NODE, Duration::ZERO), Ok(false));

@@ -110,7 +110,7 @@ fn check_others(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     for other in cluster.nodes.iter().filter(|other| !nodes.contains(other)) {
         let name = &other.name;
         if has_data(cluster, other) {
-            bail!("{name} has data here too, and all nodes must be from the same moment: name it too");
+            bail!("{name} has data here too, and all nodes must be from the same moment: add it to the command");
         }
         check_stopped(other).map_err(|why| anyhow!("{why:#}: stop the nodes on all machines first"))?;
     }

@@ -121,10 +121,9 @@ impl Restore<'_> {
         self.verify(node, &files::copy_node(&self.source.join(&node.name), &staged, &node.name)?)?;
         let last = last_restore(&staged).max(last_restore(&present));
         if let Some(last) = last.filter(|&last| last > self.at || (last == self.at && !self.resumed)) {
-            let remedy =
-                "correct the clock or --at; if the first time is wrong, give a day more with --at and --ignore-clock";
+            let remedy = "correct the clock or --at; if the recorded time is wrong, set --at a day after it, with --ignore-clock";
             let [last, at] = [last, self.at].map(|time| time.0 / 1_000_000_000);
-            bail!("{} was restored at {last}, and {at} is not later: {remedy}", node.name);
+            bail!("{} was restored at {last}, and the new time {at} is not later: {remedy}", node.name);
         }
         files::write(&staged.join("disk").join(RESTORED), &restore_record(self.at))?;
         folder::inherit_starts(&staged, &present).at(&staged)?;

@@ -14,8 +14,8 @@ pub const ABOUT: &str = "Makes development certificates for the nodes and client
 const AFTER: &str = "Examples:
   stormproof certs
   stormproof certs secure.toml --client shop=edge --client deployer=rcs,rls
-They go into the folder that the file names with tls = \"FOLDER\". Programs use `client`, which may ask every role, unless
-STORMPROOF_IDENTITY names another one.";
+The certificates go into the folder that the cluster file names with tls = \"FOLDER\". Programs use the certificate
+`client`, which has access to every role, unless STORMPROOF_IDENTITY names another one.";
 
 #[derive(Parser)]
 #[command(bin_name = "stormproof certs", about = ABOUT, max_term_width = 110, after_help = AFTER)]
@@ -23,10 +23,10 @@ struct Arguments {
     /// The cluster file.
     #[arg(default_value = "cluster.toml")]
     file: PathBuf,
-    /// One more client, which may ask only these roles. Can be repeated.
+    /// Adds a client that has access to only these roles. Can be repeated.
     #[arg(long, value_name = "NAME=ROLE,ROLE")]
     client: Vec<String>,
-    /// How long they are valid.
+    /// How long the certificates are valid.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
     days: u32,
 }
@@ -39,7 +39,7 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
 
 fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Result<()> {
     let cluster = Cluster::load(file, catalog)?;
-    let missing = || format!("{} does not use certificates: write tls = \"certs\" below its name", file.display());
+    let missing = || format!("{} does not use certificates: write tls = \"certs\" at its top", file.display());
     let folder = cluster.tls.as_ref().with_context(missing)?;
     let holders = certs::holders(&cluster, client).map_err(anyhow::Error::msg)?;
     certs::issue(folder, &holders, *days).map_err(anyhow::Error::msg)?;
@@ -47,7 +47,7 @@ fn make(catalog: &Catalog, Arguments { file, client, days }: &Arguments) -> Resu
         output::say(format_args!("{holder:<16} {}", Vec::from_iter(names).join(" ")));
     }
     output::say(format_args!(
-        "\nThey are in {}, and valid for {days} days. Give each holder ca.pem and its own .pem and .key.",
+        "\nThe certificates are in {}, and valid for {days} days. Give each holder ca.pem and its own .pem and .key.",
         folder.display()
     ));
     Ok(())

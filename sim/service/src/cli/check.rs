@@ -64,7 +64,7 @@ pub(super) fn uncordon(cluster: &Cluster, nodes: &[&Node]) {
 
 #[derive(Args)]
 pub(super) struct CheckArgs {
-    /// The node only stops, and returns with its disk.
+    /// Checks for a temporary stop, after which the node returns with its disk.
     #[arg(long)]
     keep_disk: bool,
     /// Waits until the answer is yes, at most until the deadline.

@@ -43,7 +43,7 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(200);
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The nodes that `up` or `restart` starts keep their inputs and marks, for `replay` and `judge`.
+    /// With `up` or `restart`: makes the nodes record their inputs and marks, for `replay` and `judge`.
     #[arg(long, global = true, env = "STORMPROOF_RECORD")]
     record: bool,
 }
@@ -53,7 +53,7 @@ enum Command {
     /// Starts all nodes, or some, in the background, and waits until they are ready.
     #[command(after_help = "Examples:\n  stormproof cluster up\n  stormproof cluster up demo.toml rcs-0")]
     Up(Words),
-    /// Shows for each node whether it runs, since when, where, and what it says of itself.
+    /// Shows each node's state, uptime, address and main metrics.
     Status(Words),
     /// Prints the end of the nodes' logs, in the order of time.
     #[command(after_help = "Examples:
@@ -73,7 +73,7 @@ enum Command {
         #[arg(long, value_name = "TEXT", default_value = "", conflicts_with = "follow", hide_default_value = true)]
         grep: String,
     },
-    /// Kills nodes at once, to see how the others go on. `up` starts them again.
+    /// Kills nodes without a clean shutdown, to test failover. `up` starts them again.
     #[command(after_help = "Examples:
   stormproof cluster kill rcs-0
   stormproof cluster kill rcs-0 --signal stop
@@ -81,7 +81,7 @@ enum Command {
     Kill {
         #[command(flatten)]
         words: Words,
-        /// The signal; `stop` pauses a node, and `cont` lets it go on.
+        /// The signal; `stop` pauses a node, and `cont` resumes it.
         #[arg(long, value_enum, ignore_case = true, default_value = "kill")]
         signal: SignalName,
     },
@@ -119,7 +119,7 @@ enum Command {
         #[command(flatten)]
         words: Words,
     },
-    /// Takes the stopped cluster back to a backup. The present data is moved aside.
+    /// Restores the stopped cluster from a backup. The current data is moved aside.
     #[command(after_help = "Examples:
   stormproof cluster restore monday
   stormproof cluster restore monday rcs-0 bookie-0 --at 1798362000     on each of several machines")]
@@ -244,7 +244,7 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let mut started = Vec::new();
     for node in nodes {
         if let Some(pid) = folder::holder(&cluster.folder(node)) {
-            output::say(format_args!("{} runs already, as process {pid}", node.name));
+            output::say(format_args!("{} is already running, as process {pid}", node.name));
             continue;
         }
         if permit::take(cluster, node) {
@@ -280,7 +280,7 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let up_for = |since: u64| if since == 0 { String::new() } else { duration(now.saturating_sub(since)) };
     output::say(format_args!(
-        "{:<16} {:<10} {:>8} {:>8}  {:<22} {:<6} ITS NUMBERS",
+        "{:<16} {:<10} {:>8} {:>8}  {:<22} {:<6} DETAILS",
         "NODE", "STATE", "PID", "UP FOR", "ADDRESS", "READY"
     ));
     let mut bad = Vec::new();
@@ -293,7 +293,7 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
             State::Down => ("down", String::new(), String::new(), "no", String::new()),
             State::Paused(pid, status) => ("paused", pid.to_string(), up_for(status.since), "no", String::new()),
             State::Silent(pid, age) => {
-                let says = format!("has said nothing for {}", duration(age.as_secs()));
+                let says = format!("no status update for {}", duration(age.as_secs()));
                 ("silent", pid.to_string(), String::new(), "no", says)
             }
             State::Up(pid, status) => {
@@ -336,7 +336,10 @@ fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bo
         let path = machine::log_file(cluster, node);
         let file = File::open(&path);
         let file = file.map_err(|error| {
-            anyhow!("cannot read {} ({error}): only nodes that `up` has started write one", path.display())
+            anyhow!(
+                "cannot read {} ({error}): only nodes that `cluster up` has started write a log file",
+                path.display()
+            )
         })?;
         // A single log needs no names.
         let prefix = if nodes.len() > 1 { format!("{} | ", node.name) } else { String::new() };
@@ -414,7 +417,7 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<()> {
             machine::wait_down(cluster, node)?;
         }
     }
-    ensure!(down.is_empty(), "did not run: {}", down.join(", "));
+    ensure!(down.is_empty(), "cannot signal nodes that are not running: {}", down.join(", "));
     Ok(())
 }
 
@@ -424,7 +427,9 @@ fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
         for other in cluster.nodes.iter().filter(|other| other.name != node.name) {
             if !machine::becomes_ready(cluster, other) {
                 let (broken, name) = (&other.name, &node.name);
-                bail!("not ready: {broken}. Without {name} too, the cluster could stand still");
+                bail!(
+                    "not ready: {broken}. Restarting {name} now could cause an outage: start or repair {broken} first"
+                );
             }
         }
         guard.may_stop(node)?;

@@ -140,7 +140,7 @@ pub(super) fn wait_ready(
         if at.elapsed() > TIMEOUT {
             let says = if let State::Up(_, status) = state { status.says } else { String::new() };
             bail!(
-                "{} runs, but is not ready after {} s ({says}); see `logs {}`",
+                "{} runs, but is not ready after {} s ({says}); see `cluster logs {}`",
                 node.name,
                 TIMEOUT.as_secs(),
                 node.name
@@ -169,7 +169,7 @@ pub(super) fn wait_down(cluster: &Cluster, node: &Node) -> Result<()> {
     while folder::holder(&cluster.folder(node)).is_some() {
         if started.elapsed() > TIMEOUT {
             let name = &node.name;
-            bail!("{name} has not stopped after {} s; `kill {name}` ends it", TIMEOUT.as_secs());
+            bail!("{name} has not stopped after {} s; `cluster kill {name}` ends it", TIMEOUT.as_secs());
         }
         std::thread::sleep(POLL_EVERY);
     }

@@ -22,8 +22,8 @@ const AFTER: &str = "Examples:
   RUST_LOG=info,mark=debug stormproof node --node rcs-0 --log-format json
 
 Exit codes:
-  0 stopped as asked · 2 usage or a bad cluster file · 20 an actor halted again and again
-  21 an actor panicked again and again · 22 could not start: an address or a data folder cannot be used
+  0 stopped as asked · 2 usage or a bad cluster file · 20 an actor halted repeatedly
+  21 an actor panicked repeatedly · 22 could not start: an address or a data folder cannot be used
   24 did not stop in time, because its disk hangs";
 
 #[derive(Parser)]
@@ -80,7 +80,7 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
         let stop = watch::Sender::new(false);
         match stop_on_signals(&stop) {
             Ok(()) => run_together(Arc::new(cluster), nodes, stop).await.unwrap_or_else(ExitStatus::from),
-            Err(error) => ExitStatus::CouldNotStart(format!("signals: {error}")),
+            Err(error) => ExitStatus::CouldNotStart(format!("cannot install signal handlers: {error}")),
         }
     });
     if status != ExitStatus::Stopped {

@@ -106,7 +106,8 @@ async fn read_all(cluster: &Cluster, credentials: Option<&Credentials>) -> Vec<i
 }
 
 async fn read(node: Node, credentials: Option<Credentials>) -> io::Result<Values> {
-    let address = node.metrics.ok_or_else(|| io::Error::other("give it an address under [metrics]"))?;
+    let address =
+        node.metrics.ok_or_else(|| io::Error::other("the node serves no metrics: add its address under [metrics]"))?;
     let stream = TcpStream::connect(address).await?;
     match credentials {
         Some(credentials) => get(credentials.connect(&node.name, stream).await?).await,
@@ -121,7 +122,7 @@ async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<Valu
     let _ = stream.take(ANSWER_MAX).read_to_string(&mut answer).await;
     let body = answer.strip_suffix("# EOF\n").and_then(|answer| answer.split_once("\r\n\r\n"));
     body.map(|(_, body)| values(body))
-        .ok_or_else(|| io::Error::other("it gives no metrics: is the certificate for them?"))
+        .ok_or_else(|| io::Error::other("the node sent no metrics: use a certificate with the role `metrics`"))
 }
 
 fn values(text: &str) -> Values {

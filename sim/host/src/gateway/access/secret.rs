@@ -37,10 +37,9 @@ impl Secret {
                 let secret = text.trim_end_matches(['\r', '\n']);
                 if secret.is_empty() { Err(failed("it is empty")) } else { Ok(secret.to_owned()) }
             }
-            Secret::Variable(name) => std::env::var(name)
-                .ok()
-                .filter(|secret| !secret.is_empty())
-                .ok_or_else(|| format!("the environment variable {name} has no text: set it to the secret")),
+            Secret::Variable(name) => std::env::var(name).ok().filter(|secret| !secret.is_empty()).ok_or_else(|| {
+                format!("the environment variable {name} is unset, empty or not UTF-8: set it to the secret")
+            }),
         }
     }
 }

@@ -81,11 +81,11 @@ impl Etcd {
             return Err("no address of an etcd server: write HOST:PORT".to_owned());
         }
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        let runtime = runtime.map_err(|error| format!("no runtime for etcd: {error}"))?;
+        let runtime = runtime.map_err(|error| format!("cannot start the etcd client's thread: {error}"))?;
         let prepare = |address: &String| {
-            let wrong = |why: &str| format!("`{address}` is no etcd server: {why}; write HOST:PORT");
+            let wrong = |why: &str| format!("`{address}` is not an etcd address: {why}; write HOST:PORT");
             if address.starts_with("https://") {
-                return Err(wrong("TLS is an option"));
+                return Err(wrong("https:// is not accepted, use the option `tls=true`"));
             }
             // Without a user this only parses the address.
             runtime.block_on(Client::connect([address], None)).map_err(|error| wrong(&error.to_string()))?;

@@ -36,7 +36,7 @@ enum Login {
 impl Address {
     /// Reads no file and no variable.
     pub fn parse(url: &str) -> Result<Address, String> {
-        let wrong = |remedy: &str| format!("`{}` is no queue: {remedy}", redacted(url));
+        let wrong = |remedy: &str| format!("`{}` is not a queue URL: {remedy}", redacted(url));
         let (base, mut access) = Access::split(url, &OPTIONS).map_err(|why| wrong(&why))?;
         let (scheme, rest) = base.split_once("://").unwrap_or(("", base));
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
