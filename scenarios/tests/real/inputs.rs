@@ -57,7 +57,9 @@ fn saved_forms_give_the_clean_result_or_name_the_cause() {
         (CHECK_POLICY, POLICY),
     ] {
         let clean = run(&setup, line, text.as_bytes(), 0);
-        saved_forms(text).iter().for_each(|saved| assert_eq!(run(&setup, line, saved, 0), clean));
+        for saved in &saved_forms(text) {
+            assert_eq!(run(&setup, line, saved, 0), clean);
+        }
         assert_says(&run(&setup, line, &latin1(text), 2), "Windows-1252");
     }
     for line in

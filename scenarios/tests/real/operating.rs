@@ -16,7 +16,9 @@ fn a_restore_takes_values_back_but_not_revisions() {
         expect(&it, &format!("rcs put wall {value}"), 0, "").trim().strip_prefix("revision ").unwrap().parse().unwrap()
     };
     put("white");
-    ["cluster down", "cluster backup monday", "cluster up"].iter().for_each(|line| drop(expect(&it, line, 0, "")));
+    for line in ["cluster down", "cluster backup monday", "cluster up"] {
+        expect(&it, line, 0, "");
+    }
     let discarded = put("green");
     expect(&it, "cluster down", 0, "");
     expect(&it, "cluster restore monday --at 1", 1, "within a day");

@@ -25,7 +25,9 @@ impl Names {
     fn parse(text: &str) -> Names {
         let mut names = Names::default();
         for (scope, list) in text.lines().map(|line| line.split_once(": ").expect(line)) {
-            list.split(' ').for_each(|name| names.add(scope, name));
+            for name in list.split(' ') {
+                names.add(scope, name);
+            }
         }
         assert!(!names.0.is_empty(), "the list of names is empty");
         names
@@ -100,7 +102,9 @@ fn flags_of(commands: &Names) -> Names {
         // Wrapped descriptions are indented further.
         for line in help.lines().filter(|line| line.len() - line.trim_start().len() <= 6) {
             let flags = line.split_whitespace().take_while(|word| word.starts_with('-'));
-            flags.for_each(|flag| names.add(command, flag.split([',', '.', '[', '=']).next().unwrap()));
+            for flag in flags {
+                names.add(command, flag.split([',', '.', '[', '=']).next().unwrap());
+            }
         }
         for (variable, _) in help.split("[env:").skip(1).filter_map(|rest| rest.split_once(['=', ']'])) {
             names.add(command, variable.trim());
@@ -162,8 +166,12 @@ fn packages_and_their_features_remain() {
     for package in items(&metadata["packages"]) {
         let (name, features) = (package["name"].as_str().unwrap(), &package["features"]);
         names.add("packages", name);
-        features.as_object().unwrap().keys().for_each(|feature| names.add(name, feature));
-        items(&features["default"]).iter().for_each(|feature| names.add(name, &format!("default={feature}")));
+        for feature in features.as_object().unwrap().keys() {
+            names.add(name, feature);
+        }
+        for feature in items(&features["default"]) {
+            names.add(name, &format!("default={feature}"));
+        }
     }
     names.assert_includes("features.txt");
 }

@@ -79,7 +79,9 @@ pub(super) fn missing_volumes(site: &mut Site) {
 /// The backup is a plain copy.
 pub(super) fn lost_majority(site: &mut Site) {
     let restore = |site: &Site| {
-        ["rcs-0", "rcs-2", "bookie-0", "bookie-1"].iter().for_each(|node| site.wipe(node));
+        for node in ["rcs-0", "rcs-2", "bookie-0", "bookie-1"] {
+            site.wipe(node);
+        }
         site.refused("cluster restore copy", 1, "cluster down");
         site.run("cluster down");
         site.run("cluster restore copy");
@@ -118,14 +120,20 @@ pub(super) fn full_disks(site: &mut Site) {
         move_folder(site, node, &disk.data_dir());
         site.disks.push(disk);
     }
-    site.disks.iter_mut().for_each(|disk| disk.fill().unwrap());
+    for disk in &mut site.disks {
+        disk.fill().unwrap();
+    }
     let put = site.running.command(&["rcs", "put", "large", &"x".repeat(20_000), "--deadline", "5"]).output().unwrap();
     assert!(matches!(put.status.code(), Some(3 | 4)), "{put:?}");
     // Nodes restart and report their state without a free byte.
     site.run("cluster down rls-0 edge-0 primary-0");
-    site.disks.iter_mut().for_each(|disk| disk.fill().unwrap());
+    for disk in &mut site.disks {
+        disk.fill().unwrap();
+    }
     site.run("cluster up rls-0 edge-0 primary-0");
-    site.disks.iter_mut().for_each(|disk| disk.heal().unwrap());
+    for disk in &mut site.disks {
+        disk.heal().unwrap();
+    }
     site.wait_for("cluster status", 0, "");
 }
 

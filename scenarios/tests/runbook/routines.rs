@@ -103,9 +103,13 @@ pub(super) fn restore_two_machines(site: &mut Site) {
             let root = format!("machine-{machine}");
             site.tool("mkdir", &format!("-p {root}/data"));
             site.tool("cp", &format!("cluster.toml {root}"));
-            nodes.iter().for_each(|node| site.tool("mv", &format!("data/{node} {root}/data")));
+            for node in &nodes {
+                site.tool("mv", &format!("data/{node} {root}/data"));
+            }
             site.run(&format!("cluster {command} {root}/monday {root}/cluster.toml {}", nodes.join(" ")));
-            nodes.iter().for_each(|node| site.tool("mv", &format!("{root}/data/{node} data")));
+            for node in &nodes {
+                site.tool("mv", &format!("{root}/data/{node} data"));
+            }
         }
     };
     let restore = |site: &Site| {

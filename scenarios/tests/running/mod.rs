@@ -63,9 +63,10 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            let logs = self.command(&["cluster", "logs", "-n", "200"]).output();
-            logs.into_iter().for_each(|logs| eprintln!("{}", String::from_utf8_lossy(&logs.stdout)));
+        if std::thread::panicking()
+            && let Ok(logs) = self.command(&["cluster", "logs", "-n", "200"]).output()
+        {
+            eprintln!("{}", String::from_utf8_lossy(&logs.stdout));
         }
         let _ = self.command(&["cluster", "kill"]).args(&self.nodes).output();
         let _ = std::fs::remove_dir_all(&self.folder);

@@ -67,7 +67,9 @@ fn bisect_builds_little_and_blames_only_what_it_has_seen() {
     project.program(None, "good");
     project.check("bisect red.toml", 2, &["HEAD passes"]);
     project.program(Some(("lost", 1)), "culprit");
-    (0..9).for_each(|nth| project.commit(["notes.md", "src/unused.rs"][nth % 2], &nth.to_string(), "unrelated"));
+    for nth in 0..9 {
+        project.commit(["notes.md", "src/unused.rs"][nth % 2], &nth.to_string(), "unrelated");
+    }
     fs::write(project.0.join("notes.md"), "not committed").unwrap();
     project.check("bisect red.toml --good HEAD~10", 0, &["found with 2 builds", " culprit\n"]);
     project.check("bisect red.toml --json", 0, &["\"subject\":\"culprit\""]);

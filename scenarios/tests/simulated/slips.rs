@@ -97,7 +97,9 @@ impl<D: Dispenser> Service for Desk<D> {
     }
 
     fn hear(&mut self, Ask { call, .. }: Ask<Draw>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.issue(call.id).into_iter().for_each(|number| ctx.state(Fact::Issued { number }));
+        if let Some(number) = self.0.issue(call.id) {
+            ctx.state(Fact::Issued { number });
+        }
         call.answer((), ctx);
         Ok(())
     }

@@ -70,7 +70,9 @@ enum State {
 
 impl<Q: Question> Asking<Q> {
     pub(crate) async fn begin(client: Arc<Shared>, question: Q, retry: Retry) -> Result<Self, AskError> {
-        let (id, node, began) = (client.random(), client.first(), Instant::now());
+        let id = client.random();
+        let node = client.first();
+        let began = Instant::now();
         let expires = retry.deadline.and_then(|deadline| began.checked_add(deadline));
         let answers = client.open.add::<Q>(id);
         let mut asking = Asking {

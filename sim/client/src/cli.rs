@@ -131,7 +131,8 @@ impl Common {
     /// reader has only closed the pipe, as `head` does.
     pub fn print(&self, text: &[u8], json: &Value) -> std::io::Result<()> {
         // The lock keeps the lines of different threads apart.
-        let (_lock, mut out) = (io::stdout().lock(), output::Stdout);
+        let _lock = io::stdout().lock();
+        let mut out = output::Stdout;
         if self.json {
             writeln!(out, "{json}")?;
         } else {

@@ -86,7 +86,9 @@ struct Shared {
     /// Identifies the cluster that it has met.
     known: Arc<Mutex<Roster>>,
     places: Arc<Semaphore>,
-    random: (RandomState, AtomicU64),
+    /// Random numbers are hashes of `draws`.
+    hasher: RandomState,
+    draws: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -100,8 +102,8 @@ struct Links {
 impl Client {
     /// A client of all nodes of `cluster`. To ask one role, pass [`Cluster::role`].
     pub fn new(cluster: &Cluster) -> Client {
-        let random = (RandomState::new(), AtomicU64::new(0));
-        let first = random.0.hash_one("first") as usize % cluster.nodes().len().max(1);
+        let hasher = RandomState::new();
+        let first = hasher.hash_one("first") as usize % cluster.nodes().len().max(1);
         Client(Arc::new(Shared {
             cluster: cluster.clone(),
             limits: Limits { idle_timeout: SILENCE, ..Limits::default() },
@@ -110,7 +112,8 @@ impl Client {
             open: Arc::default(),
             known: Arc::default(),
             places: Arc::new(Semaphore::new(QUESTIONS_MAX)),
-            random,
+            hasher,
+            draws: AtomicU64::new(0),
         }))
     }
 
@@ -164,7 +167,7 @@ impl Client {
 impl Shared {
     fn random(&self) -> u64 {
         // The hasher's key comes from the operating system.
-        self.random.0.hash_one(self.random.1.fetch_add(1, Ordering::Relaxed))
+        self.hasher.hash_one(self.draws.fetch_add(1, Ordering::Relaxed))
     }
 
     fn first(&self) -> usize {
@@ -188,10 +191,8 @@ impl Shared {
         // No change of the links can stop half-way.
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         links.all.resize_with(self.cluster.nodes().len(), Weak::new);
-        let link = links.all[node].upgrade().filter(|link| !link.has_ended()).unwrap_or_else(|| {
-            let link = Link::open(self, node);
-            Arc::new(link)
-        });
+        let usable = links.all[node].upgrade().filter(|link| !link.has_ended());
+        let link = usable.unwrap_or_else(|| Arc::new(Link::open(self, node)));
         links.all[node] = Arc::downgrade(&link);
         links.kept = Some(Arc::clone(&link));
         link

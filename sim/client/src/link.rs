@@ -29,9 +29,14 @@ impl Link {
     /// Starts to connect to a node of the client's cluster.
     pub(crate) fn open(client: &Shared, node: usize) -> Link {
         let (stages, stage) = watch::channel(Stage::Connecting);
-        let (open, known) = (Arc::clone(&client.open), Arc::clone(&client.known));
-        let (cluster, random, limits) = (&client.cluster, client.random() as u32, client.limits);
-        let (to, credentials, cluster) = (cluster.nodes()[node].clone(), cluster.credentials.clone(), cluster.number());
+        let open = Arc::clone(&client.open);
+        let known = Arc::clone(&client.known);
+        let cluster = &client.cluster;
+        let random = client.random() as u32;
+        let limits = client.limits;
+        let to = cluster.nodes()[node].clone();
+        let credentials = cluster.credentials.clone();
+        let cluster = cluster.number();
         let task = tokio::spawn(async move {
             let tls = credentials.as_ref().map(|credentials| (credentials, &*to.name));
             let why = match Caller::connect_as(tls, to.address, cluster, random, limits).await {

@@ -102,7 +102,8 @@ fn split(
 
 /// Enough to recognise a byte order mark, without waiting for the line after a short one.
 fn first_bytes(from: impl BufRead) -> io::Result<Vec<u8>> {
-    let (mut from, mut start) = (from.take(4), Vec::new());
+    let mut from = from.take(4);
+    let mut start = Vec::new();
     from.read_until(b'\n', &mut start)?;
     if start == b"\xff\xfe\n" {
         from.read_to_end(&mut start)?;

@@ -4,14 +4,13 @@
 use crate::Cluster;
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role};
-use contract::{Duration, NodeId, Observed, ProcessId};
-use host::{Limits, LocalProcess, MarkSink, Node, NodeConfig, ReservedPort};
+use contract::{Duration, NodeId, ProcessId};
+use host::{Limits, LocalProcess, Node, NodeConfig, ReservedPort};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The cluster's name.
 pub const NAME: &str = "test";
@@ -26,22 +25,14 @@ pub struct Rig {
     dir: PathBuf,
 }
 
-/// Marks are not judged here.
-struct Unheard;
-
-impl MarkSink for Unheard {
-    fn state(&mut self, _: &Observed) {}
-}
-
 impl Rig {
     /// Starts so many nodes of each role, with knobs at their defaults except for the given ones.
     pub fn start(roles: &[Role], counts: &[(&str, usize)], knobs: &[(&str, u64)]) -> Rig {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let name = || format!("stormproof-client-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        // A killed process with the same id may have left its data.
-        let unused = std::iter::repeat_with(|| std::env::temp_dir().join(name())).find(|dir| !dir.exists());
-        let mut rig = Rig::plan(roles, counts, knobs, unused.expect("the names do not end"));
-        (0..rig.plan.nodes.len()).for_each(|node| rig.start_node(node));
+        let dir = tempfile::tempdir().expect("a temporary folder");
+        let mut rig = Rig::plan(roles, counts, knobs, dir.keep());
+        for node in 0..rig.plan.nodes.len() {
+            rig.start_node(node);
+        }
         rig
     }
 
@@ -51,7 +42,9 @@ impl Rig {
             let role = roles.iter().find(|role| role.name == name).expect("the role is among those given");
             let mut values = Knobs::defaults(role.knobs);
             for (name, value) in knobs {
-                role.knobs.iter().filter(|knob| knob.name == *name).for_each(|knob| values.set(knob, *value));
+                if let Some(knob) = role.knobs.iter().find(|knob| knob.name == *name) {
+                    values.set(knob, *value);
+                }
             }
             Population { role, count, knobs: values }
         };
@@ -86,12 +79,12 @@ impl Rig {
             blueprint: Arc::clone(&self.plan.processes[id.0 as usize].blueprint),
             data_dir: self.dir.join(&self.plan.processes[id.0 as usize].name),
             seed: None,
-            marks: Box::new(Unheard),
+            marks: Box::new(host::local::Silent),
             door: None,
         });
         let processes: Vec<LocalProcess> = processes.collect();
-        processes.iter().for_each(|process| std::fs::create_dir_all(&process.data_dir).expect("a temporary folder"));
-        let (cluster, listen) = (self.cluster().number(), self.address(node));
+        let cluster = self.cluster().number();
+        let listen = self.address(node);
         let config = NodeConfig { cluster, listen, peers, limits: Limits::default(), processes };
         self.running.insert(node, Node::start(config).expect("the node can listen"));
     }

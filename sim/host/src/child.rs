@@ -71,7 +71,9 @@ impl Running {
         let missing = || io::Error::other("a pipe that was asked for is missing");
         let mut stdin = child.stdin.take().ok_or_else(missing)?;
         let stdout = child.stdout.take().ok_or_else(missing)?;
-        let (log, process, incarnation) = (Arc::clone(log), assignment.process, assignment.incarnation);
+        let log = Arc::clone(log);
+        let process = assignment.process;
+        let incarnation = assignment.incarnation;
         let name = format!("marks-{}-{incarnation}", process.0);
         let reader = std::thread::Builder::new()
             .name(name)

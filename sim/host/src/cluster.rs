@@ -71,7 +71,7 @@ impl ClusterConfig {
     }
 }
 
-/// Why a cluster cannot go on. Never the fault of what is judged: infrastructure.
+/// A failure of the test machine that stops the cluster. It is never a defect of the system under test.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ClusterError(pub String);
@@ -109,7 +109,7 @@ pub struct RunLog {
     pub exits: Vec<ExitReport>,
     /// The kinds that were asked for.
     pub faults: Vec<Tally>,
-    /// What was asked for and not done, and why.
+    /// The requested faults that were not injected, with the reason.
     pub skipped: Vec<Skipped>,
     /// Lines on standard outputs that were not marks.
     pub foreign_lines: u64,
@@ -130,7 +130,7 @@ pub struct Cluster {
     pub(crate) active_faults: ActiveFaults,
     log: Arc<Log>,
     exits: Vec<ExitReport>,
-    tallies: BTreeMap<&'static str, (u64, u64)>,
+    tallies: BTreeMap<&'static str, Tally>,
     skipped: Vec<Skipped>,
     started: Time,
 }
@@ -157,7 +157,9 @@ impl Cluster {
         let mut disks = BTreeMap::new();
         for (&node, &bytes) in &config.small_disks {
             match SmallDisk::new(bytes) {
-                Ok(disk) => drop(disks.insert(node, disk)),
+                Ok(disk) => {
+                    disks.insert(node, disk);
+                }
                 Err(reason) => skipped.push(Skipped(format!("disk_full on node {}: {reason}", node.0))),
             }
         }
@@ -224,7 +226,7 @@ impl Cluster {
 
     /// Kills one process with SIGKILL; it starts again after `down`. Whether there was one to kill.
     pub fn crash(&mut self, process: ProcessId, down: Duration) -> Result<bool, ClusterError> {
-        self.count("process_crash", 1, 0);
+        self.tally("process_crash").asked += 1;
         // One that has just ended by itself was not killed by us.
         self.reap(process, clock::monotonic())?;
         let slot = &mut self.slots[process.0 as usize];
@@ -232,18 +234,18 @@ impl Cluster {
         let how = running.kill().map_err(|error| failed("kill a process", &error))?;
         slot.restart_at = clock::monotonic() + down;
         self.record_exit(process, how, running, true);
-        self.count("process_crash", 0, 1);
+        self.tally("process_crash").fired += 1;
         Ok(true)
     }
 
     /// Stops all processes of a node with SIGSTOP for `lasts`. How many were stopped.
     pub fn pause(&mut self, node: NodeId, lasts: Duration) -> Result<u64, ClusterError> {
-        self.count("pause", 1, 0);
+        self.tally("pause").asked += 1;
         let until = clock::monotonic() + lasts;
         let end = self.paused_until.entry(node).or_insert(until);
         *end = until.max(*end);
         let stopped = self.signal_node(node, Signal::STOP)?;
-        self.count("pause", 0, stopped);
+        self.tally("pause").fired += stopped;
         Ok(stopped)
     }
 
@@ -260,11 +262,11 @@ impl Cluster {
         let until = clock::monotonic() + lasts;
         let end = self.full_until.entry(node).or_insert(until);
         *end = until.max(*end);
-        self.count("disk_full", 1, 0);
+        self.tally("disk_full").asked += 1;
         Ok(true)
     }
 
-    /// Looks after everything: ends faults that are over, keeps full disks full, notices processes that
+    /// Ends faults that are over, keeps full disks full, notices processes that
     /// ended and starts those whose pause is over. To be called every few milliseconds.
     pub fn poll(&mut self) -> Result<(), ClusterError> {
         let now = clock::monotonic();
@@ -278,7 +280,9 @@ impl Cluster {
     /// Ends every fault and starts everything that is down.
     pub fn heal(&mut self) -> Result<(), ClusterError> {
         self.end_faults(Time::MAX)?;
-        self.slots.iter_mut().for_each(|slot| slot.restart_at = Time::ZERO);
+        for slot in &mut self.slots {
+            slot.restart_at = Time::ZERO;
+        }
         self.poll()
     }
 
@@ -288,7 +292,8 @@ impl Cluster {
         for (process, seat) in self.processes().zip(&self.config.seats) {
             if stated.insert(seat.node) {
                 let names = files_below(&self.data_dir(seat.node)).map_err(|error| failed("list a disk", &error))?;
-                let (at, incarnation) = (clock::monotonic(), self.incarnation(process));
+                let at = clock::monotonic();
+                let incarnation = self.incarnation(process);
                 let mark = mark!("system.files", node = seat.node.0, names = names);
                 self.log.push(Observed { at, process, incarnation, event: 0, mark });
             }
@@ -296,16 +301,16 @@ impl Cluster {
         Ok(())
     }
 
-    /// Notes that something was asked for and is not done.
+    /// Records a requested fault that is not injected.
     pub fn skip(&mut self, reason: Skipped) {
         self.skipped.push(reason);
     }
 
-    /// Stops every process, first politely, and hands over what was seen.
+    /// Stops every process, with SIGTERM and then SIGKILL, and returns the marks and exits.
     pub fn finish(mut self) -> Result<RunLog, ClusterError> {
         self.end_faults(Time::MAX)?;
         for process in self.processes() {
-            // What has ended by now was not asked to.
+            // Before the signal, so that a process which ended by itself is not recorded as stopped on request.
             self.reap(process, clock::monotonic())?;
         }
         for running in self.slots.iter().filter_map(|slot| slot.running.as_ref()) {
@@ -320,18 +325,17 @@ impl Cluster {
         let failed_calls = marks.iter().filter(|seen| seen.mark.kind == "system.disk_error");
         let failed_calls = failed_calls.filter(|seen| seen.mark.get("error") == Some(&no_space));
         let failed_calls: u64 = failed_calls.filter_map(|seen| seen.mark.number("calls")).sum();
-        if let Some((_, fired)) = self.tallies.get_mut("disk_full") {
-            *fired = failed_calls;
+        if let Some(tally) = self.tallies.get_mut("disk_full") {
+            tally.fired = failed_calls;
         }
         for (kind, effects) in injected::effects(&marks) {
-            if let Some((_, fired)) = self.tallies.get_mut(kind.as_str()) {
-                *fired = effects;
+            if let Some(tally) = self.tallies.get_mut(kind.as_str()) {
+                tally.fired = effects;
             }
         }
-        let faults = self.tallies.iter().map(|(&kind, &(asked, fired))| Tally { kind, asked, fired });
         Ok(RunLog {
             marks,
-            faults: faults.collect(),
+            faults: self.tallies.values().cloned().collect(),
             exits: std::mem::take(&mut self.exits),
             skipped: std::mem::take(&mut self.skipped),
             foreign_lines: self.log.foreign_lines(),
@@ -357,9 +361,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn count(&mut self, kind: &'static str, asked: u64, fired: u64) {
-        let tally = self.tallies.entry(kind).or_insert((0, 0));
-        *tally = (tally.0 + asked, tally.1 + fired);
+    pub(crate) fn tally(&mut self, kind: &'static str) -> &mut Tally {
+        self.tallies.entry(kind).or_insert(Tally { kind, asked: 0, fired: 0 })
     }
 
     fn end_faults(&mut self, now: Time) -> Result<(), ClusterError> {
@@ -429,7 +432,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Notices that a process ended by itself. One that could not even start would not the next time.
+    /// Notices that a process ended by itself. A failed start is an error, because a restart would fail too.
     fn reap(&mut self, process: ProcessId, now: Time) -> Result<(), ClusterError> {
         let slot = &mut self.slots[process.0 as usize];
         let Some(running) = &mut slot.running else { return Ok(()) };
@@ -460,7 +463,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Records an end. A process that could not say so itself has its exit stated for it, after its last mark.
+    /// Records an exit. If the process could not emit `system.exit`, that mark is added after its last one.
     fn record_exit(&mut self, process: ProcessId, how: How, running: Running, asked: bool) {
         let incarnation = self.slots[process.0 as usize].incarnation;
         let exit_stated = running.drain();

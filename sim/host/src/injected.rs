@@ -60,45 +60,46 @@ impl ActiveFaults {
         Inherited { gained: self.gained.get(&process).copied().unwrap_or(0), faults }
     }
 
-    /// Ends what is due by `limit` and returns whom to tell.
+    /// Ends the faults that expire by `limit`, and returns the orders to send.
     pub(crate) fn over(&mut self, limit: Time) -> Vec<(ProcessId, Order)> {
         let at = clock::monotonic();
-        let end = |(process, begun): (ProcessId, Begun)| {
+        let mut orders = Vec::new();
+        for (process, begun) in self.active.extract_if(.., |(_, begun)| begun.during.1 <= limit) {
             if let Fault::Machine(fault) = begun.fault {
                 *self.gained.entry(process).or_default() += fault.gain(begun.during, at);
             }
-            (process, Order::End { id: begun.id, at })
-        };
-        self.active.extract_if(.., |(_, begun)| begun.during.1 <= limit).map(end).collect()
+            orders.push((process, Order::End { id: begun.id, at }));
+        }
+        orders
     }
 }
 
 impl Cluster {
     /// Disturbs links for a while.
     pub fn disturb(&mut self, outage: &Outage) -> Result<(), ClusterError> {
-        self.count(outage.kind, 1, 0);
+        self.tally(outage.kind).asked += 1;
         self.disturb_links(outage)
     }
 
     /// Disturbs a machine for a while.
     pub fn disturb_node(&mut self, node_fault: &NodeFault) -> Result<(), ClusterError> {
-        self.count(node_fault.kind, 1, 0);
+        self.tally(node_fault.kind).asked += 1;
         for &fault in &node_fault.faults {
             self.order_fault(&[node_fault.node], node_fault.kind, node_fault.lasts, &Fault::Machine(fault))?;
         }
-        node_fault.links.iter().try_for_each(|outage| self.disturb_links(outage))
+        if let Some(outage) = &node_fault.links {
+            self.disturb_links(outage)?;
+        }
+        Ok(())
     }
 
     fn disturb_links(&mut self, outage: &Outage) -> Result<(), ClusterError> {
-        let (here, there) = (&[outage.node][..], &outage.peers[..]);
-        let directions = [(outage.outward, here, there), (outage.inward, there, here)];
-        for (_, senders, receivers) in directions.into_iter().filter(|(affected, ..)| *affected) {
-            self.order_fault(
-                senders,
-                outage.kind,
-                outage.lasts,
-                &Fault::Links(self.on_nodes(receivers), outage.fault),
-            )?;
+        let Outage { kind, node, ref peers, fault, lasts, .. } = *outage;
+        if outage.outward {
+            self.order_fault(&[node], kind, lasts, &Fault::Links(self.on_nodes(peers), fault))?;
+        }
+        if outage.inward {
+            self.order_fault(peers, kind, lasts, &Fault::Links(self.on_nodes(&[node]), fault))?;
         }
         Ok(())
     }
@@ -110,7 +111,8 @@ impl Cluster {
         lasts: Duration,
         fault: &Fault,
     ) -> Result<(), ClusterError> {
-        let (id, now) = (self.active_faults.next, clock::monotonic());
+        let id = self.active_faults.next;
+        let now = clock::monotonic();
         self.active_faults.next += 1;
         let begun = Begun { id, kind: kind.to_owned(), during: (now, now + lasts), fault: fault.clone() };
         for process in self.on_nodes(nodes) {

@@ -36,14 +36,13 @@ mod tests {
 
     #[test]
     fn files_are_listed_below_all_folders_and_in_order() {
-        let root = std::env::temp_dir().join(format!("stormproof-listing-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let root = scratch.path().join("root");
         assert_eq!(files_below(&root).unwrap(), [""; 0], "a folder that is not there holds nothing");
         std::fs::create_dir_all(root.join("w/tmp/empty")).unwrap();
         for path in ["w/tmp/b", "w/a", "z"] {
             std::fs::write(root.join(path), "x").unwrap();
         }
-        let files = files_below(&root);
-        std::fs::remove_dir_all(&root).unwrap();
-        assert_eq!(files.unwrap(), ["w/a", "w/tmp/b", "z"]);
+        assert_eq!(files_below(&root).unwrap(), ["w/a", "w/tmp/b", "z"]);
     }
 }

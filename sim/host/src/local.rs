@@ -23,7 +23,7 @@ pub struct Local {
     marks: Box<dyn MarkSink>,
 }
 
-/// Nobody listens.
+/// Discards all marks.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Silent;
 
@@ -83,14 +83,13 @@ mod tests {
 
     #[test]
     fn a_program_sees_itself_alive_and_its_marks_arrive() {
-        let dir = std::env::temp_dir().join(format!("stormproof-local-{}", std::process::id()));
+        let dir = tempfile::tempdir().unwrap();
         let (sender, marks) = mpsc::channel();
-        let mut local = Local::open(&dir, 8, Box::new(crate::Channel(sender))).unwrap();
+        let mut local = Local::open(dir.path(), 8, Box::new(crate::Channel(sender))).unwrap();
         let me = local.identity();
         assert_eq!(local.liveness(me.pid), Liveness::Alive { started: me.started });
         local.mark(mark!("test.here", pid = me.pid.0));
         assert_eq!(marks.try_recv().unwrap().mark.number("pid"), Some(u64::from(me.pid.0)));
-        assert_ne!(local.random(), Local::open(&dir, 8, Box::new(Silent)).unwrap().random());
-        std::fs::remove_dir_all(&dir).unwrap();
+        assert_ne!(local.random(), Local::open(dir.path(), 8, Box::new(Silent)).unwrap().random());
     }
 }

@@ -110,9 +110,9 @@ mod tests {
     #[test]
     fn merging_orders_by_time_and_keeps_each_stream() {
         let log = Log::new(4);
-        [seen(9, 2, 1), seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(1, 1, 5)]
-            .into_iter()
-            .for_each(|s| log.push(s));
+        for mark in [seen(9, 2, 1), seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(1, 1, 5)] {
+            log.push(mark);
+        }
         assert_eq!(log.lost(), 1);
         assert_eq!(log.merged(), [seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(9, 2, 1)]);
     }

@@ -16,8 +16,8 @@ pub const MARKS_LOST: u8 = 23;
 /// One JSON object a line, each with one unbuffered write: at most `PIPE_BUF` bytes arrive whole or not
 /// at all when the process is killed; a longer line cut short is recognised by its missing newline.
 ///
-/// A line that cannot be written ends the OS process at that point, with [`MARKS_LOST`]: effects that
-/// nobody hears of would make a judge see what never happened.
+/// A line that cannot be written ends the OS process at that point, with [`MARKS_LOST`]: otherwise the
+/// oracles would see a history with gaps, and report false violations.
 #[derive(Debug)]
 pub struct JsonLines<W: Write + Send> {
     out: W,
@@ -53,7 +53,7 @@ impl<W: Write + Send> MarkSink for JsonLines<W> {
     }
 }
 
-/// Marks as values to another thread; a receiver that went away is nobody's loss.
+/// Sends marks to another thread. They are dropped once the receiver is gone.
 #[derive(Clone, Debug)]
 pub struct Channel(pub mpsc::Sender<Observed>);
 

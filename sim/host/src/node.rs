@@ -108,15 +108,20 @@ impl Node {
         let NodeConfig { cluster, peers, limits, .. } = config;
         let ids = config.processes.iter().map(|local| (local.id, local.incarnation));
         let mut network = Network::new(cluster, ids, peers, limits);
-        trust.into_iter().for_each(|trust| network.secure(trust));
+        if let Some(trust) = trust {
+            network.secure(trust);
+        }
         if let Some(gate) = gate {
             network.guard(gate);
         }
         let (exited, exits) = mpsc::unbounded_channel();
         let mut processes = Vec::new();
-        let (mut locals, mut all_vitals) = (Locals::new(), BTreeMap::new());
+        let mut locals = Locals::new();
+        let mut all_vitals = BTreeMap::new();
         for local in config.processes {
-            let (id, blueprint, handle) = (local.id, Arc::clone(&local.blueprint), local.door.clone());
+            let id = local.id;
+            let blueprint = Arc::clone(&local.blueprint);
+            let handle = local.door.clone();
             let mut host = process_host(local, identity, &network, &limits)?;
             host.storage.hook = hook.cloned().map(AssertUnwindSafe);
             let vitals = Arc::clone(host.storage.vitals());
@@ -134,6 +139,7 @@ impl Node {
             locals.insert(id, mailbox);
             processes.push((process, arbiter));
         }
+        // Every mailbox must be known before any process boots, because a process may send at once.
         network.open(locals);
         for (process, _) in &processes {
             process.do_send(Boot);
@@ -206,9 +212,9 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        self.processes.iter().for_each(|(_, arbiter)| {
+        for (_, arbiter) in &self.processes {
             arbiter.stop();
-        });
+        }
     }
 }
 

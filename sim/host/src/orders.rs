@@ -73,7 +73,9 @@ pub(crate) struct Injector {
 impl Injector {
     pub(crate) fn new(router: &Arc<Router>, inherited: Inherited) -> Self {
         let mut injector = Injector { router: Arc::clone(router), kinds: BTreeMap::new() };
-        inherited.faults.into_iter().for_each(|begun| _ = injector.execute(Order::Begin(begun)));
+        for begun in inherited.faults {
+            injector.execute(Order::Begin(begun));
+        }
         injector
     }
 

@@ -23,7 +23,8 @@ pub fn measure(folder: &Path) -> Result<BTreeMap<String, Vec<u64>>, NodeError> {
     let peers: BTreeMap<_, _> = (0..).map(ProcessId).zip(ports.iter().map(ReservedPort::address)).collect();
     let (sender, marks) = std::sync::mpsc::channel();
     let start = |(&id, &listen)| {
-        let (blueprint, marks) = (contract::cell::blueprint::<Probe>(()), Box::new(Channel(sender.clone())));
+        let blueprint = contract::cell::blueprint::<Probe>(());
+        let marks = Box::new(Channel(sender.clone()));
         let data_dir = folder.to_owned();
         let processes = vec![LocalProcess { id, incarnation: 1, blueprint, data_dir, seed: None, marks, door: None }];
         Node::start(NodeConfig { cluster: 0, listen, peers: peers.clone(), limits: Limits::default(), processes })
@@ -36,7 +37,9 @@ pub fn measure(folder: &Path) -> Result<BTreeMap<String, Vec<u64>>, NodeError> {
                 times.entry(name.to_string()).or_default().extend(mark.number(name));
             }
         }
-        times.values_mut().for_each(|times| times.sort_unstable());
+        for times in times.values_mut() {
+            times.sort_unstable();
+        }
         Some(times)
     };
     actix::System::new().block_on(async {
@@ -74,7 +77,8 @@ impl Actor for Probe {
     fn on_message(&mut self, _: ProcessId, inbox: Inbox, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
         let Inbox::Sent(Sent(sent)) = inbox;
         let latency = ctx.now().0 - sent.0;
-        let (file, mut record) = (ctx.disk().open("probe", Open::Create)?, [1; 256]);
+        let file = ctx.disk().open("probe", Open::Create)?;
+        let mut record = [1; 256];
         let began = ctx.now().0;
         ctx.disk().append(file, &record)?;
         let written = ctx.now().0;
@@ -89,7 +93,8 @@ impl Actor for Probe {
     }
 
     fn on_timer(&mut self, (): (), ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
-        let (other, now) = (ProcessId(1 - ctx.me().0), ctx.now());
+        let other = ProcessId(1 - ctx.me().0);
+        let now = ctx.now();
         ctx.parts().0.send(other, Box::new(Sent(now)));
         Ok(())
     }

@@ -53,7 +53,7 @@ impl Assignment {
 
 /// One process for [`run_process`].
 pub struct ProcessConfig {
-    /// Who, where, with whom.
+    /// The process's id, address, peers and disk.
     pub assignment: Assignment,
     /// What it does.
     pub blueprint: Arc<dyn Blueprint>,
@@ -133,12 +133,7 @@ impl From<ExitStatus> for std::process::ExitCode {
 /// The caller should leave `main` with the returned status: a thread may still be blocked in the disk.
 pub fn run_process(config: ProcessConfig) -> ExitStatus {
     let process = config.assignment.process.0;
-    let status = System::new().block_on(async {
-        match supervise(config).await {
-            Ok(status) => status,
-            Err(error) => ExitStatus::CouldNotStart(error.0),
-        }
-    });
+    let status = System::new().block_on(supervise(config)).unwrap_or_else(|error| ExitStatus::CouldNotStart(error.0));
     match &status {
         // A panic has been reported by its hook already.
         ExitStatus::Stopped | ExitStatus::Panicked(_) => {}
@@ -159,13 +154,14 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
     let stdout = || JsonLines::stdout().map_err(|error| NodeError(format!("cannot use standard output: {error}")));
     let Assignment { cluster, process, incarnation, listen, peers, data_dir, inherited } = assignment;
     inherited.apply();
-    let (marks, mut stdout) = (Box::new(stdout()?), stdout()?);
+    let marks = Box::new(stdout()?);
+    let mut stdout = stdout()?;
     let local = LocalProcess { id: process, incarnation, blueprint, data_dir, seed, marks, door: handle };
     let mut node = Node::start(NodeConfig { cluster, listen, peers, limits, processes: vec![local] })?;
     let mut injector = Injector::new(node.router(), inherited);
     let mut orders =
         if stop_at_stdin_end { Some(orders::receive().map_err(|error| NodeError(error.to_string()))?) } else { None };
-    let mut state = |mark| {
+    let mut emit = |mark| {
         let at = crate::clock::monotonic();
         stdout.state(&Observed { at, process, incarnation, event: 0, mark });
     };
@@ -174,20 +170,25 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
             (_, status) = node.ended() => break status,
             () = &mut stop => {
                 // A process that waits for a hung disk cannot stop.
-                injector.end().into_iter().for_each(&mut state);
+                for mark in injector.end() {
+                    emit(mark);
+                }
                 break node.stop().await;
             }
             order = next(&mut orders) => match order {
-                Some(order) => injector.execute(order).into_iter().for_each(&mut state),
+                Some(order) => if let Some(mark) = injector.execute(order) {
+                    emit(mark);
+                },
                 None => break node.stop().await,
             }
         }
     };
-    injector.end().into_iter().for_each(&mut state);
-    if status != ExitStatus::Stopped {
-        return Ok(status);
+    for mark in injector.end() {
+        emit(mark);
     }
-    state(node.stats().mark());
+    if status == ExitStatus::Stopped {
+        emit(node.stats().mark());
+    }
     Ok(status)
 }
 

@@ -59,7 +59,8 @@ pub fn sync_parents(directory: impl std::os::fd::AsFd) -> io::Result<()> {
         Err(Errno::ACCESS) => return Ok(()),
         opened => opened?,
     };
-    let (below, above) = (rustix::fs::fstat(&directory)?, rustix::fs::fstat(&parent)?);
+    let below = rustix::fs::fstat(&directory)?;
+    let above = rustix::fs::fstat(&parent)?;
     if below.st_dev != above.st_dev || below.st_ino == above.st_ino {
         return Ok(());
     }
@@ -77,7 +78,9 @@ impl DirStorage {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let root = rustix::fs::openat(CWD, data_dir, flags, Mode::empty())?;
         sync_parents(&root)?;
-        let (files, faults, vitals) = (BTreeMap::new(), BTreeMap::new(), Arc::default());
+        let files = BTreeMap::new();
+        let faults = BTreeMap::new();
+        let vitals = Arc::default();
         Ok(DirStorage { root, files, next: 1, open_files_max, faults, injected: BTreeMap::new(), vitals, hook: None })
     }
 
@@ -120,8 +123,7 @@ impl DirStorage {
     }
 
     /// Runs a system call, again if a signal interrupted it, and notes what the device failed.
-    fn call<T>(&mut self, call: impl FnMut(&mut Self) -> Result<T, Errno>) -> Result<T, DiskError> {
-        let mut call = call;
+    fn call<T>(&mut self, mut call: impl FnMut(&mut Self) -> Result<T, Errno>) -> Result<T, DiskError> {
         let result = retry_on_intr(|| call(self)).map_err(disk_error);
         if let Err(error @ (DiskError::NoSpace | DiskError::Io | DiskError::ReadOnly)) = &result {
             *self.faults.entry(*error).or_insert(0) += 1;
@@ -239,12 +241,14 @@ impl Storage for DirStorage {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        let (from, to) = (relative(from)?, relative(to)?);
+        let from = relative(from)?;
+        let to = relative(to)?;
         self.device(Call::Change, |disk| rustix::fs::renameat(&disk.root, from.as_str(), &disk.root, to.as_str()))
     }
 
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
-        let (existing, to) = (relative(existing)?, relative(to)?);
+        let existing = relative(existing)?;
+        let to = relative(to)?;
         let flags = AtFlags::empty();
         self.device(Call::Change, |disk| {
             rustix::fs::linkat(&disk.root, existing.as_str(), &disk.root, to.as_str(), flags)

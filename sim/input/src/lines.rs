@@ -56,7 +56,9 @@ fn take_line(piece: &[u8], line: &mut Vec<u8>, position: &mut Position) -> usize
     let blank = &rest[..rest.len() - rest.trim_ascii_start().len()];
     let used = text.len() + blank.iter().rposition(|byte| is_line_end(*byte)).map_or(0, |last| last + 1);
     line.extend_from_slice(text);
-    piece[..used].iter().for_each(|byte| position.advance(*byte));
+    for byte in &piece[..used] {
+        position.advance(*byte);
+    }
     used
 }
 

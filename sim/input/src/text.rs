@@ -151,7 +151,8 @@ impl<R: Read> Text<R> {
             Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(()),
             Err(error) => return Err(Error::io(&self.name, &error)),
         }
-        let (is_first, ended) = (self.encoding.is_none(), self.end.is_some());
+        let is_first = self.encoding.is_none();
+        let ended = self.end.is_some();
         if is_first && (ended || Encoding::is_decided(&self.raw)) {
             self.encoding = Some(Encoding::detect(&self.raw).map_err(|why| Error::of(&self.name, why))?);
         }
@@ -166,7 +167,8 @@ impl<R: Read> Text<R> {
 
     /// Cuts `decoded` off at the first zero byte or exceeded limit.
     fn check(&mut self) -> Result<(), Error> {
-        let (line_max, max) = (self.line_bytes_max, self.bytes_max.unwrap_or(u64::MAX));
+        let line_max = self.line_bytes_max;
+        let max = self.bytes_max.unwrap_or(u64::MAX);
         let Some(at) = first_refused(self.decoded.as_bytes(), &mut self.position, line_max, max) else { return Ok(()) };
         self.decoded.truncate(self.decoded.floor_char_boundary(at));
         Err(if self.position.bytes > max {

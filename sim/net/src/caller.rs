@@ -74,7 +74,8 @@ impl Caller {
         random: u32,
         limits: Limits,
     ) -> Result<Caller, End> {
-        let (id, greeting) = (clients::client_id(random), Greeting { cluster, incarnation: 0 });
+        let id = clients::client_id(random);
+        let greeting = Greeting { cluster, incarnation: 0 };
         let (reader, writer) = wire::dial(address, tls, (id, ANYONE), greeting, &limits).await?;
         let queue = Arc::new(OutQueue::new(limits.queue_frames, limits.queue_bytes));
         let context = Context { cluster, limits, ..Context::default() };
@@ -96,7 +97,8 @@ impl Caller {
 
     /// Sends what is queued, and passes each received message to `hear`, until the connection ends. Returns why it did.
     pub async fn run(mut self, mut hear: impl FnMut(Protocol, Vec<u8>)) -> End {
-        let (id, idle) = (self.outbox.id, self.context.limits.idle_timeout);
+        let id = self.outbox.id;
+        let idle = self.context.limits.idle_timeout;
         let receive = async {
             loop {
                 match wire::receive_traced(&mut self.reader, idle).await.map(|(frame, _)| frame) {

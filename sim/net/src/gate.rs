@@ -43,7 +43,8 @@ impl Prober {
     /// # Errors
     /// Why the node did not answer.
     pub async fn exchange(&self, to: ProcessId, address: SocketAddr, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
-        let (limits, greeting) = (Limits::default(), Greeting { cluster: self.cluster, incarnation: 0 });
+        let limits = Limits::default();
+        let greeting = Greeting { cluster: self.cluster, incarnation: 0 };
         let tls = self.trust.as_ref().map(|trust| trust.towards(to));
         let (mut reader, mut writer) = wire::dial(address, tls, (self.from, to), greeting, &limits).await?;
         let theirs = read_cookie(&mut reader, to, &limits).await?;

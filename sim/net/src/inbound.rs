@@ -100,7 +100,8 @@ impl Acceptor {
         if greeting.cluster != self.context.cluster {
             return Err(End::Cluster);
         }
-        let (peer, local) = (frame.from, frame.to);
+        let peer = frame.from;
+        let local = frame.to;
         let incarnation = if clients::is_client(peer) {
             if local != ANYONE {
                 return Err(End::Receiver);
@@ -158,18 +159,26 @@ impl Open {
     /// would let a stranger lock everybody out by saying nothing.
     fn make_room(&mut self, most: usize) -> bool {
         let mut waiting: BTreeMap<IpAddr, Vec<usize>> = BTreeMap::new();
-        for (index, it) in self.0.iter().enumerate().filter(|(_, it)| !it.greeted.load(Ordering::Relaxed)) {
-            waiting.entry(it.from).or_default().push(index);
+        for (index, connection) in self.0.iter().enumerate() {
+            if !connection.greeted.load(Ordering::Relaxed) {
+                waiting.entry(connection.from).or_default().push(index);
+            }
         }
         let is_full = waiting.values().map(Vec::len).sum::<usize>() >= most;
         let worst = waiting.values().max_by_key(|indexes| (indexes.len(), std::cmp::Reverse(indexes[0])));
-        worst.filter(|_| is_full).map(|indexes| self.0.remove(indexes[0]).task.abort()).is_some()
+        if is_full && let Some(indexes) = worst {
+            self.0.remove(indexes[0]).task.abort();
+            return true;
+        }
+        false
     }
 }
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.0.iter().for_each(|connection| connection.task.abort());
+        for connection in &self.0 {
+            connection.task.abort();
+        }
     }
 }
 

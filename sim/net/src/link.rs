@@ -32,7 +32,9 @@ pub(crate) struct Link {
 impl Link {
     /// Sends the queue until the task is dropped.
     pub(crate) async fn run(self) {
-        let (from, to, address) = (self.from.0, self.to.0, self.address);
+        let from = self.from.0;
+        let to = self.to.0;
+        let address = self.address;
         let mut backoff = Backoff::new(&self.context);
         let mut failed = false;
         loop {

@@ -102,6 +102,8 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        self.tasks.iter().for_each(JoinHandle::abort);
+        for task in &self.tasks {
+            task.abort();
+        }
     }
 }

@@ -32,7 +32,9 @@ struct Waiting {
 impl OutQueue {
     pub(crate) fn new(frames_max: usize, bytes_max: usize) -> Self {
         assert!(frames_max > 0 && bytes_max > 0, "a queue holds something");
-        let (waiting, filled, faults) = (Mutex::default(), Notify::new(), Faults::default());
+        let waiting = Mutex::default();
+        let filled = Notify::new();
+        let faults = Faults::default();
         OutQueue { frames_max, bytes_max, waiting, filled, faults }
     }
 
@@ -65,7 +67,8 @@ impl OutQueue {
     /// Moves frames to the end of `batch` until it holds `enough` bytes; returns how many.
     pub(crate) fn take(&self, batch: &mut Vec<u8>, enough: usize) -> u64 {
         let mut waiting = self.lock();
-        let (mut frames, mut bytes) = (0, 0);
+        let mut frames = 0;
+        let mut bytes = 0;
         while batch.len() + bytes < enough
             && let Some(length) = waiting.lengths.get(frames)
         {
@@ -164,7 +167,9 @@ mod tests {
     #[test]
     fn a_batch_ends_when_it_is_large_enough() {
         let queue = OutQueue::new(10, 1000);
-        (0..4).for_each(|_| assert_eq!(queue.push(&[0; 10]), 0));
+        for _ in 0..4 {
+            assert_eq!(queue.push(&[0; 10]), 0);
+        }
         let mut batch = Vec::new();
         assert_eq!(queue.take(&mut batch, 15), 2);
         assert_eq!(queue.take(&mut batch, 15), 0);

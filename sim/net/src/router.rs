@@ -149,8 +149,11 @@ impl Router {
 
     /// Begins a fault in the links to `peers`. Must be called in a runtime. `id` distinguishes it from other faults.
     pub fn begin_fault(&self, id: u64, peers: &[ProcessId], fault: LinkFault) {
-        let links = self.queues.iter().filter(|((_, to), _)| peers.contains(to));
-        links.for_each(|(_, queue)| Faults::begin(queue, id, fault));
+        for ((_, to), queue) in &self.queues {
+            if peers.contains(to) {
+                Faults::begin(queue, id, fault);
+            }
+        }
     }
 
     /// Ends a fault and returns how many messages and connections it affected.

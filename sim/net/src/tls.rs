@@ -58,20 +58,23 @@ impl Credentials {
     pub fn load(folder: &Path, cluster: &str, holder: &str) -> Result<Credentials, String> {
         let file = folder.join(format!("{holder}.pem"));
         let authorities = certificates(&folder.join("ca.pem"))?;
-        let (chain, key) = (certificates(&file)?, private_key(&file.with_extension("key"))?);
+        let chain = certificates(&file)?;
+        let key = private_key(&file.with_extension("key"))?;
         let unusable = |error: &dyn fmt::Display| {
             format!("{} cannot be used with its key and ca.pem ({error}): issue it again", file.display())
         };
         let mut roots = RootCertStore::empty();
         authorities.into_iter().try_for_each(|authority| roots.add(authority)).map_err(|error| unusable(&error))?;
-        let (roots, provider) = (Arc::new(roots), Arc::new(rustls::crypto::ring::default_provider()));
+        let roots = Arc::new(roots);
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let verifier = verifier.clear_root_hint_subjects().build().map_err(|error| unusable(&error))?;
         let build = || -> Result<Credentials, rustls::Error> {
             // Peers would refuse an expired or foreign certificate, too, but they cannot say which file it is.
             verifier.verify_client_cert(&chain[0], &chain[1..], rustls::pki_types::UnixTime::now())?;
             let key = Arc::new(CertifiedKey::from_der(chain, key, &provider)?);
-            let (own, versions) = (Arc::new(SingleCertAndKey::from(Arc::clone(&key))), &[&rustls::version::TLS13]);
+            let own = Arc::new(SingleCertAndKey::from(Arc::clone(&key)));
+            let versions = &[&rustls::version::TLS13];
             let client = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(versions)?;
             let client = Arc::new(client.with_root_certificates(roots).with_client_cert_resolver(own.clone()));
             let server = ServerConfig::builder_with_provider(provider).with_protocol_versions(versions)?;
@@ -124,7 +127,8 @@ impl Trust {
     /// # Errors
     /// If the certificate is not that node's.
     pub fn new(credentials: Credentials, role: &str, nodes: BTreeMap<ProcessId, String>) -> Result<Trust, String> {
-        let (holder, mut by_name) = (&credentials.holder, ResolvesServerCertUsingSni::new());
+        let holder = &credentials.holder;
+        let mut by_name = ResolvesServerCertUsingSni::new();
         let name = node_name(holder, &credentials.cluster);
         let added = by_name.add(&name, CertifiedKey::clone(&credentials.key));
         added.map_err(|error| {
@@ -191,7 +195,8 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
 }
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
-    let (bytes, shown) = (read(path)?, path.display());
+    let bytes = read(path)?;
+    let shown = path.display();
     if path.metadata().is_ok_and(|it| it.permissions().mode() & 0o007 != 0) {
         return Err(format!("{shown} is open to every user of this machine: chmod 600 {shown}"));
     }

@@ -248,7 +248,9 @@ mod tests {
     async fn frames_survive_any_chunking_and_every_cut_is_torn() {
         let mut bytes = Vec::new();
         let sent = [frame(b""), frame(&[7; 300]), frame(b"last")];
-        sent.iter().for_each(|frame| frame.write(&mut bytes).unwrap());
+        for frame in &sent {
+            frame.write(&mut bytes).unwrap();
+        }
         for chunk in [1, 2, 27, 64, 4096] {
             assert_eq!(read_all(&bytes, chunk).await, (sent.to_vec(), Ok(())));
         }

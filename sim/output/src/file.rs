@@ -140,16 +140,16 @@ mod tests {
     use std::os::unix::fs::{PermissionsExt, symlink};
 
     /// Runs `test` with a folder and the only file in it, which holds `old`.
-    fn with_file(name: &str, test: impl FnOnce(&Path, &Path)) {
-        let folder = std::env::temp_dir().join(format!("stormproof-output-{name}-{}", std::process::id()));
-        replace(&folder.join("file"), b"old").unwrap();
-        test(&folder, &folder.join("file"));
-        fs::remove_dir_all(folder).unwrap();
+    fn with_file(test: impl FnOnce(&Path, &Path)) {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("new-folder/file");
+        replace(&file, b"old").unwrap();
+        test(file.parent().unwrap(), &file);
     }
 
     #[test]
     fn checks_and_abandoned_replacements_change_nothing() {
-        with_file("abandoned", |folder, file| {
+        with_file(|folder, file| {
             Replacement::begin(file).unwrap().write_all(b"half").unwrap();
             for good in ["file", "new/folder/file", &"n".repeat(255)] {
                 check(&folder.join(good)).unwrap();
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn replacing_is_atomic_and_keeps_links_and_permissions() {
-        with_file("links", |folder, file| {
+        with_file(|folder, file| {
             let (link, reader) = (folder.join("link"), File::open(file).unwrap());
             symlink("file", &link).unwrap();
             fs::set_permissions(file, fs::Permissions::from_mode(0o600)).unwrap();
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn an_open_descriptor_is_appended_to() {
-        with_file("descriptor", |_, file| {
+        with_file(|_, file| {
             let open = File::options().append(true).open(file).unwrap();
             replace(Path::new(&format!("/dev/fd/{}", open.as_raw_fd())), b", new").unwrap();
             assert_eq!(fs::read(file).unwrap(), b"old, new");

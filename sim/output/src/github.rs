@@ -81,7 +81,9 @@ mod tests {
         let expected = ":~003aa\n \u{a0}:~003ab\r:~003ac ###~005bd] e::f #[g]".replace('~', "\\u");
         for size in 1..=text.len() {
             let mut log = Escaped::new(Vec::new(), true);
-            text.as_bytes().chunks(size).for_each(|chunk| log.write_all(chunk).unwrap());
+            for chunk in text.as_bytes().chunks(size) {
+                log.write_all(chunk).unwrap();
+            }
             assert_eq!(String::from_utf8(log.inner).unwrap(), expected);
         }
     }

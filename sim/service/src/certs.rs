@@ -55,11 +55,12 @@ pub fn holders(cluster: &Cluster, clients: &[String]) -> Result<Holders, String>
     }
     for client in clients {
         let is_new = |name: &str| is_plain(name) && name != "ca" && !holders.contains_key(name);
-        let parts =
-            client.split_once('=').filter(|(name, its)| is_new(name) && its.split(',').all(|it| roles.contains(it)));
+        let parts = client
+            .split_once('=')
+            .filter(|(name, granted)| is_new(name) && granted.split(',').all(|it| roles.contains(it)));
         let wrong = || format!("--client {client}: write NAME=ROLE,ROLE with a new name and some of {roles:?}");
-        let (name, its) = parts.ok_or_else(wrong)?;
-        holders.insert(name.to_owned(), its.split(',').map(right).collect());
+        let (name, granted) = parts.ok_or_else(wrong)?;
+        holders.insert(name.to_owned(), granted.split(',').map(right).collect());
     }
     Ok(holders)
 }
@@ -73,18 +74,22 @@ pub fn issue(folder: &Path, holders: &Holders, days: u32) -> Result<(), String> 
     if folder.exists() {
         return Err(format!("{} exists, and keys are never overwritten: move it away first", folder.display()));
     }
-    let write = |(name, text): &(String, String)| {
-        let mode = if name.ends_with(".key") { 0o600 } else { 0o644 };
-        File::options().write(true).create_new(true).mode(mode).open(folder.join(name))?.write_all(text.as_bytes())
+    let write = || -> std::io::Result<()> {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        for (name, text) in &files {
+            let mode = if name.ends_with(".key") { 0o600 } else { 0o644 };
+            let mut file = File::options().write(true).create_new(true).mode(mode).open(folder.join(name))?;
+            file.write_all(text.as_bytes())?;
+        }
+        Ok(())
     };
-    let written =
-        DirBuilder::new().recursive(true).mode(0o700).create(folder).and_then(|()| files.iter().try_for_each(write));
-    written.map_err(|error| format!("cannot write {}: {error}", folder.display()))
+    write().map_err(|error| format!("cannot write {}: {error}", folder.display()))
 }
 
 fn files(holders: &Holders, days: u32) -> Result<Vec<(String, String)>, rcgen::Error> {
     let describe = |subject: &str, names: Vec<String>| {
-        let (mut params, now) = (CertificateParams::new(names)?, SystemTime::now());
+        let mut params = CertificateParams::new(names)?;
+        let now = SystemTime::now();
         params.distinguished_name.push(DnType::CommonName, subject);
         // Valid since yesterday, because the clocks of other machines may be behind.
         (params.not_before, params.not_after) = ((now - DAY).into(), (now + days * DAY).into());
@@ -96,7 +101,8 @@ fn files(holders: &Holders, days: u32) -> Result<Vec<(String, String)>, rcgen::E
     let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
     let mut files = vec![("ca.pem".to_owned(), authority.pem())];
     for (holder, names) in holders {
-        let (mut params, key) = (describe(holder, names.iter().cloned().collect())?, KeyPair::generate()?);
+        let mut params = describe(holder, names.iter().cloned().collect())?;
+        let key = KeyPair::generate()?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
         files.push((format!("{holder}.pem"), params.signed_by(&key, &authority)?.pem()));

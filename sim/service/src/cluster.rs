@@ -137,7 +137,8 @@ impl Cluster {
             text.error(&(0..0), "the cluster has no name".to_owned(), "write name = \"demo\" at the top")
         })?;
         let beside = |name| path.parent().unwrap_or(Path::new("")).join(name);
-        let (data, tls) = (beside(file.string("data")?.unwrap_or(DATA)), file.string("tls")?.map(beside));
+        let data = beside(file.string("data")?.unwrap_or(DATA));
+        let tls = file.string("tls")?.map(beside);
         let places = read_nodes(&file, catalog)?;
         let knobs = read_settings(&file, &places, catalog)?;
         let populations: Vec<Population<'_>> = catalog
@@ -161,7 +162,9 @@ impl Cluster {
         }
         let frontends = read_ports(&file, &mut nodes, catalog)?;
         assert!(nodes.iter().map(|node| &node.name).eq(plan.nodes.iter().map(|node| &node.name)), "the plan's order");
-        let (path, name, stand_ins) = (path.to_owned(), name.to_owned(), catalog.engines);
+        let path = path.to_owned();
+        let name = name.to_owned();
+        let stand_ins = catalog.engines;
         let mut cluster = Cluster {
             path,
             name,
@@ -350,7 +353,9 @@ fn read_ports(
         Ok(addresses)
     };
     let metrics = read("metrics", "")?;
-    nodes.iter_mut().for_each(|node| node.metrics = metrics.get(&node.name).copied());
+    for node in &mut *nodes {
+        node.metrics = metrics.get(&node.name).copied();
+    }
     catalog.frontends.iter().map(|it| Ok((*it, read(it.section, &format!("{}-", it.role))?))).collect()
 }
 

@@ -61,7 +61,8 @@ impl Embedded {
 
     fn launch_at(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, StartError> {
         let monitors: Vec<_> = nodes.iter().map(|node| Monitor::for_node(&cluster, *node, catalog)).collect();
-        let (stop, nodes) = (watch::Sender::new(false), nodes.iter().copied().zip(monitors.clone()).collect());
+        let stop = watch::Sender::new(false);
+        let nodes = nodes.iter().copied().zip(monitors.clone()).collect();
         let for_thread = stop.clone();
         let thread = std::thread::Builder::new()
             .name("nodes".to_owned())
@@ -121,7 +122,8 @@ pub(crate) async fn run_together(
 ) -> Result<ExitStatus, StartError> {
     let mut running = JoinSet::new();
     for (node, monitor) in nodes {
-        let (cluster, stopped) = (Arc::clone(&cluster), stop.subscribe());
+        let cluster = Arc::clone(&cluster);
+        let stopped = stop.subscribe();
         running.spawn_local(async move { try_run(&cluster, node, monitor, stopped).await });
     }
     let mut first = Ok(ExitStatus::Stopped);

@@ -126,7 +126,7 @@ impl Collector for NodeMetrics {
             let kind = match points[0].1 {
                 Point::Counter(_) => MetricType::Counter,
                 Point::Gauge(_) => MetricType::Gauge,
-                Point::Histogram(..) => MetricType::Histogram,
+                Point::Histogram { .. } => MetricType::Histogram,
             };
             let mut one = encoder.encode_descriptor(name, about, None, kind)?;
             for (labels, point) in &points {
@@ -145,7 +145,7 @@ fn encode(point: &Point, encoder: &mut MetricEncoder<'_>) -> fmt::Result {
     match point {
         Point::Counter(count) => encoder.encode_counter(count, None::<&Exemplar<NoLabels, f64>>),
         Point::Gauge(value) => encoder.encode_gauge(&(*value as f64)),
-        Point::Histogram(sum, buckets) => {
+        Point::Histogram { sum, buckets } => {
             encoder.encode_histogram::<NoLabels>(*sum, buckets.iter().map(|(_, count)| count).sum(), buckets, None)
         }
     }

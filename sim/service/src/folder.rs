@@ -174,7 +174,7 @@ fn lock(path: &Path) -> io::Result<Option<File>> {
     let Some(file) = reserve(path)? else { return Ok(None) };
     match overwrite(&file, format!("{}\n", std::process::id()).as_bytes()) {
         Err(error) if is_out_of_space(&error) => {
-            tracing::warn!(%error, "cannot record the process id, so `cluster` commands will not find this node")
+            tracing::warn!(%error, "cannot record the process id, so `cluster` commands will not find this node");
         }
         written => written?,
     }

@@ -58,12 +58,11 @@ pub(crate) struct ProcessSample {
 impl Monitor {
     pub(crate) fn new(node: &str, role: &metrics::Role) -> Monitor {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let (sample, drops) = (Sample::default(), Drops::default());
         let state = State {
             meter: Meter::new(role),
             incarnation: 0,
-            sample,
-            drops,
+            sample: Sample::default(),
+            drops: Drops::default(),
             engines: Vec::new(),
             announced: false,
             refused: Vec::new(),
@@ -118,7 +117,9 @@ impl Monitor {
 
     /// The processes have ended.
     pub(crate) fn ended(&self) {
-        self.lock().sample.processes.iter_mut().for_each(|process| process.running = false);
+        for process in &mut self.lock().sample.processes {
+            process.running = false;
+        }
     }
 
     /// Whether all processes run, and report what they need to do their work.
@@ -199,12 +200,14 @@ pub(crate) struct MarkLogger {
 
 impl MarkSink for MarkLogger {
     fn state(&mut self, observed: &Observed) {
-        let (process, mark) = (&*self.names[self.process], &observed.mark);
+        let process = &*self.names[self.process];
+        let mark = &observed.mark;
         let turned = self.monitor.lock().meter.see(mark);
         match &*mark.kind {
             "system.sent" => {
                 let to = mark.number("to").and_then(|to| self.names.get(to as usize));
-                let (to, message) = (to.map_or("the client", |name| name), mark.text("message"));
+                let to = to.map_or("the client", |name| name);
+                let message = mark.text("message");
                 tracing::info!(target: "mark", process, to, "sent {}", message.unwrap_or_default());
             }
             "system.exit" => tracing::error!(target: "mark", process, "{mark}"),

@@ -30,7 +30,9 @@ pub(crate) fn start(monitor: &Arc<Monitor>, cluster: &str) -> Result<()> {
         ("service.namespace", cluster.to_owned()),
         ("service.instance.id", monitor.node.clone()),
     ];
-    let (resource, monitor, since) = (json!({ "attributes": attributes(&names) }), Arc::downgrade(monitor), now());
+    let resource = json!({ "attributes": attributes(&names) });
+    let monitor = Arc::downgrade(monitor);
+    let since = now();
     let export = move || {
         let mut last_failure = None;
         while let Some(series) = monitor.upgrade().map(|monitor| monitor.series()) {
@@ -71,7 +73,7 @@ fn metric(series: &Series, since: &str, now: &str) -> Value {
     let points = series.points.iter().map(|(labels, point)| {
         let mut object = match point {
             Point::Counter(value) | Point::Gauge(value) => json!({ "asDouble": *value as f64 }),
-            Point::Histogram(sum, buckets) => json!({
+            Point::Histogram { sum, buckets } => json!({
                 "sum": sum,
                 "count": buckets.iter().map(|(_, count)| count).sum::<u64>().to_string(),
                 "bucketCounts": buckets.iter().map(|(_, count)| count.to_string()).collect::<Value>(),
@@ -86,7 +88,7 @@ fn metric(series: &Series, since: &str, now: &str) -> Value {
     let (kind, mut data) = match series.points[0].1 {
         Point::Counter(_) => ("sum", json!({ "aggregationTemporality": CUMULATIVE, "isMonotonic": true })),
         Point::Gauge(_) => ("gauge", json!({})),
-        Point::Histogram(..) => ("histogram", json!({ "aggregationTemporality": CUMULATIVE })),
+        Point::Histogram { .. } => ("histogram", json!({ "aggregationTemporality": CUMULATIVE })),
     };
     data["dataPoints"] = points.collect();
     json!({ "name": series.name, "description": series.about, kind: data })

@@ -56,7 +56,8 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
         let lines = Some(File::create_new(stem.with_extension("marks"))?);
         let next = std::mem::replace(&mut process.marks, Box::new(host::local::Silent));
         process.marks = Box::new(MarkFile { next, lines, room, last: Time::ZERO });
-        let (blueprint, label) = (process.blueprint.clone(), format!("{name}\n{file}"));
+        let blueprint = process.blueprint.clone();
+        let label = format!("{name}\n{file}");
         process.blueprint = host::recording::recorded(blueprint, stem.with_extension("recording"), label, room);
     }
     Ok(())

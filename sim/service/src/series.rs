@@ -17,22 +17,29 @@ pub(crate) enum Point {
     Counter(u64),
     Gauge(u64),
     /// The sum, and each bucket's upper bound and own count. The last bound is `f64::MAX`.
-    Histogram(f64, Vec<(f64, u64)>),
+    Histogram {
+        sum: f64,
+        buckets: Vec<(f64, u64)>,
+    },
 }
 
 /// What the component declares, and what the host measures for every component.
 pub(crate) fn all(meter: &Meter, sample: &Sample, ready: bool, starts: u32) -> Vec<Series> {
     let declared = meter.readings().map(|(metric, reading)| single(metric.name, metric.about, point(reading)));
-    let processes = || sample.processes.iter().map(|it| (vec![("process", it.name.clone())], it));
-    let waiting = processes().map(|(labels, it)| (labels, Point::Gauge(it.waiting as u64)));
-    let syncs = processes().map(|(labels, it)| (labels, Point::Histogram(it.syncs.total, it.syncs.buckets.clone())));
+    let mut waiting = Vec::new();
+    let mut syncs = Vec::new();
+    for process in &sample.processes {
+        let labels = vec![("process", process.name.clone())];
+        waiting.push((labels.clone(), Point::Gauge(process.waiting as u64)));
+        syncs.push((labels, Point::Histogram { sum: process.syncs.total, buckets: process.syncs.buckets.clone() }));
+    }
     let events = sample.network.iter().map(|&(kind, count)| (vec![("kind", kind.to_owned())], Point::Counter(count)));
     let about = "what happened on the network, by kind; end_* says why connections ended";
     let measured = [
         single("host_ready", "whether the node can do its work", Point::Gauge(ready.into())),
         single("host_incarnation", "how often the node was started, ever", Point::Gauge(starts.into())),
-        Series { name: "host_mailbox", about: "messages that wait to be handled", points: waiting.collect() },
-        Series { name: "host_fsync_seconds", about: "how long the disk takes to sync", points: syncs.collect() },
+        Series { name: "host_mailbox", about: "messages that wait to be handled", points: waiting },
+        Series { name: "host_fsync_seconds", about: "how long the disk takes to sync", points: syncs },
         single("net_queue", "messages that wait to be sent to other nodes", Point::Gauge(sample.unsent as u64)),
         Series { name: "net_events", about, points: events.collect() },
     ];
@@ -61,7 +68,8 @@ fn point(reading: Reading) -> Point {
         Reading::Gauge(value) => Point::Gauge(value),
         Reading::Histogram { buckets, sum } => {
             let bound = |bound: u64| if bound == u64::MAX { f64::MAX } else { bound as f64 };
-            Point::Histogram(sum as f64, buckets.into_iter().map(|(most, count)| (bound(most), count)).collect())
+            let buckets = buckets.into_iter().map(|(most, count)| (bound(most), count)).collect();
+            Point::Histogram { sum: sum as f64, buckets }
         }
     }
 }

@@ -105,6 +105,7 @@ async fn prepare(
     if trust.is_none() && !described.address.ip().is_loopback() {
         tracing::warn!(address = %described.address, "anyone who can reach this address has full access: set `tls` in the cluster file");
     }
+    // Before any port opens, so that a node on the wrong disk serves nobody.
     let keeper = Keeper::admit(cluster, node, trust.clone()).await?;
     let credentials = trust.as_ref().map(Trust::credentials);
     otlp::start(&monitor, &cluster.name).map_err(|why| StartError::Invalid(format!("{why:#}")))?;
@@ -117,12 +118,12 @@ async fn prepare(
         }
         None => None,
     };
-    let frontends = cluster.frontends.iter().filter_map(|(frontend, addresses)| {
-        let address = *addresses.get(&described.name)?;
+    let mut frontends = Vec::new();
+    for (frontend, addresses) in &cluster.frontends {
+        let Some(&address) = addresses.get(&described.name) else { continue };
         let running = (frontend.start)(cluster, &described.name, addresses);
-        Some(running.map_err(|why| StartError::of_server(address, why, StartError::Invalid)))
-    });
-    let _frontends = frontends.collect::<Result<_, _>>()?;
+        frontends.push(running.map_err(|why| StartError::of_server(address, why, StartError::Invalid))?);
+    }
     Ok(Supervisor {
         cluster,
         node,
@@ -133,7 +134,7 @@ async fn prepare(
         stop,
         showing: None,
         _endpoint: endpoint,
-        _frontends,
+        _frontends: frontends,
     })
 }
 
@@ -193,7 +194,8 @@ impl Supervisor<'_> {
                 break Ok(true);
             }
             if awaited != logged {
-                let (node, awaits) = (&self.monitor.node, awaited.join(","));
+                let node = &self.monitor.node;
+                let awaits = awaited.join(",");
                 tracing::warn!(node, awaits, "the restore is not confirmed yet: {AWAIT_HELP}");
                 logged = awaited;
             }
@@ -223,9 +225,11 @@ impl Supervisor<'_> {
         tracing::info!(node = self.monitor.node, incarnation, %address, cluster = self.cluster.name, "started");
         let mut samples = interval(SAMPLE_EVERY);
         samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut shown, mut shown_at) = (Status::default(), Instant::now());
+        let mut shown = Status::default();
+        let mut shown_at = Instant::now();
         let mut stop = self.stop.clone();
-        let (keeper, monitor) = (self.keeper.clone(), Arc::clone(&self.monitor));
+        let keeper = self.keeper.clone();
+        let monitor = Arc::clone(&self.monitor);
         let mut watching = std::pin::pin!(keeper.watch(&monitor));
         let ended = loop {
             tokio::select! {
@@ -245,6 +249,7 @@ impl Supervisor<'_> {
         self.monitor.ended();
         self.show(self.monitor.status());
         let stopped = node.stop().await;
+        // A stuck process may still write, so its stop must not be recorded as clean.
         if ended.is_none() && stopped != ExitStatus::Stuck {
             keeper.close().await;
         }
@@ -267,7 +272,8 @@ impl Supervisor<'_> {
                     self.cluster.handles.get(&id).map(|handle| handle()),
                 ),
             };
-            let (monitor, names) = (Arc::clone(&self.monitor), Arc::clone(&names));
+            let monitor = Arc::clone(&self.monitor);
+            let names = Arc::clone(&names);
             let marks = Box::new(MarkLogger { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
             let data_dir = self.folder.disk();
             processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, marks, door: handle });
@@ -296,7 +302,8 @@ impl Supervisor<'_> {
         if self.showing.as_ref().is_some_and(|last| !last.is_finished()) {
             return;
         }
-        let (path, node) = (self.folder.path().to_owned(), self.monitor.node.clone());
+        let path = self.folder.path().to_owned();
+        let node = self.monitor.node.clone();
         self.showing = Some(spawn_blocking(move || {
             if let Err(error) = folder::show(&path, &status) {
                 tracing::warn!(node, %error, "cannot write status.json");

@@ -67,7 +67,8 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
         registry.oracle(name).copied().ok_or(format!("no oracle `{name}`: `stormproof list` shows all"))
     };
     let kinds: Vec<OracleKind> = arguments.oracles.iter().map(find).collect::<Result<_, _>>()?;
-    let (mut reading, mut told) = (Reading::new(&kinds), None);
+    let mut reading = Reading::new(&kinds);
+    let mut told = None;
     loop {
         let horizon = recordings::now();
         std::thread::sleep(LAG);
@@ -163,7 +164,8 @@ impl Reading {
 
 /// Reads on from `place`. A line without its end is still being written, or was cut off by a kill.
 fn read(file: &Path, place: &mut (u64, u64), horizon: Time, marks: &mut Vec<Observed>) -> std::io::Result<()> {
-    let (mut file, mut line) = (BufReader::new(File::open(file)?), Vec::new());
+    let mut file = BufReader::new(File::open(file)?);
+    let mut line = Vec::new();
     file.seek(SeekFrom::Start(place.0))?;
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         let seen: Observed = serde_json::from_slice(&line)?;

@@ -81,7 +81,8 @@ impl RealWorld for Host {
         cluster.heal().map_err(words)?;
         let liveness_ends = cluster.elapsed() + job.scenario.limits.liveness;
         run_liveness_phase(&mut cluster, liveness_ends, &mut known, &mut watch)?;
-        let (started, elapsed) = (cluster.started(), cluster.elapsed());
+        let started = cluster.started();
+        let elapsed = cluster.elapsed();
         drop(watch);
         report(job, judge, finish(cluster, job)?, started, elapsed)
     }
@@ -210,7 +211,8 @@ impl Host {
         }
         let program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
         let names: Vec<String> = job.drawn.plan.processes.iter().map(|process| process.name.clone()).collect();
-        let (file, seed) = (job.path.to_owned(), job.drawn.seed.to_string());
+        let file = job.path.to_owned();
+        let seed = job.drawn.seed.to_string();
         let engines: Vec<String> = job.engines.iter().map(|engine| format!("--engine={engine}")).collect();
         let spawn = move |process: ProcessId| {
             let mut command = Command::new(&program);

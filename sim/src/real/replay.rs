@@ -14,8 +14,12 @@ pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_
     let mut replay = Replay::of(std::fs::read(inputs.file).map_err(|error| error.to_string())?)?;
     let (cluster, process) =
         recordings::subject(&replay.label, &Catalog { roles: registry.roles.clone(), ..Catalog::default() })?;
-    let (plan, process) = (&cluster.plan, &cluster.plan.processes[process]);
-    let (mut events, mut began, mut seconds, mut end) = (0, None, 0.0, None);
+    let plan = &cluster.plan;
+    let process = &cluster.plan.processes[process];
+    let mut events = 0;
+    let mut began = None;
+    let mut seconds = 0.0;
+    let mut end = None;
     while end.is_none() && inputs.until != Some(events) {
         let Some(step) = replay.step(&*process.blueprint) else { break };
         (events, seconds) = (events + 1, step.at.since(*began.get_or_insert(step.at)).as_secs_f64());
@@ -35,12 +39,15 @@ pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_
             (Exit::NotDeterministic, format!("the replay differs from the recording at event {events}: {why}"))
         }
     };
-    let (name, fingerprint) = (&process.name, format!("{:016x}", replay.fingerprint()));
+    let name = &process.name;
+    let fingerprint = format!("{:016x}", replay.fingerprint());
     let state = inputs.until.map(|_| replay.inspect());
     if inputs.json {
         console.say(json!({ "process": name, "verdict": exit, "facts": [sentence], "events": events, "fingerprint": fingerprint, "state": state }));
     } else {
-        state.into_iter().for_each(|state| console.say(state));
+        if let Some(state) = state {
+            console.say(state);
+        }
         console.say(format!("{name}: {events} events in {seconds:.1} s, fingerprint {fingerprint}\n{sentence}"));
     }
     Ok(exit)

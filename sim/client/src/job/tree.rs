@@ -22,8 +22,11 @@ pub(super) fn descendants(spared: &[Pid]) -> Vec<Pid> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let all = entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
     let mut children: HashMap<Option<Pid>, Vec<Pid>> = HashMap::new();
-    all.filter(|pid| !spared.contains(pid)).for_each(|pid| children.entry(parent(pid)).or_default().push(pid));
-    let (mut found, mut pending) = (Vec::new(), vec![getpid()]);
+    for pid in all.filter(|pid| !spared.contains(pid)) {
+        children.entry(parent(pid)).or_default().push(pid);
+    }
+    let mut found = Vec::new();
+    let mut pending = vec![getpid()];
     while let Some(pid) = pending.pop() {
         let below = children.remove(&Some(pid)).unwrap_or_default();
         found.extend(&below);

@@ -55,7 +55,8 @@ impl Health {
 
     /// The check failed. `why` gives the cause and the remedy, and no secret.
     pub fn failed(&self, check: &'static str, why: impl Display) {
-        let (why, now) = (why.to_string(), Instant::now());
+        let why = why.to_string();
+        let now = Instant::now();
         let mut state = self.lock();
         let logged = match state.checks.get(check) {
             Some(&Check::Failed { logged, .. }) if now.duration_since(logged) < REPEAT_AFTER => logged,

@@ -96,7 +96,8 @@ impl Reader {
         if !bytes.starts_with(MAGIC) {
             return Err(Malformed::Version);
         }
-        let (mut at, mut whole) = (MAGIC.len(), MAGIC.len());
+        let mut at = MAGIC.len();
+        let mut whole = MAGIC.len();
         while let RecordAt::Record(body, next) = codec::read_record(&bytes, at) {
             (at, whole) = (next, if body[0] == END { next } else { whole });
         }

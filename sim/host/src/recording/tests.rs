@@ -58,18 +58,17 @@ impl Actor for Diary {
 }
 
 /// A start and three notes, of which the last makes it panic. Returns the recording and the last state.
-fn live(test: &str, limit: u64) -> (Vec<u8>, String) {
-    let folder = std::env::temp_dir().join(format!("stormproof-{test}-{}", std::process::id()));
-    let mut host = Local::open(&folder, 8, Box::new(Silent)).unwrap();
-    std::fs::write(folder.join("diary"), "before").unwrap();
-    let diary = recorded(blueprint::<Diary>(Version::Same), folder.join("tape"), "label".to_owned(), limit);
+fn live(limit: u64) -> (Vec<u8>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut host = Local::open(folder.path(), 8, Box::new(Silent)).unwrap();
+    std::fs::write(folder.path().join("diary"), "before").unwrap();
+    let diary = recorded(blueprint::<Diary>(Version::Same), folder.path().join("tape"), "label".to_owned(), limit);
     let mut cell = diary.boot(&mut host).unwrap();
     for note in 1..=3 {
         let handled = catch_unwind(AssertUnwindSafe(|| cell.deliver(ProcessId(1), Box::new(Note(note)), &mut host)));
         assert_eq!(handled.ok(), (note < 3).then_some(Ok(())));
     }
-    let bytes = std::fs::read(folder.join("tape")).unwrap();
-    std::fs::remove_dir_all(folder).unwrap();
+    let bytes = std::fs::read(folder.path().join("tape")).unwrap();
     (bytes, cell.inspect())
 }
 
@@ -83,7 +82,7 @@ fn again(bytes: &[u8], version: Version) -> Option<(u32, Option<Ending>, String)
 
 #[test]
 fn the_same_code_reaches_the_same_state_and_panic_and_other_code_is_noticed_where_it_differs() {
-    let (bytes, state) = live("same", u64::MAX);
+    let (bytes, state) = live(u64::MAX);
     assert_eq!(again(&bytes, Version::Same), Some((4, Some(Ending::Panicked("too much".to_owned())), state)));
     for (version, event) in [(Version::AsksMore, 2), (Version::WritesOtherBytes, 3), (Version::DoesNotPanic, 4)] {
         let (events, end, _) = again(&bytes, version).unwrap();
@@ -93,7 +92,7 @@ fn the_same_code_reaches_the_same_state_and_panic_and_other_code_is_noticed_wher
 
 #[test]
 fn no_cut_and_no_flipped_bit_is_taken_for_a_difference() {
-    let (bytes, _) = live("damaged", u64::MAX);
+    let (bytes, _) = live(u64::MAX);
     for at in 0..bytes.len() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1 << (at % 8);
@@ -104,6 +103,6 @@ fn no_cut_and_no_flipped_bit_is_taken_for_a_difference() {
 
 #[test]
 fn a_recording_ends_at_its_limit_and_the_actor_goes_on() {
-    let (bytes, _) = live("limited", 450);
+    let (bytes, _) = live(450);
     assert!(bytes.len() <= 450 && matches!(again(&bytes, Version::Same), Some((1 | 2, None, _))));
 }

@@ -33,7 +33,9 @@ impl Servers {
         let seats = ports.chunks(2).map(|pair| Seat { client: pair[0], peer: pair[1], running: None }).collect();
         let options = options.iter().map(|option| (*option).to_owned()).collect();
         let mut servers = Servers { program, folder: folder.to_owned(), options, seats };
-        (0..count).for_each(|number| servers.restart(number));
+        for number in 0..count {
+            servers.restart(number);
+        }
         Some(servers)
     }
 

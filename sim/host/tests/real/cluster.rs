@@ -3,7 +3,7 @@
 //! This test binary is also the program that is spawned: with [`CHILD`] set, the test [`ENTRY`] reads its
 //! assignment and becomes one process of the plan. What libtest itself prints then are foreign lines.
 
-use crate::common::{Client, ClientPlan, Ledger, LedgerRules, Scratch, eventually, in_system, of_kind};
+use crate::common::{Client, ClientPlan, Ledger, LedgerRules, eventually, in_system, of_kind};
 use conformance::{Case, Next, PATIENCE as TIMEOUT};
 use contract::cell::{Blueprint, blueprint};
 use contract::host::Liveness;
@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
+use tempfile::TempDir;
 
 /// Names the role of a spawned copy of this binary.
 const CHILD: &str = "STORMPROOF_HOST_TEST_CHILD";
@@ -77,12 +78,12 @@ fn command(role: impl Into<String>) -> impl FnMut(ProcessId) -> Command + 'stati
     }
 }
 
-fn config(dir: &Scratch) -> ClusterConfig {
+fn config(dir: &TempDir) -> ClusterConfig {
     let seat = |name: &str, node| Seat { name: name.to_owned(), node: NodeId(node) };
     ClusterConfig {
         cluster: 5,
         seats: vec![seat("ledger-0/ledger", 0), seat("client-0/client", 1)],
-        run_dir: dir.0.clone(),
+        run_dir: dir.path().to_owned(),
         small_disks: BTreeMap::new(),
         restart_after: Duration::from_millis(20),
         marks_max: 1_000_000,
@@ -160,7 +161,7 @@ fn a_quiet_cluster_does_its_work_and_stops_when_asked() {
     if let Ok(role) = std::env::var(CHILD) {
         return run_child(&role);
     }
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 400);
     cluster.state_files().unwrap();
@@ -182,7 +183,7 @@ fn a_quiet_cluster_does_its_work_and_stops_when_asked() {
 
 #[test]
 fn killed_processes_come_back_and_lose_nothing() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "endless");
     let (mut known, mut planned) = (0, Vec::new());
     // Each incarnation is killed in the middle of its work, however long it takes to boot.
@@ -221,7 +222,7 @@ fn killed_processes_come_back_and_lose_nothing() {
 
 #[test]
 fn a_paused_node_states_nothing_meanwhile_and_goes_on_afterwards() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 20);
     let lasts = Duration::from_millis(700);
@@ -254,7 +255,7 @@ fn outage(kind: &'static str, fault: LinkFault) -> Outage {
 
 #[test]
 fn every_fault_of_links_has_its_effect_and_work_goes_on_after_it() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "endless");
     let spans = (Duration::from_millis(20), Duration::from_millis(60));
     let outages = [
@@ -288,7 +289,7 @@ fn every_fault_of_links_has_its_effect_and_work_goes_on_after_it() {
 
 #[test]
 fn injected_disk_errors_meet_recoveries_too_and_are_marked_as_injected() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "endless");
     drive_to(&mut cluster, Vec::new(), 20);
     let (faults, lasts) = (vec![host::MachineFault::ReadOnly], Duration::from_secs(600));
@@ -312,7 +313,7 @@ fn injected_disk_errors_meet_recoveries_too_and_are_marked_as_injected() {
 
 #[test]
 fn nothing_passes_a_cut_not_even_after_a_restart() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "endless");
     drive_to(&mut cluster, Vec::new(), 20);
     cluster.disturb(&outage("partition", LinkFault::Cut)).unwrap();
@@ -329,7 +330,7 @@ fn nothing_passes_a_cut_not_even_after_a_restart() {
 
 #[test]
 fn a_disk_is_filled_for_real_and_healed() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let config = ClusterConfig { small_disks: BTreeMap::from([(LEDGER_NODE, 4 << 20)]), ..config(&dir) };
     let mut cluster = start(config, "filling");
     let full = |at| {
@@ -341,7 +342,7 @@ fn a_disk_is_filled_for_real_and_healed() {
     judge(&log);
     assert_eq!(of_kind(&log.marks, "test.answered").len(), 400, "all of it went on after the healing");
     if let Some(skipped) = log.skipped.first() {
-        assert!(skipped.0.contains("no privilege") || skipped.0.contains("mounts no tmpfs"), "{skipped}");
+        assert!(skipped.0.contains("no privilege") || skipped.0.contains("cannot mount a tmpfs"), "{skipped}");
         return skip::because(skipped);
     }
     let (asked, fired) = tally(&log, "disk_full");
@@ -352,7 +353,7 @@ fn a_disk_is_filled_for_real_and_healed() {
 #[test]
 fn a_halt_and_a_panic_are_told_apart_and_restarted() {
     for (role, code, reason) in [("halting", 20, "halt"), ("panicking", 21, "crash")] {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let mut cluster = start(config(&dir), role);
         let mut known = 0;
         let mut exits_seen = 0;
@@ -373,8 +374,8 @@ fn a_halt_and_a_panic_are_told_apart_and_restarted() {
 
 #[test]
 fn a_process_that_cannot_start_is_an_error_that_names_the_log() {
-    let dir = Scratch::new();
-    std::fs::write(dir.0.join("node-0"), b"a file where the data directory should be").unwrap();
+    let dir = TempDir::new().unwrap();
+    std::fs::write(dir.path().join("node-0"), b"a file where the data directory should be").unwrap();
     let mut cluster = start(config(&dir), "plain");
     let error = cluster.drive(&mut Vec::new(), LIMIT, &mut 0, |_| false).unwrap_err();
     assert!(error.0.contains("process 0 could not start") && error.0.contains("ledger-0-ledger.stderr"), "{error}");
@@ -387,7 +388,7 @@ fn what_this_host_cannot_do_is_said() {
     assert_eq!(drive::supports("pause"), Ok(()));
     let no = drive::supports("power_loss").unwrap_err();
     assert_eq!(no.to_string(), "power_loss: the real host cannot inject this fault");
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "plain");
     assert_eq!(cluster.fill_disk(LEDGER_NODE, Duration::ZERO), Ok(false));
     let log = cluster.finish().unwrap();
@@ -427,7 +428,7 @@ fn injections(case: &Case, injection: conformance::Strike) -> Vec<Injection> {
 #[test]
 fn this_host_keeps_what_every_host_promises() {
     for (number, case) in conformance::cases().iter().enumerate() {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let seat = |(process, node, _): (ProcessId, usize, _)| Seat {
             name: format!("process-{}", process.0),
             node: NodeId(node as u32),
@@ -441,7 +442,9 @@ fn this_host_keeps_what_every_host_promises() {
             match run.see(&seen).unwrap() {
                 Next::Passed => break,
                 Next::Strike(injection) => {
-                    injections(case, injection).into_iter().for_each(|it| cluster.inject(it).unwrap())
+                    for injection in injections(case, injection) {
+                        cluster.inject(injection).unwrap();
+                    }
                 }
                 Next::Wait => {
                     assert!(cluster.elapsed() < TIMEOUT, "not within {:?}: {}", TIMEOUT, case.promise);
@@ -457,7 +460,7 @@ fn this_host_keeps_what_every_host_promises() {
 
 #[test]
 fn a_dropped_cluster_leaves_no_process() {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 5);
     cluster.pause(LEDGER_NODE, LIMIT).unwrap();
@@ -470,7 +473,7 @@ fn a_dropped_cluster_leaves_no_process() {
 /// Starts a cluster, pauses a part of it, tells who runs, and waits to be killed.
 fn doomed_parent() {
     let run_dir = PathBuf::from(std::env::var_os("STORMPROOF_HOST_TEST_DIR").unwrap());
-    let dir = Scratch(run_dir.join("run"));
+    let dir = TempDir::new_in(&run_dir).unwrap();
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 5);
     cluster.pause(LEDGER_NODE, LIMIT).unwrap();
@@ -483,11 +486,11 @@ fn doomed_parent() {
 #[test]
 fn a_killed_parent_leaves_no_process_not_even_a_stopped_one() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let mut parent = command("parent")(LEDGER);
         let mut parent =
-            parent.env("STORMPROOF_HOST_TEST_DIR", &dir.0).stdout(std::process::Stdio::null()).spawn().unwrap();
-        let list = dir.0.join("pids");
+            parent.env("STORMPROOF_HOST_TEST_DIR", dir.path()).stdout(std::process::Stdio::null()).spawn().unwrap();
+        let list = dir.path().join("pids");
         eventually("the cluster of the doomed parent", || list.exists()).await;
         parent.kill().unwrap();
         parent.wait().unwrap();

@@ -1,8 +1,8 @@
 //! What the network may do to a node: raw clients and raw servers that break every rule, one at a time.
 
 use crate::common::{
-    Answer, Ask, CLUSTER, Client, ClientPlan, Flooder, Ledger, LedgerRules, Marks, Scratch, Setup, addr, eventually,
-    in_system, of_kind, port,
+    Answer, Ask, CLUSTER, Client, ClientPlan, Flooder, Ledger, LedgerRules, Marks, Setup, addr, eventually, in_system,
+    of_kind, port,
 };
 use contract::cell::blueprint;
 use contract::codec::{self, BODY_MAX, FRAME_HEADER, Frame};
@@ -11,6 +11,7 @@ use host::stats::{Count, End, Stats};
 use host::{ExitStatus, Limits, Node};
 use net::Caller;
 use std::net::SocketAddr;
+use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -63,18 +64,18 @@ struct Busy {
     client: Node,
     client_marks: Marks,
     _ports: [host::ReservedPort; 2],
-    _dir: Scratch,
+    _dir: TempDir,
 }
 
 fn busy(limits: Limits) -> Busy {
-    let dir = Scratch::new();
+    let dir = TempDir::new().unwrap();
     let ports = [port(), port()];
     let peers = [(0, ports[0].address()), (1, ports[1].address()), (RAW, "127.0.0.1:1".parse().unwrap())];
     let ledger = Setup { listen: ports[0].address(), limits, ..Setup::new(&peers) };
     let client = Setup { listen: ports[1].address(), ..Setup::new(&peers) };
     let plan = ClientPlan { server: ProcessId(0), first: 1_000, count: u64::from(u32::MAX), body: 10, window: 2 };
-    let (ledger, marks) = ledger.start(&dir.0, vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
-    let (client, client_marks) = client.start(&dir.0, vec![(1, blueprint::<Client>(plan))]);
+    let (ledger, marks) = ledger.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
+    let (client, client_marks) = client.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
     Busy { ledger, marks, client, client_marks, _ports: ports, _dir: dir }
 }
 
@@ -255,25 +256,25 @@ fn more_connections_than_allowed_are_closed_at_once() {
 }
 
 fn ledger_node(
-    dir: &Scratch,
+    dir: &TempDir,
     listen: SocketAddr,
     client: SocketAddr,
     rules: LedgerRules,
     limits: Limits,
 ) -> (Node, Marks) {
     let setup = Setup { listen, limits, ..Setup::new(&[(1, client)]) };
-    setup.start(&dir.0, vec![(0, blueprint::<Ledger>(rules))])
+    setup.start(dir.path(), vec![(0, blueprint::<Ledger>(rules))])
 }
 
 #[test]
 fn a_restarted_peer_is_found_again_in_both_directions() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let (ledger_port, client_port) = (port(), port());
         let (there, here) = (ledger_port.address(), client_port.address());
         let plan = ClientPlan { server: ProcessId(0), first: 1, count: 1_000_000, body: 10, window: 4 };
         let setup = Setup { listen: here, ..Setup::new(&[(0, there)]) };
-        let (client, mut marks) = setup.start(&dir.0, vec![(1, blueprint::<Client>(plan))]);
+        let (client, mut marks) = setup.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
         for round in 1..=3 {
             let (mut ledger, _) = ledger_node(&dir, there, here, LedgerRules::default(), Limits::default());
             let known = marks.ids("test.answered").len();
@@ -293,12 +294,12 @@ fn a_restarted_peer_is_found_again_in_both_directions() {
 #[test]
 fn an_absent_peer_costs_a_bounded_queue_and_gets_the_newest() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let (ledger_port, client_port) = (port(), port());
         let limits = Limits { queue_frames: 100, ..Limits::default() };
         let setup = Setup { listen: client_port.address(), limits, ..Setup::new(&[(0, ledger_port.address())]) };
         let plan = ClientPlan { server: ProcessId(0), first: 0, count: 5_000, body: 10, window: 0 };
-        let (client, mut flooded) = setup.start(&dir.0, vec![(1, blueprint::<Flooder>(plan))]);
+        let (client, mut flooded) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
         flooded.until_count("test.flooded", 1).await;
         assert_eq!(client.stats().count(Count::DroppedQueue), 4_900);
         let (_ledger, mut marks) =
@@ -311,7 +312,7 @@ fn an_absent_peer_costs_a_bounded_queue_and_gets_the_newest() {
 #[test]
 fn a_slow_process_slows_its_sender_and_loses_nothing() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let (ledger_port, client_port) = (port(), port());
         let rules = LedgerRules { slow: Duration::from_millis(3), ..LedgerRules::default() };
         // The mailbox is tiny, the kernel's buffers hold a part of the 8 MB only, and emptying them takes
@@ -325,7 +326,7 @@ fn a_slow_process_slows_its_sender_and_loses_nothing() {
         let (ledger, mut marks) = ledger_node(&dir, ledger_port.address(), client_port.address(), rules, limits);
         let setup = Setup { listen: client_port.address(), limits, ..Setup::new(&[(0, ledger_port.address())]) };
         let plan = ClientPlan { server: ProcessId(0), first: 0, count: 1_000, body: 8_000, window: 0 };
-        let (client, _) = setup.start(&dir.0, vec![(1, blueprint::<Flooder>(plan))]);
+        let (client, _) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
         marks.until_count("test.stored", 1_000).await;
         assert_eq!(marks.ids("test.stored"), (0..1_000).collect::<Vec<u64>>());
         assert_eq!(client.stats().count(Count::DroppedQueue), 0);
@@ -343,12 +344,12 @@ async fn raw_server(listener: &TcpListener, answer: Vec<u8>) -> TcpStream {
     stream
 }
 
-async fn flooder_to_raw(limits: Limits, count: u64, body: usize) -> (TcpListener, Node, Marks, Scratch) {
-    let dir = Scratch::new();
+async fn flooder_to_raw(limits: Limits, count: u64, body: usize) -> (TcpListener, Node, Marks, TempDir) {
+    let dir = TempDir::new().unwrap();
     let listener = TcpListener::bind(crate::common::anywhere()).await.unwrap();
     let setup = Setup { limits, ..Setup::new(&[(RAW, listener.local_addr().unwrap())]) };
     let plan = ClientPlan { server: ProcessId(RAW), first: 0, count, body, window: 0 };
-    let (node, marks) = setup.start(&dir.0, vec![(1, blueprint::<Flooder>(plan))]);
+    let (node, marks) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
     (listener, node, marks, dir)
 }
 

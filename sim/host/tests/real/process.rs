@@ -1,11 +1,12 @@
 //! What the contract promises an actor, on the real host.
 
-use crate::common::{Ask, Client, ClientPlan, Ledger, LedgerRules, Scratch, Setup, in_system, of_kind, port};
+use crate::common::{Ask, Client, ClientPlan, Ledger, LedgerRules, Setup, in_system, of_kind, port};
 use contract::cell::blueprint;
 use contract::host::Liveness;
 use contract::{Actor, Context, Duration, Halt, Pid, ProcessId, inbox, mark};
 use host::stats::Count;
 use host::{ExitStatus, ProcessHandle, ReservedPort};
+use tempfile::TempDir;
 
 const LEDGER: ProcessId = ProcessId(0);
 
@@ -16,9 +17,9 @@ fn plan(count: u64) -> ClientPlan {
 #[test]
 fn processes_of_one_node_talk_without_sockets() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let processes = vec![(0, blueprint::<Ledger>(LedgerRules::default())), (1, blueprint::<Client>(plan(50)))];
-        let (mut node, mut marks) = Setup::new(&[]).start(&dir.0, processes);
+        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
         marks.until_count("test.answered", 50).await;
         assert_eq!(node.stop().await, ExitStatus::Stopped);
         assert_eq!(node.stats().count(Count::FramesSent), 0);
@@ -29,12 +30,12 @@ fn processes_of_one_node_talk_without_sockets() {
 #[test]
 fn work_on_a_thread_comes_back_through_the_handle_as_a_message_to_oneself() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let handle = ProcessHandle::default();
         let ask = |id| Ask { id, body: vec![], reply_to: crate::common::addr(LEDGER) };
         assert!(!handle.put(ask(1)), "it leads nowhere yet");
         let setup = Setup { door: Some(handle.clone()), ..Setup::new(&[]) };
-        let (mut node, mut marks) = setup.start(&dir.0, vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
+        let (mut node, mut marks) = setup.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
         let inside = handle.clone();
         std::thread::spawn(move || assert!(inside.put(ask(2)))).join().unwrap();
         marks.until_count("test.stored", 1).await;
@@ -48,14 +49,14 @@ fn work_on_a_thread_comes_back_through_the_handle_as_a_message_to_oneself() {
 #[test]
 fn what_was_stored_is_there_after_a_restart_and_is_stored_once() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let mut stored = Vec::new();
         for incarnation in 1..=3 {
             let mut setup = Setup::new(&[]);
             setup.incarnation = incarnation;
             let client = ClientPlan { first: 1, count: 20 * u64::from(incarnation), ..plan(0) };
             let (ledger, client) = (blueprint::<Ledger>(LedgerRules::default()), blueprint::<Client>(client));
-            let (mut node, mut marks) = setup.start(&dir.0, vec![(0, ledger), (1, client)]);
+            let (mut node, mut marks) = setup.start(dir.path(), vec![(0, ledger), (1, client)]);
             marks.until_count("test.answered", 20 * incarnation as usize).await;
             assert_eq!(node.stop().await, ExitStatus::Stopped);
             let recovered = of_kind(&marks.seen, "test.recovered");
@@ -71,12 +72,12 @@ fn what_was_stored_is_there_after_a_restart_and_is_stored_once() {
 #[test]
 fn marks_are_in_program_order_and_precede_what_they_cause() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let (ledger_port, client_port) = (port(), port());
         let peers = [(0, ledger_port.address()), (1, client_port.address())];
         let start = |listen: &ReservedPort, id, blueprint| {
             let setup = Setup { listen: listen.address(), ..Setup::new(&peers) };
-            setup.start(&dir.0, vec![(id, blueprint)])
+            setup.start(dir.path(), vec![(id, blueprint)])
         };
         let (_ledger, mut marks) = start(&ledger_port, 0, blueprint::<Ledger>(LedgerRules::default()));
         let (client, mut client_marks) = start(&client_port, 1, blueprint::<Client>(plan(100)));
@@ -99,10 +100,10 @@ fn marks_are_in_program_order_and_precede_what_they_cause() {
 #[test]
 fn a_halt_ends_the_process_with_its_reason() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let rules = LedgerRules { halt_at: Some(7), ..LedgerRules::default() };
         let processes = vec![(0, blueprint::<Ledger>(rules)), (1, blueprint::<Client>(plan(20)))];
-        let (mut node, mut marks) = Setup::new(&[]).start(&dir.0, processes);
+        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
         let (process, status) = node.ended().await;
         assert_eq!((process, &status), (LEDGER, &ExitStatus::Halted(Halt::new("asked to halt"))));
         assert_eq!(status.code(), 20);
@@ -117,11 +118,11 @@ fn a_halt_ends_the_process_with_its_reason() {
 #[test]
 fn a_panic_ends_only_its_process() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let rules = LedgerRules { panic_at: Some(3), ..LedgerRules::default() };
         let processes =
             vec![(0, blueprint::<Ledger>(rules)), (1, blueprint::<Client>(plan(20))), (2, blueprint::<Ticker>(()))];
-        let (mut node, mut marks) = Setup::new(&[]).start(&dir.0, processes);
+        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
         let (process, status) = node.ended().await;
         assert_eq!((process, status), (LEDGER, ExitStatus::Panicked("asked to panic".to_owned())));
         marks.until_count("test.ticked", 3).await;
@@ -131,9 +132,10 @@ fn a_panic_ends_only_its_process() {
 #[test]
 fn an_actor_that_cannot_boot_halts() {
     in_system(async {
-        let dir = Scratch::new();
-        std::fs::create_dir(dir.0.join("ledger.log")).unwrap();
-        let (mut node, _marks) = Setup::new(&[]).start(&dir.0, vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
+        let dir = TempDir::new().unwrap();
+        std::fs::create_dir(dir.path().join("ledger.log")).unwrap();
+        let (mut node, _marks) =
+            Setup::new(&[]).start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
         let (_, status) = node.ended().await;
         assert_eq!(status, ExitStatus::Halted(Halt::new("disk: is a directory (EISDIR)")));
     });
@@ -163,7 +165,9 @@ impl Actor for Ticker {
 
     fn boot((): &(), ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
         let millis = Duration::from_millis;
-        (1..=500).for_each(|_| ctx.set_timer(Tick::Replaced, millis(5)));
+        for _ in 1..=500 {
+            ctx.set_timer(Tick::Replaced, millis(5));
+        }
         ctx.set_timer(Tick::Replaced, millis(120));
         ctx.set_timer(Tick::Cancelled, millis(10));
         ctx.set_timer(Tick::Round, millis(10));
@@ -190,8 +194,8 @@ impl Actor for Ticker {
 #[test]
 fn timers_are_replaced_cancelled_and_never_early() {
     in_system(async {
-        let dir = Scratch::new();
-        let (mut node, mut marks) = Setup::new(&[]).start(&dir.0, vec![(0, blueprint::<Ticker>(()))]);
+        let dir = TempDir::new().unwrap();
+        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), vec![(0, blueprint::<Ticker>(()))]);
         marks
             .until("the replaced timer", |seen| seen.iter().any(|seen| seen.mark.text("tick") == Some("Replaced")))
             .await;
@@ -251,12 +255,12 @@ impl Actor for Curious {
 #[test]
 fn a_process_knows_itself_its_neighbours_and_its_own_randomness() {
     in_system(async {
-        let dir = Scratch::new();
+        let dir = TempDir::new().unwrap();
         let mut drawn = Vec::new();
         for incarnation in [1, 2, 2] {
             let mut setup = Setup::new(&[]);
             setup.incarnation = incarnation;
-            let (_node, mut marks) = setup.start(&dir.0, vec![(0, blueprint::<Curious>(()))]);
+            let (_node, mut marks) = setup.start(dir.path(), vec![(0, blueprint::<Curious>(()))]);
             marks.until_count("test.learned", 1).await;
             let learned = &of_kind(&marks.seen, "test.learned")[0].mark;
             for fact in ["alive", "init", "dead", "differ", "date", "quiet"] {
@@ -272,12 +276,13 @@ fn a_process_knows_itself_its_neighbours_and_its_own_randomness() {
 
 mod gateway {
     use super::{ExitStatus, TickerInbox};
-    use crate::common::{Answer, Ask, Scratch, Setup, addr, eventually, in_system};
+    use crate::common::{Answer, Ask, Setup, addr, eventually, in_system};
     use contract::cell::blueprint;
     use contract::{Actor, Context, Halt, ProcessId};
     use host::gateway::Requests;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
+    use tempfile::TempDir;
 
     /// The id of the last request that reached the thread.
     type Config = Arc<AtomicU64>;
@@ -322,10 +327,10 @@ mod gateway {
     #[test]
     fn it_takes_requests_but_no_reports_from_other_processes() {
         in_system(async {
-            let (dir, served) = (Scratch::new(), Config::default());
+            let (dir, served) = (TempDir::new().unwrap(), Config::default());
             let processes =
                 vec![(0, blueprint::<Gateway>(Arc::clone(&served))), (1, blueprint::<Neighbour>(ProcessId(0)))];
-            let (mut node, _marks) = Setup::new(&[]).start(&dir.0, processes);
+            let (mut node, _marks) = Setup::new(&[]).start(dir.path(), processes);
             eventually("the request reaches the thread", || served.load(Ordering::Relaxed) == 2).await;
             assert_eq!(node.stop().await, ExitStatus::Stopped);
         });

@@ -1,14 +1,14 @@
 //! The contract's disk on a real directory, call by call.
 
-use crate::common::Scratch;
 use contract::disk::Storage;
 use contract::{Disk, DiskError, File, Open};
 use host::disk_fill::SmallDisk;
 use host::storage::DirStorage;
+use tempfile::TempDir;
 
-fn disk() -> (Scratch, DirStorage) {
-    let dir = Scratch::new();
-    let storage = DirStorage::open_dir(&dir.0, 8).unwrap();
+fn disk() -> (TempDir, DirStorage) {
+    let dir = TempDir::new().unwrap();
+    let storage = DirStorage::open_dir(dir.path(), 8).unwrap();
     (dir, storage)
 }
 
@@ -116,7 +116,7 @@ fn no_path_leaves_the_data_directory() {
         assert_eq!(disk.list(path), Err(DiskError::Invalid), "{path}");
         assert_eq!(disk.rename("a", path), Err(DiskError::Invalid), "{path}");
     }
-    std::os::unix::fs::symlink("/etc/hostname", dir.0.join("outside")).unwrap();
+    std::os::unix::fs::symlink("/etc/hostname", dir.path().join("outside")).unwrap();
     assert!(matches!(disk.open("outside", Open::Read), Err(DiskError::Other(_))), "symbolic links are not followed");
     assert_eq!(disk.open("./a//b/.", Open::Create), Err(DiskError::NotFound), "a is missing, the path is legal");
 }

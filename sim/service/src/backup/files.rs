@@ -60,7 +60,8 @@ fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()>
 fn copy_file(from: &Path, to: &Path) -> Result<String> {
     let mut source = BufReader::with_capacity(BUFFER_BYTES, File::open(from).at(from)?);
     let mut target = File::create_new(to).at(to)?;
-    let (mut checksum, mut size) = (Xxh3::new(), 0_u64);
+    let mut checksum = Xxh3::new();
+    let mut size = 0_u64;
     loop {
         let bytes = source.fill_buf().at(from)?;
         let read = bytes.len();

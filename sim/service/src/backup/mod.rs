@@ -43,7 +43,8 @@ pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Resu
         bail!("{} is not empty: name a new folder", target.display());
     }
     if let Some(node) = nodes.iter().find(|node| !has_data(cluster, node)) {
-        let (name, data) = (&node.name, cluster.data.display());
+        let name = &node.name;
+        let data = cluster.data.display();
         bail!("{name} has no data in {data}: start it once, or name only the nodes of this machine");
     }
     let _locks = lock_stopped(cluster, nodes)?;

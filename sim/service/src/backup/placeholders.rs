@@ -15,7 +15,8 @@ const CHECKSUMS: &str = "backup-placeholders.txt";
 const HEADER: &str = "stormproof placeholders 1";
 
 pub(super) fn back_up(data: &Path, target: &Path) -> Result<()> {
-    let (from, to) = (data.join(FOLDER), target.join(FOLDER));
+    let from = data.join(FOLDER);
+    let to = target.join(FOLDER);
     if !from.exists() {
         return Ok(());
     }
@@ -28,7 +29,8 @@ pub(super) fn back_up(data: &Path, target: &Path) -> Result<()> {
 
 /// Plain copies and the backups of earlier releases have no checksums for this folder.
 pub(super) fn verify(source: &Path) -> Result<()> {
-    let (path, folder) = (source.join(CHECKSUMS), source.join(FOLDER));
+    let path = source.join(CHECKSUMS);
+    let folder = source.join(FOLDER);
     if path.exists() && (!folder.exists() || read(&path)? != checksums(&folder)?.as_bytes()) {
         let shown = source.display();
         bail!("{shown} is damaged, as {FOLDER} does not match {CHECKSUMS}: use another backup");
@@ -38,13 +40,15 @@ pub(super) fn verify(source: &Path) -> Result<()> {
 
 /// Can be repeated after an interruption.
 pub(super) fn restore(source: &Path, data: &Path) -> Result<()> {
-    let (from, to) = (source.join(FOLDER), data.join(FOLDER));
+    let from = source.join(FOLDER);
+    let to = data.join(FOLDER);
     if !from.exists() {
         return Ok(());
     }
     files::make_folder(&to)?;
     for name in names(&from)? {
-        let (mut saved, path) = (read(&from.join(&name))?, to.join(&name));
+        let mut saved = read(&from.join(&name))?;
+        let path = to.join(&name);
         let present = if path.exists() { read(&path)? } else { Vec::new() };
         if name != Path::new(KEY) {
             // Each line is a value, and each append begins with a line break.

@@ -44,7 +44,9 @@ pub(crate) fn restore(
 ) -> Result<Restored> {
     check_apart(cluster, source)?;
     let checksums = read_checksums(cluster, source)?;
-    nodes.iter().try_for_each(|node| check_source(cluster, node, source))?;
+    for node in nodes {
+        check_source(cluster, node, source)?;
+    }
     placeholders::verify(source)?;
     let _locks = lock_stopped(cluster, nodes)?;
     if !force {
@@ -57,9 +59,12 @@ pub(crate) fn restore(
     let folders: Vec<PathBuf> = nodes.iter().map(|node| cluster.folder(node)).collect();
     let resumed = folders.iter().any(|folder| folder.join(RESTORING).exists());
     let restore = Restore { cluster, source, checksums, at, resumed };
+    // Every node is staged before any is switched, so that a damaged backup or a full disk changes nothing.
     if let Err(why) = nodes.iter().zip(&cookies).try_for_each(|(node, cookie)| restore.stage(node, &cookie.roster)) {
         // The next restore removes what remains.
-        folders.iter().for_each(|folder| _ = fs::remove_dir_all(folder.join(STAGED)));
+        for folder in &folders {
+            let _ = fs::remove_dir_all(folder.join(STAGED));
+        }
         bail!("{why:#}\n  nothing was changed");
     }
     let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders));
@@ -71,7 +76,8 @@ pub(crate) fn restore(
 /// `None` for a plain copy of the data directory.
 fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>> {
     source.read_dir().at(source).map_err(|why| anyhow!("{why:#}: name the folder of a backup"))?;
-    let (path, shown) = (source.join(CHECKSUMS), source.display());
+    let path = source.join(CHECKSUMS);
+    let shown = source.display();
     if !path.exists() {
         let is_plain_copy = !source.join(CLUSTER_FILE).exists();
         ensure!(is_plain_copy, "{shown} is incomplete, as {CHECKSUMS} is missing: use another backup");
@@ -135,7 +141,8 @@ impl Restore<'_> {
         if let Some(flaw) = folder::flaw(present, &self.cluster.name, &node.name).filter(|flaw| flaw.foreign) {
             bail!("{} {flaw}", present.display());
         }
-        let (disk, device) = (present.join("disk"), present.metadata().at(present)?.dev());
+        let disk = present.join("disk");
+        let device = present.metadata().at(present)?.dev();
         if disk.metadata().is_ok_and(|found| found.dev() != device) {
             bail!("{} is on another file system: put the node's whole folder there", disk.display());
         }
@@ -147,7 +154,8 @@ impl Restore<'_> {
         let prefix = format!("{}/", node.name);
         let expected: Listing = all.iter().filter(|line| line.starts_with(&prefix)).cloned().collect();
         let Some(line) = expected.symmetric_difference(found).next() else { return Ok(()) };
-        let (shown, file) = (self.source.display(), line.split('\t').next().unwrap_or(line));
+        let shown = self.source.display();
+        let file = line.split('\t').next().unwrap_or(line);
         bail!("{shown} is damaged, as {file} was changed, removed or added: use another backup")
     }
 }
@@ -162,7 +170,10 @@ pub(crate) fn last_restore(folder: &Path) -> Option<Wall> {
 fn switch(folders: &[PathBuf]) -> Result<Option<String>> {
     let exists = |name: &str| folders.iter().any(|folder| folder.join(name).exists());
     let kept = files::unused_name(folders)?;
-    folders.iter().try_for_each(|folder| files::write(&folder.join(RESTORING), b""))?;
+    // All nodes are marked before the first is switched, and stay so until the last is.
+    for folder in folders {
+        files::write(&folder.join(RESTORING), b"")?;
+    }
     for folder in folders {
         let staged = folder.join(STAGED);
         move_data(folder, &folder.join(&kept))?;

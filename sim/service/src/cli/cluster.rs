@@ -276,6 +276,15 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     Ok(())
 }
 
+#[derive(Default)]
+struct StatusRow {
+    state: &'static str,
+    pid: String,
+    uptime: String,
+    ready: &'static str,
+    details: String,
+}
+
 fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let up_for = |since: u64| if since == 0 { String::new() } else { duration(now.saturating_sub(since)) };
@@ -289,23 +298,27 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
         if !state.is_ready() {
             bad.push(&*node.name);
         }
-        let (word, pid, since, ready, says) = match state {
-            State::Down => ("down", String::new(), String::new(), "no", String::new()),
-            State::Paused(pid, status) => ("paused", pid.to_string(), up_for(status.since), "no", String::new()),
+        let mut row = StatusRow { ready: if state.is_ready() { "yes" } else { "no" }, ..StatusRow::default() };
+        row = match state {
+            State::Down => StatusRow { state: "down", ..row },
+            State::Paused(pid, status) => {
+                StatusRow { state: "paused", pid: pid.to_string(), uptime: up_for(status.since), ..row }
+            }
             State::Silent(pid, age) => {
-                let says = format!("no status update for {}", duration(age.as_secs()));
-                ("silent", pid.to_string(), String::new(), "no", says)
+                let details = format!("no status update for {}", duration(age.as_secs()));
+                StatusRow { state: "silent", pid: pid.to_string(), details, ..row }
             }
-            State::Up(pid, status) => {
-                let ready = if status.ready { "yes" } else { "no" };
-                ("up", pid.to_string(), up_for(status.since), ready, status.says)
-            }
+            State::Up(pid, status) => StatusRow {
+                state: "up",
+                pid: pid.to_string(),
+                uptime: up_for(status.since),
+                details: status.says,
+                ..row
+            },
         };
-        output::say(format_args!(
-            "{:<16} {word:<10} {pid:>8} {since:>8}  {:<22} {ready:<6} {says}",
-            node.name,
-            node.address.to_string()
-        ));
+        let StatusRow { state, pid, uptime, ready, details } = row;
+        let Node { name, address, .. } = node;
+        output::say(format_args!("{name:<16} {state:<10} {pid:>8} {uptime:>8}  {address:<22} {ready:<6} {details}"));
     }
     let reporting: Vec<&str> = under_replicated(cluster, nodes).map(|node| &*node.name).collect();
     if !reporting.is_empty() {
@@ -365,7 +378,9 @@ fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bo
 
 /// The last lines that contain `grep`, each with its time.
 fn last_lines(log: &mut impl BufRead, lines: usize, grep: &str) -> std::io::Result<VecDeque<(String, String)>> {
-    let (mut last, mut time, mut line) = (VecDeque::new(), String::new(), Vec::new());
+    let mut last = VecDeque::new();
+    let mut time = String::new();
+    let mut line = Vec::new();
     while log.read_until(b'\n', &mut line)? > 0 {
         let text = String::from_utf8_lossy(&line).into_owned();
         line.clear();
@@ -426,7 +441,8 @@ fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
     for node in nodes {
         for other in cluster.nodes.iter().filter(|other| other.name != node.name) {
             if !machine::becomes_ready(cluster, other) {
-                let (broken, name) = (&other.name, &node.name);
+                let broken = &other.name;
+                let name = &node.name;
                 bail!(
                     "not ready: {broken}. Restarting {name} now could cause an outage: start or repair {broken} first"
                 );
@@ -446,9 +462,16 @@ fn down(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
         permit::set(cluster, None);
     }
     // Other nodes are not checked: a broken cluster cannot answer, and must still be able to stop.
-    under_replicated(cluster, nodes).try_for_each(|node| guard.may_stop(node))?;
-    nodes.iter().try_for_each(|node| machine::ask_to_stop(cluster, node))?;
-    nodes.iter().try_for_each(|node| machine::wait_down(cluster, node))?;
+    for node in under_replicated(cluster, nodes) {
+        guard.may_stop(node)?;
+    }
+    // All are signalled before any is awaited, so that they stop in parallel.
+    for node in nodes {
+        machine::ask_to_stop(cluster, node)?;
+    }
+    for node in nodes {
+        machine::wait_down(cluster, node)?;
+    }
     last_run::record(cluster);
     Ok(())
 }

@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 
 /// How long a node may take to become ready, and how long to stop.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// How often to look.
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// A running node writes its status more often than that.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -51,7 +50,7 @@ pub(super) fn log_file(cluster: &Cluster, node: &Node) -> PathBuf {
     cluster.folder(node).join("node.log")
 }
 
-/// Looks at a node.
+/// Reads a node's state from its lock and its status file.
 pub(super) fn state_of(cluster: &Cluster, node: &Node) -> State {
     let folder = cluster.folder(node);
     let Some(pid) = folder::holder(&folder) else { return State::Down };
@@ -122,10 +121,11 @@ pub(super) fn wait_ready(
     node: &Node,
     Started { child, at, log_start }: &mut Started,
 ) -> Result<Progress> {
+    let name = &node.name;
     loop {
         if let Some(status) = child.try_wait()? {
             let log = log_file(cluster, node);
-            bail!("{} ended ({status}). The end of {}:\n{}", node.name, log.display(), log_tail(&log, *log_start));
+            bail!("{name} ended ({status}). The end of {}:\n{}", log.display(), log_tail(&log, *log_start));
         }
         let state = state_of(cluster, node);
         if state.is_ready() && matches!(state, State::Up(pid, _) if pid == child.id()) {
@@ -139,12 +139,7 @@ pub(super) fn wait_ready(
         }
         if at.elapsed() > TIMEOUT {
             let says = if let State::Up(_, status) = state { status.says } else { String::new() };
-            bail!(
-                "{} runs, but is not ready after {} s ({says}); see `cluster logs {}`",
-                node.name,
-                TIMEOUT.as_secs(),
-                node.name
-            );
+            bail!("{name} runs, but is not ready after {} s ({says}); see `cluster logs {name}`", TIMEOUT.as_secs());
         }
         std::thread::sleep(POLL_EVERY);
     }

@@ -94,7 +94,8 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
 /// Asks the nodes to stop at SIGTERM and SIGINT.
 fn stop_on_signals(stop: &watch::Sender<bool>) -> std::io::Result<()> {
     for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
-        let (mut signal, stop) = (signal(kind)?, stop.clone());
+        let mut signal = signal(kind)?;
+        let stop = stop.clone();
         tokio::spawn(async move {
             signal.recv().await;
             tracing::info!("asked to stop");

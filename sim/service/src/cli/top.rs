@@ -72,10 +72,13 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
 }
 
 async fn watch(cluster: &Cluster, credentials: Option<&Credentials>, json: bool) -> io::Result<ExitCode> {
-    let (mut out, mut then, mut before) = (io::stdout(), Instant::now(), read_all(cluster, credentials).await);
+    let mut out = io::stdout();
+    let mut then = Instant::now();
+    let mut before = read_all(cluster, credentials).await;
     loop {
         sleep_until(then + EVERY).await;
-        let (now, after) = (Instant::now(), read_all(cluster, credentials).await);
+        let now = Instant::now();
+        let after = read_all(cluster, credentials).await;
         let rows = before.iter().zip(&after).map(|(before, after)| match after {
             Ok(after) => Row::of(before.as_ref().unwrap_or(after), after, (now - then).as_secs_f64()),
             Err(why) => Row { error: Some(why.to_string()), ..Row::default() },

@@ -44,7 +44,8 @@ pub(super) fn rejection(cluster: &Cluster, node: &Node, mismatch: Mismatch, witn
         }
         _ => "mount the right volume",
     };
-    let (folder, command) = (cluster.folder(node), replace_command(cluster, node));
+    let folder = cluster.folder(node);
+    let command = replace_command(cluster, node);
     StartError::Invalid(format!(
         "{} {problem}\n  help: {remedy}\n  help: to give {name} an empty disk on purpose, run `{command}`",
         folder.display()

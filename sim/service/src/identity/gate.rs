@@ -127,7 +127,8 @@ impl NodeGate {
             return Ok(false);
         }
         self.check_disk()?;
-        let (random, now) = (host::random_id()?, super::now());
+        let random = host::random_id()?;
+        let now = super::now();
         let mut renewed = self.state().cookie.clone();
         renewed.renew(random, now);
         let Some(stamp) = renewed.stamp else { return Ok(false) };

@@ -49,7 +49,8 @@ impl<'a> Keeper<'a> {
     /// Checks the node's folder, which the caller has locked. Writes nothing.
     pub(crate) async fn admit(cluster: &'a Cluster, node: usize, trust: Option<Trust>) -> Result<Self, StartError> {
         let described = &cluster.nodes[node];
-        let (path, replace) = (cluster.folder(described), explain::replace_command(cluster, described));
+        let path = cluster.folder(described);
+        let replace = explain::replace_command(cluster, described);
         if cluster.existing && folder::is_new(&path) {
             let problem = format!("{} is empty, but the cluster file says `existing = true`", path.display());
             return Err(StartError::Invalid(format!("{problem}: mount the volume, or run `{replace}`")));
@@ -90,7 +91,8 @@ impl<'a> Keeper<'a> {
 
     /// Presents this node's cookie at its address, while no actor runs.
     pub(crate) async fn serve_cookie(&self) -> Result<Network, StartError> {
-        let (cluster, address) = (self.cluster, self.cluster.nodes[self.node].address);
+        let cluster = self.cluster;
+        let address = self.cluster.nodes[self.node].address;
         let listener = TcpListener::bind(address).await;
         let listener = listener.map_err(|it| StartError::of_listener(it.kind(), cannot_listen(address, &it)))?;
         let processes = cluster.plan.on_node(NodeId(self.node as u32)).map(|process| (process, 0));
@@ -125,20 +127,24 @@ impl<'a> Keeper<'a> {
 
     /// Runs beside the actors. The node becomes ready only after its running peers have seen its stamp.
     pub(crate) async fn watch(&self, monitor: &Monitor) -> Interruption {
-        let (mut renewed_at, mut asked_at) = (None, None);
+        let mut renewed_at = None;
+        let mut asked_at = None;
         let is_due = |last: Option<Instant>, every| last.is_none_or(|last| last.elapsed() > every);
         let mut warned = false;
         loop {
             if let Err(error) = self.check_witness() {
                 return Interruption::Rejected(error);
             }
+            // Read before the renewal: a first file that is requested later must wait for the next round's stamp.
             let requested = self.gate.first_file.is_requested();
             let mut renewed = Ok(false);
             if is_due(renewed_at, RENEW_EVERY) {
                 renewed = self.on_disk(NodeGate::renew).await;
             }
             if matches!(renewed, Ok(true)) {
-                (renewed_at, asked_at) = (Some(Instant::now()), None);
+                renewed_at = Some(Instant::now());
+                // The peers must learn the new stamp in this round.
+                asked_at = None;
             }
             let disputed = self.gate.state().disputed;
             if asked_at.is_none() || (disputed && is_due(asked_at, DISPUTE_EVERY)) {
@@ -155,6 +161,7 @@ impl<'a> Keeper<'a> {
             if self.gate.state().missed_restore() {
                 return Interruption::MissedRestore;
             }
+            // Only now have the running peers seen the stamp, so they would notice if this disk went missing.
             if requested || renewed_at.is_some() {
                 self.gate.first_file.allow();
             }
@@ -208,7 +215,8 @@ impl<'a> Keeper<'a> {
 
 /// Refuses another number of nodes for a role that stores its membership at the first start.
 fn check_size(cluster: &Cluster, node: usize, cookie: &mut Cookie) -> Result<(), StartError> {
-    let (plan, role) = (&cluster.plan, cluster.plan.nodes[node].role);
+    let plan = &cluster.plan;
+    let role = cluster.plan.nodes[node].role;
     let is_fixed = plan.processes.iter().any(|it| it.node.0 as usize == node && it.blueprint.has_fixed_membership());
     if !is_fixed || cluster.has_engine(role) {
         return Ok(());

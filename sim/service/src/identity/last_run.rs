@@ -20,7 +20,8 @@ pub(super) fn read(cluster: &Cluster) -> Roster {
 
 /// Records the folders on this machine, unless they are outdated or disagree.
 pub(crate) fn record(cluster: &Cluster) {
-    let (last, cookies) = (read(cluster), peers::local(cluster));
+    let last = read(cluster);
+    let cookies = peers::local(cluster);
     let Some(path) = path(cluster).filter(|_| !cookies.is_empty()) else { return };
     let mut all = Cookie::new("", None, Roster::default());
     if cookies.iter().all(|cookie| !cookie.is_behind(&last) && all.meet(cookie).is_ok()) {

@@ -28,7 +28,9 @@ pub(super) async fn running(
     let mut probes = JoinSet::new();
     for (index, peer) in cluster.nodes.iter().enumerate() {
         let Some(to) = first_process(index).filter(|_| index != node) else { continue };
-        let (prober, peer, ours) = (prober.clone(), peer.clone(), ours.clone());
+        let prober = prober.clone();
+        let peer = peer.clone();
+        let ours = ours.clone();
         probes.spawn(async move {
             let bytes = timeout(wait_max, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
             stored::decode::<Cookie>(&bytes).filter(|cookie| cookie.node == peer.name)

@@ -16,7 +16,8 @@ use std::path::{Path, PathBuf};
 
 /// Returns where the node's previous data is kept, if it had any. With `keep_data`, the data stays in use.
 pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result<Option<PathBuf>> {
-    let (name, path) = (&cluster.nodes[node].name, cluster.folder(&cluster.nodes[node]));
+    let name = &cluster.nodes[node].name;
+    let path = cluster.folder(&cluster.nodes[node]);
     crate::backup::check_stopped(&cluster.nodes[node]).map_err(|why| anyhow!("{why:#}: stop it first"))?;
     files::make_folder(&path)?;
     let _lock = folder::reserve(&path).at(&path)?.with_context(|| format!("{name} is in use: stop it first"))?;
@@ -45,7 +46,8 @@ pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result
 
 /// `None` if all nodes agree that this one never had data.
 fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>> {
-    let (name, path) = (&cluster.nodes[node].name, cluster.folder(&cluster.nodes[node]));
+    let name = &cluster.nodes[node].name;
+    let path = cluster.folder(&cluster.nodes[node]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().at(&path)?;
     let mut known = runtime.block_on(peers::all(cluster, node, cluster.trust(node)?));
     known.extend(stored::read_cookie(&path, name));

@@ -104,7 +104,8 @@ fn identity() -> Result<Option<ClientCert>> {
         (None, None) => return Ok(None),
         _ => bail!("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY belong together: set both"),
     };
-    let (chain, pem) = (certificate.certificates()?, key.read()?);
+    let chain = certificate.certificates()?;
+    let pem = key.read()?;
     let no_key = || key.wrong("no private key; name a PEM file without a passphrase");
     // ureq panics if the key does not fit the certificate.
     let private = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| no_key())?;

@@ -54,7 +54,8 @@ impl Access {
             // The name is not shown either: it may be the rest of a password with a `&`.
             let is_known = |(name, _): &(&str, &str)| TLS.contains(name) || known.contains(name);
             let (name, value) = option.split_once('=').filter(is_known).ok_or_else(|| {
-                let (number, names) = (options.len() + 1, [&TLS[..], known].concat().join(", "));
+                let number = options.len() + 1;
+                let names = [&TLS[..], known].concat().join(", ");
                 format!("option {number} of the URL is unknown: write NAME=VALUE, with one of {names}")
             })?;
             let value = percent_decode_str(value).decode_utf8().ok().filter(|value| !value.is_empty());
@@ -68,7 +69,8 @@ impl Access {
 
     fn of(mut options: BTreeMap<String, String>) -> anyhow::Result<Access> {
         let mut secret = |name| options.remove(name).map(|source| Secret::parse(name, &source)).transpose();
-        let (password, token) = (secret("password")?, secret("token")?);
+        let password = secret("password")?;
+        let token = secret("token")?;
         let user = options.remove("user");
         ensure!(user.is_some() == password.is_some(), "`user` and `password` belong together: add the other");
         ensure!(user.is_none() || token.is_none(), "the URL has both a `user` and a `token`: remove one");

@@ -61,13 +61,13 @@ fn paths_are_relative_to_a_folder() {
 
 #[test]
 fn a_secret_is_read_as_editors_save_it() {
-    let path = std::env::temp_dir().join(format!("stormproof-secret-{}", std::process::id()));
-    let secret = Secret::File(path.clone());
+    let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    let secret = Secret::File(path.to_path_buf());
     for text in [" a b", " a b\n", "\u{feff} a b\r\n"] {
         std::fs::write(&path, text).unwrap();
         assert_eq!(secret.read().unwrap(), " a b");
     }
-    let tls = Tls { authorities: Some(path.clone()), identity: None };
+    let tls = Tls { authorities: Some(path.to_path_buf()), identity: None };
     assert!(tls.config().unwrap_err().contains("no certificate"));
     std::fs::remove_file(&path).unwrap();
     assert!(secret.read().unwrap_err().contains("write the secret into this file"));

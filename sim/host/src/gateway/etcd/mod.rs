@@ -33,7 +33,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-/// The usual timeout with a call; a server that has not answered by then is left for the next.
+/// The default timeout of a call. After it, the next call goes to another server.
 pub const CALL_MAX: Duration = Duration::from_secs(2);
 
 /// What an answer may have in bytes: pages are the caller's business.
@@ -57,7 +57,7 @@ impl fmt::Debug for Etcd {
 
 impl Etcd {
     /// Prepares connections to servers, each `HOST:PORT` or `http://HOST:PORT`; the first call dials. Begins with
-    /// the server of number `first`, counted around. Fails only for addresses that are none.
+    /// the server of number `first`, modulo their count. Fails only for malformed addresses.
     pub fn connect(addresses: &[String], first: usize) -> Result<Arc<Etcd>, String> {
         Etcd::connect_with(addresses, first, CALL_MAX)
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 
-/// A task that was taken. Its holder is heard of until the time that [`Task::extend`] gave is over, or it is dropped.
+/// A task that was taken. Heartbeats are sent for it until the time that [`Task::extend`] gave is over, or it is dropped.
 pub struct Task {
     queue: Arc<Queue>,
     receipt: Receipt,
@@ -56,9 +56,9 @@ impl Task {
         finished.post(&self.queue).inspect_err(|_| lock(&self.queue.unposted).push(finished))
     }
 
-    /// Somebody else may have it at once.
+    /// Releases the task, so that another worker can take it at once.
     pub fn give_back(&self) {
-        // Without this word it takes until the wait for the holder is over.
+        // If this fails, the server redelivers the task after `ACK_WAIT`.
         let _ = self.queue.call(async |session| {
             self.receipt.acker(session).ack_with(AckKind::Nak(None)).await?;
             Ok(session.context.client().flush().await?)
@@ -91,21 +91,21 @@ impl Finished {
             acker.ack_with(AckKind::Progress).await?;
             let message = PublishMessage::build().payload(self.body.clone().into());
             queue.publish(session, batch, queue.result_subject(batch, number), message).await?;
-            // Of a batch that was closed meanwhile nobody confirms anything; the result is there.
+            // The result is stored. The acknowledgement fails if the batch was closed meanwhile.
             let _ = acker.double_ack().await;
             Ok(())
         })
     }
 }
 
-/// Says that the holder is well, as long as it is.
+/// Sends heartbeats for a task until the time in `until`.
 async fn beat(link: Arc<Link>, receipt: Receipt, until: Arc<Mutex<Instant>>) {
     loop {
         tokio::time::sleep(ACK_WAIT / 3).await;
         if *lock(&until) < Instant::now() {
             return;
         }
-        // A word that does not arrive is followed by the next.
+        // A lost heartbeat is harmless, because the next one comes before `ACK_WAIT` ends.
         if let Ok(session) = link.session().await {
             let _ = receipt.acker(&session).ack_with(AckKind::Progress).await;
         }
