@@ -11,7 +11,7 @@
 //! | `relay` | `https://HOST`, `http://HOST:PORT` | `relay`: a gateway to a relay that somebody else runs, for the audit |
 //! | `dss_store` | `file:///PATH`, `s3://BUCKET[/PREFIX]` | `store`: a gateway to a local folder or an S3 |
 //!
-//! The scenario, its clients and its judges stay the same. NAME is a key prefix that separates several users of one
+//! The scenario, its clients and its oracles stay the same. NAME is a key prefix that separates several users of one
 //! etcd. It defaults to `stormproof`. The folder, PREFIX or BASIN must be empty, or belong to this scenario alone.
 
 use firehose::engine as atmosphere;

@@ -286,7 +286,7 @@ fn a_connectome_survives_in_the_simulator_edge_by_edge() {
     let mut registry = scenarios::registry();
     registry.roles.retain(|role| role.name != "territory_client");
     registry.roles.extend(larva::roles());
-    // The judge keeps each edge in the simplest way, and a client reads all of them in the end.
+    // The oracle keeps each edge in the simplest way, and a client reads all of them in the end.
     Test::file(&registry, "fast/territory_import.toml").seeds(0..8).run();
 }
 

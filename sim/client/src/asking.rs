@@ -1,4 +1,4 @@
-//! One question: repeated, moved from node to node, and given up at its deadline.
+//! One request: repeated, moved from node to node, and given up at its deadline.
 //!
 //! ```text
 //!           +--- an answer ----------------------------------------> next() returns it
@@ -24,10 +24,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 /// So many pauses are short before they are doubled.
 const PAUSES: u32 = 4;
 
-/// A question that waits for answers. Dropping it stops the waiting.
+/// A request that waits for replies. Dropping it stops the waiting.
 ///
-/// Most callers want [`Client::ask`](crate::Client::ask), which takes the first answer. This is for questions that a
-/// node may turn away, for example because another one leads: look at each answer, and call [`Asking::elsewhere`].
+/// Most callers want [`Client::ask`](crate::Client::ask), which takes the first reply. This is for requests that a
+/// node may turn away, for example because another one leads: look at each reply, and call [`Asking::elsewhere`].
 #[derive(Debug)]
 pub struct Asking<Q: Question> {
     client: Arc<Shared>,
@@ -40,9 +40,9 @@ pub struct Asking<Q: Question> {
     answers: Receiver<Heard>,
     /// The node that is asked now. An earlier one may still answer.
     node: usize,
-    /// Who sent the last answer.
+    /// Who sent the last reply.
     from: usize,
-    /// The connections over which it was asked, by node, so that late answers can arrive.
+    /// The connections over which it was asked, by node, so that late replies can arrive.
     links: BTreeMap<usize, Arc<Link>>,
     state: State,
     /// When to ask the next node.
@@ -109,7 +109,7 @@ impl<Q: Question> Asking<Q> {
         Ok(asking)
     }
 
-    /// Waits `extra_wait` longer before a silent node is given up: for questions that a node answers only when there is
+    /// Waits `extra_wait` longer before a silent node is given up: for requests that a node replies only when there is
     /// news. A dead node is noticed earlier, by its missing heartbeats.
     #[must_use]
     pub fn patient(mut self, extra_wait: Duration) -> Self {
@@ -118,12 +118,12 @@ impl<Q: Question> Asking<Q> {
         self
     }
 
-    /// How often the question was sent.
+    /// How often the request was sent.
     pub fn attempts(&self) -> u32 {
         self.attempts
     }
 
-    /// The next answer. The question goes on being repeated as long as this is called. Cancel safe.
+    /// The next reply. The request goes on being repeated as long as this is called. Cancel safe.
     ///
     /// # Errors
     /// See [`AskError`].
@@ -167,18 +167,18 @@ impl<Q: Question> Asking<Q> {
         }
     }
 
-    /// The last answer said that its node cannot serve the question. Asks the node `named` at once if that may help,
-    /// otherwise the next one after a pause. An answer of the first node is still taken if it comes.
+    /// The last reply said that its node cannot serve the request. Asks the node `named` at once if that may help,
+    /// otherwise the next one after a pause. A reply of the first node is still taken if it comes.
     pub fn elsewhere(&mut self, named: Option<&str>) {
         if self.from != self.node {
-            // Another node has the question by now.
+            // Another node has the request by now.
             self.client.prefer(self.node);
             return;
         }
         self.tried.insert(self.node, "it cannot handle this request now");
         let nodes = self.client.cluster.nodes();
         let named = named.and_then(|named| nodes.iter().position(|node| node.name == named));
-        // Nodes that name one another could send the question in circles.
+        // Nodes that name one another could send the request in circles.
         let worth = |node: &usize| *node != self.node && !self.is_silent(*node) && self.hops < nodes.len();
         if let Some(node) = named.filter(worth) {
             self.hops += 1;
@@ -229,7 +229,7 @@ impl<Q: Question> Asking<Q> {
         }
     }
 
-    /// The wait for an answer, or a pause, is over.
+    /// The wait for a reply, or a pause, is over.
     fn move_on(&mut self) {
         if let Some(why) = self.silence() {
             self.tried.insert(self.node, why);
@@ -242,7 +242,7 @@ impl<Q: Question> Asking<Q> {
         self.turn_to(self.client.first());
     }
 
-    /// Why the node that is asked now has given no answer; `None` if nobody is asked.
+    /// Why the node that is asked now has given no reply; `None` if nobody is asked.
     fn silence(&self) -> Option<&'static str> {
         match self.state {
             State::Sent => Some("it did not reply"),
@@ -259,7 +259,7 @@ impl<Q: Question> Asking<Q> {
     fn over(&mut self) -> AskError {
         if let Some(why) = self.silence() {
             self.tried.entry(self.node).or_insert(why);
-            // Otherwise questions with short deadlines would all go to a node that is down.
+            // Otherwise requests with short deadlines would all go to a node that is down.
             self.client.avoid(self.node);
         }
         let nodes = self.client.cluster.nodes();

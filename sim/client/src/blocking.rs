@@ -45,7 +45,7 @@ impl Client {
         Ok(Client { runtime: Runtime::new()?, client: crate::Client::new(cluster) })
     }
 
-    /// Asks until a node answers or the deadline of `retry` passes.
+    /// Asks until a node replies or the deadline of `retry` passes.
     ///
     /// # Errors
     /// See [`AskError`].

@@ -1,4 +1,4 @@
-//! What the commands of all services share: which cluster to ask, how to print results, and how to fail.
+//! Shared parts of the services' commands: which cluster to ask, how to print results, and how to fail.
 
 use crate::{Cluster, ClusterError};
 use clap::{Args, Subcommand};

@@ -1,25 +1,25 @@
-//! Why a question has no answer.
+//! Why a request has no reply.
 
 use contract::Duration;
 use std::fmt;
 use std::net::SocketAddr;
 
-/// Why a question has no answer, by what the caller can do next.
+/// Why a request has no reply, by what the caller can do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AskError {
     /// No node was reached before the deadline, so nothing was done. Ask again once the cluster can be reached.
     Unreached(Tried),
-    /// The question was sent, but not answered before the deadline. It may have been acted on, or may still be: find out
+    /// The request was sent, but not answered before the deadline. It may have been acted on, or may still be: find out
     /// before you ask for the same thing under a new id.
     Unanswered(Tried),
-    /// The question cannot be sent: it is too long. The text says so.
+    /// The request cannot be sent: it is too long. The text says so.
     Unsendable(String),
 }
 
-/// What was tried until the deadline.
+/// The attempts until the deadline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tried {
-    /// The protocol of the question.
+    /// The protocol of the request.
     pub question: &'static str,
     /// How long it was tried.
     pub during: Duration,
@@ -28,7 +28,7 @@ pub struct Tried {
 }
 
 impl AskError {
-    /// What became of a question to a single node, without naming the node: for tables.
+    /// The outcome of a request to a single node, without naming the node: for tables.
     pub fn of_one_node(&self) -> String {
         match self {
             AskError::Unreached(tried) | AskError::Unanswered(tried) if tried.nodes.len() == 1 => {

@@ -17,12 +17,12 @@
 //! | to | read |
 //! |---|---|
 //! | say which cluster to ask, and where its nodes listen | [`Cluster`] |
-//! | ask a question and wait for its answer | [`Client::ask`] |
-//! | look at each answer and decide whether another node should be asked | [`Asking`] |
-//! | know why there is no answer, and what to do about it | [`AskError`] |
+//! | send a request and wait for its reply | [`Client::ask`] |
+//! | look at each reply and decide whether another node should be asked | [`Asking`] |
+//! | know why there is no reply, and what to do about it | [`AskError`] |
 //! | do the same without `async` | [`blocking`] |
 //!
-//! A question is repeated under the same id, at the next node if one fails or stays silent. An actor may therefore hear
+//! A request is repeated under the same id, at the next node if one fails or stays silent. An actor may therefore hear
 //! it more than once, as it does from other actors.
 
 // This crate works with real sockets and clocks.
@@ -61,14 +61,14 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::Semaphore;
 
-/// Questions that one client may have open at a time; further ones wait within their deadlines.
+/// Requests that one client may have open at a time; further ones wait within their deadlines.
 pub const QUESTIONS_MAX: usize = 1024;
 /// A node that sends nothing for this long is taken for dead. Nodes send a heartbeat every 500 ms.
 const SILENCE: Duration = Duration::from_millis(1_100);
 
 /// Asks the nodes of one cluster. Clones share their connections.
 ///
-/// It connects when the first question is asked, and stays connected to the node that answered last. All methods must
+/// It connects when the first request is sent, and stays connected to the node that answered last. All methods must
 /// be called in a tokio runtime; [`blocking::Client`] brings its own.
 ///
 /// It stays with the cluster that it met first, and sends nothing to a later one with the same name and addresses.
@@ -93,9 +93,9 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Links {
-    /// By node; the questions that use a connection own it.
+    /// By node; the requests that use a connection own it.
     all: Vec<Weak<Link>>,
-    /// The connection that stays open between questions.
+    /// The connection that stays open between requests.
     kept: Option<Arc<Link>>,
 }
 
@@ -122,8 +122,8 @@ impl Client {
         &self.0.cluster
     }
 
-    /// Asks until a node answers or the deadline of `retry` passes. If the returned future is dropped, the answer is no
-    /// longer waited for, but the question may already be on its way.
+    /// Asks until a node replies or the deadline of `retry` passes. If the returned future is dropped, the reply is no
+    /// longer waited for, but the request may already be on its way.
     ///
     /// # Errors
     /// See [`AskError`].
@@ -131,7 +131,7 @@ impl Client {
         self.open(question, retry).await?.next().await
     }
 
-    /// Starts to ask a question whose answers need a look: see [`Asking`].
+    /// Starts to send a request whose replies need a look: see [`Asking`].
     ///
     /// # Errors
     /// If [`QUESTIONS_MAX`] others are open until the deadline.
@@ -174,15 +174,15 @@ impl Shared {
         self.first.load(Ordering::Relaxed)
     }
 
-    /// New questions go to `node`.
+    /// New requests go to `node`.
     fn prefer(&self, node: usize) {
         self.first.store(node, Ordering::Relaxed);
     }
 
-    /// If new questions go to `node`, sends them to the next one.
+    /// If new requests go to `node`, sends them to the next one.
     fn avoid(&self, node: usize) {
         let next = (node + 1) % self.cluster.nodes().len();
-        // If another question has moved on meanwhile, its choice counts.
+        // If another request has moved on meanwhile, its choice counts.
         let _ = self.first.compare_exchange(node, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 
@@ -199,7 +199,7 @@ impl Shared {
     }
 }
 
-/// Where an answer goes: the id of the connection over which the question was sent.
+/// Where a reply goes: the id of the connection over which the request was sent.
 fn reply_to<M: contract::Message>(connection: ProcessId) -> contract::Addr<M> {
     contract::plan::Directory::known(connection)
 }

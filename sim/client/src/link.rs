@@ -19,7 +19,7 @@ pub(crate) struct Link {
 #[derive(Clone, Debug)]
 pub(crate) enum Stage {
     Connecting,
-    /// Questions can be sent.
+    /// Requests can be sent.
     Open(Outbox),
     /// It will not work again. The text says why.
     Ended(&'static str),

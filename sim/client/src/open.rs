@@ -1,4 +1,4 @@
-//! The open questions of a client, and how answers find them.
+//! The open requests of a client, and how replies find them.
 
 use component::{Answered, Question};
 use contract::{Message, Protocol, codec};
@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
-/// Answers to one question that wait to be looked at; further ones are dropped, and the question is repeated.
+/// Replies to one request that wait to be looked at; further ones are dropped, and the request is repeated.
 const ANSWERS_MAX: usize = 8;
 
-/// An answer, and the node that sent it.
+/// A reply, and the node that sent it.
 pub(crate) struct Heard {
     pub(crate) node: usize,
     answer: Box<dyn Any + Send>,
@@ -22,7 +22,7 @@ impl Heard {
     }
 }
 
-/// Open questions, by the protocol of the answer and the question's id.
+/// Open requests, by the protocol of the reply and the request's id.
 #[derive(Debug, Default)]
 pub(crate) struct Open(Mutex<BTreeMap<(Protocol, u64), Waiting>>);
 
@@ -32,7 +32,7 @@ struct Waiting {
     answers: Sender<Heard>,
 }
 
-/// Reads an answer's question and content.
+/// Reads a reply's request and content.
 type Decode = fn(&[u8]) -> Option<(u64, Box<dyn Any + Send>)>;
 
 fn decode<Q: Question>(body: &[u8]) -> Option<(u64, Box<dyn Any + Send>)> {
@@ -41,7 +41,7 @@ fn decode<Q: Question>(body: &[u8]) -> Option<(u64, Box<dyn Any + Send>)> {
 }
 
 impl Open {
-    /// Registers a question; returns where its answers arrive.
+    /// Registers a request; returns where its replies arrive.
     pub(crate) fn add<Q: Question>(&self, id: u64) -> Receiver<Heard> {
         let (answers, receiver) = mpsc::channel(ANSWERS_MAX);
         self.lock().insert((Answered::<Q>::PROTOCOL, id), Waiting { decode: decode::<Q>, answers });
@@ -52,10 +52,10 @@ impl Open {
         self.lock().remove(&(Answered::<Q>::PROTOCOL, id));
     }
 
-    /// Passes a message to the question that it answers. Drops answers that nobody waits for.
+    /// Passes a message to the request that it answers. Drops replies that nobody waits for.
     pub(crate) fn hear(&self, node: usize, protocol: Protocol, body: &[u8]) {
         let open = self.lock();
-        // All questions of one protocol read their answers in the same way.
+        // All requests of one protocol read their replies in the same way.
         let decode = open.range((protocol, 0)..=(protocol, u64::MAX)).next().map(|(_, waiting)| waiting.decode);
         let Some((id, answer)) = decode.and_then(|decode| decode(body)) else { return };
         if let Some(waiting) = open.get(&(protocol, id)) {

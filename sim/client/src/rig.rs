@@ -57,7 +57,7 @@ impl Rig {
         Rig { plan, cluster, _ports: ports, running: BTreeMap::new(), starts: 0, dir }
     }
 
-    /// What a client reads from the cluster file.
+    /// The cluster as a client reads it from the cluster file.
     pub fn cluster(&self) -> Cluster {
         self.cluster.clone()
     }

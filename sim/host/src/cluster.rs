@@ -39,7 +39,7 @@ pub struct Seat {
     pub node: NodeId,
 }
 
-/// What a cluster is made of.
+/// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
     /// Refuses processes of other runs.
@@ -100,7 +100,7 @@ pub struct Tally {
     pub fired: u64,
 }
 
-/// Everything that a run leaves to its judges.
+/// The marks, exits and fault counts of a finished run.
 #[derive(Clone, Debug)]
 pub struct RunLog {
     /// All marks in the order of their times, by the machine's monotonic clock.
@@ -213,7 +213,7 @@ impl Cluster {
     }
 
     /// The marks that arrived after the first `known` ones, in the order of arrival, for seeing progress.
-    /// Judges want [`RunLog::marks`]: between processes, arrival is not the order of time.
+    /// Oracles need [`RunLog::marks`]: between processes, arrival is not the order of time.
     pub fn marks_after(&self, known: usize) -> Vec<Observed> {
         self.log.marks().get(known..).unwrap_or_default().to_vec()
     }

@@ -10,7 +10,7 @@ use rustix::io::{Errno, retry_on_intr, write};
 use std::io;
 use std::path::PathBuf;
 
-/// Why something that was asked for was not done. To be shown, never swallowed.
+/// Why a requested fault was not injected. Callers must show it to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skipped(pub String);
 

@@ -51,21 +51,21 @@ pub use Strike as Injection;
 pub enum Strike {
     /// SIGKILL; the process starts again after `down`.
     Crash {
-        /// Whom.
+        /// The target.
         process: ProcessId,
         /// How long it stays down.
         down: Duration,
     },
     /// SIGSTOP to every process of the node, SIGCONT after `lasts`.
     Pause {
-        /// Whom.
+        /// The target.
         node: NodeId,
         /// How long.
         lasts: Duration,
     },
     /// ENOSPC from the kernel, healed after `lasts`; the node needs a small disk.
     DiskFull {
-        /// Whom.
+        /// The target.
         node: NodeId,
         /// How long.
         lasts: Duration,
@@ -81,7 +81,7 @@ pub enum Strike {
 pub struct Planned {
     /// When.
     pub at: Duration,
-    /// What.
+    /// The fault.
     pub strike: Injection,
 }
 

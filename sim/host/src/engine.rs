@@ -51,7 +51,7 @@ impl<'a> Replaced<'a> {
     }
 }
 
-/// What replaces a process.
+/// The gateway that replaces a process.
 pub struct StandIn {
     /// Starts it.
     pub blueprint: Arc<dyn Blueprint>,

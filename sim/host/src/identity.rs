@@ -1,4 +1,4 @@
-//! Who a process is to the operating system, and whether another one runs: read from `/proc`.
+//! The identity of this OS process and the liveness of others, read from `/proc`.
 
 use contract::Pid;
 use contract::host::{Identity, Liveness};
@@ -14,7 +14,7 @@ pub fn identity() -> io::Result<Identity> {
     Ok(Identity { pid, started: started(pid)?, boot: fold_hex(&boot), host: host() })
 }
 
-/// What the process table says of `pid`.
+/// Whether `pid` runs, according to the process table.
 pub fn liveness(pid: Pid) -> Liveness {
     let Some(target) = i32::try_from(pid.0).ok().and_then(OsPid::from_raw) else { return Liveness::Dead };
     match test_kill_process(target) {

@@ -21,7 +21,7 @@ pub struct Outage {
     pub outward: bool,
     /// Whether it affects the links from the peers to the node.
     pub inward: bool,
-    /// What happens to these links.
+    /// The fault of these links.
     pub fault: LinkFault,
     /// How long.
     pub lasts: Duration,
@@ -36,9 +36,9 @@ pub struct Ailment {
     pub kind: &'static str,
     /// The node.
     pub node: NodeId,
-    /// What happens to it.
+    /// The faults of its disk, clocks and processor.
     pub faults: Vec<MachineFault>,
-    /// What happens to its links meanwhile.
+    /// A fault of its links for the same time.
     pub links: Option<Outage>,
     /// How long.
     pub lasts: Duration,
@@ -48,13 +48,13 @@ pub struct Ailment {
 #[derive(Debug, Default)]
 pub(crate) struct ActiveFaults {
     active: Vec<(ProcessId, Begun)>,
-    /// What each process's clocks have gained in drifts that are over.
+    /// The time that each process's clocks have gained in drifts that are over.
     gained: BTreeMap<ProcessId, i64>,
     next: u64,
 }
 
 impl ActiveFaults {
-    /// What a process finds when it starts.
+    /// The faults and the clock drift with which a process starts.
     pub(crate) fn of(&self, process: ProcessId) -> Inherited {
         let faults = self.active.iter().filter(|(of, _)| *of == process).map(|(_, begun)| begun.clone()).collect();
         Inherited { gained: self.gained.get(&process).copied().unwrap_or(0), faults }

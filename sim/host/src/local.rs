@@ -1,6 +1,6 @@
 //! The contract's system calls for a plain program: no actor, no runtime, no network.
 //!
-//! What is promised is what [`contract::host::Host`] says, with three differences that a single program has:
+//! The guarantees are those of [`contract::host::Host`], with three differences for a single program:
 //! it is process 0 of a system of one, what it sends goes nowhere, and alarms never ring.
 
 use crate::marks::MarkSink;

@@ -1,4 +1,4 @@
-//! What the processes of a cluster stated, collected from their pipes.
+//! The marks of a cluster's processes, collected from their pipes.
 
 use contract::Observed;
 use std::io::{BufRead, BufReader, Read};

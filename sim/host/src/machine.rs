@@ -38,7 +38,7 @@ pub enum MachineFault {
     Drift(f64),
 }
 
-/// What a disk call does, as far as faults distinguish it.
+/// The kind of a disk call, as far as faults distinguish it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     Read,
@@ -56,7 +56,7 @@ pub(crate) struct Machine {
 
 struct State {
     active: BTreeMap<u64, Active>,
-    /// What the clocks have gained in drifts that are over, in nanoseconds.
+    /// The time that the clocks have gained in drifts that are over, in nanoseconds.
     gained: i64,
     /// The last reading of the monotonic clock, which must not go back when an order arrives late.
     read: Time,
@@ -70,7 +70,7 @@ struct Active {
 }
 
 impl MachineFault {
-    /// What clocks have gained until `now`, in nanoseconds. All processes of a node compute the same.
+    /// The time that clocks have gained until `now`, in nanoseconds. All processes of a node compute the same.
     pub(crate) fn gain(self, (from, until): (Time, Time), now: Time) -> i64 {
         let MachineFault::Drift(rate) = self else { return 0 };
         (now.min(until).since(from).as_nanos() as f64 * rate) as i64

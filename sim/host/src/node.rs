@@ -40,7 +40,7 @@ pub struct LocalProcess {
     pub id: ProcessId,
     /// Which start of it, from 1.
     pub incarnation: u32,
-    /// What it does.
+    /// The actor to run.
     pub blueprint: Arc<dyn Blueprint>,
     /// Its disk; made if missing.
     pub data_dir: PathBuf,
@@ -52,7 +52,7 @@ pub struct LocalProcess {
     pub door: Option<ProcessHandle>,
 }
 
-/// What a node is made of.
+/// The configuration of a node.
 pub struct NodeConfig {
     /// Which cluster; processes of others are refused.
     pub cluster: u64,
@@ -169,7 +169,7 @@ impl Node {
         &self.vitals
     }
 
-    /// What its processes send with.
+    /// The router for the messages of its processes.
     pub(crate) fn router(&self) -> &Arc<Router> {
         self.network.router()
     }

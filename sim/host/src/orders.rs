@@ -15,7 +15,7 @@ const ORDER_MAX: u64 = 1 << 20;
 /// Orders that may wait until the process takes them.
 const WAITING_MAX: usize = 64;
 
-/// What a parent tells a running process.
+/// A parent's order to a running process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Order {
@@ -47,7 +47,7 @@ pub(crate) enum Fault {
 /// The state of the machine on which a process starts, so that faults meet its recovery too.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Inherited {
-    /// What the clocks have gained by drift, in nanoseconds.
+    /// The time that the clocks have gained by drift, in nanoseconds.
     pub(crate) gained: i64,
     pub(crate) faults: Vec<Begun>,
 }

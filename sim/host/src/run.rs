@@ -1,4 +1,4 @@
-//! What a spawned OS process does: takes its assignment, runs one process of the plan, leaves with a status.
+//! A spawned OS process reads its assignment, runs one process of the plan, and exits with a status.
 
 use crate::handle::ProcessHandle;
 use crate::marks::{JsonLines, MarkSink};
@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 /// No assignment is longer, in bytes.
 const ASSIGNMENT_MAX: u64 = 1 << 20;
 
-/// What a parent tells an OS process that it spawned: one JSON line on its standard input.
+/// The configuration that a parent gives a spawned OS process: one JSON line on its standard input.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Assignment {
@@ -55,7 +55,7 @@ impl Assignment {
 pub struct ProcessConfig {
     /// The process's id, address, peers and disk.
     pub assignment: Assignment,
-    /// What it does.
+    /// The actor to run.
     pub blueprint: Arc<dyn Blueprint>,
     /// Bounds and intervals.
     pub limits: Limits,

@@ -1,4 +1,4 @@
-//! What operators see of a running process: whether it has booted, how many messages wait for it, and how long its disk
+//! Metrics of a running process: whether it has booted, how many messages wait for it, and how long its disk
 //! takes to sync.
 
 use contract::Duration;

@@ -34,7 +34,7 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Where answers go.
+    /// Where replies go.
     pub fn id(&self) -> ProcessId {
         self.id
     }

@@ -1,5 +1,5 @@
-//! Programs outside the cluster that are connected to this node. They do not listen: answers go back over the connection
-//! that brought the question.
+//! Programs outside the cluster that are connected to this node. They do not listen: replies go back over the connection
+//! that brought the request.
 
 use crate::queue::OutQueue;
 use contract::ProcessId;

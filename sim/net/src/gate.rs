@@ -14,9 +14,9 @@ use tokio::io::AsyncWriteExt;
 
 /// Decides which peers a node talks to. It runs on the network's thread, and must not block.
 pub trait Gate: Debug + Send + Sync {
-    /// What this node presents to its peers.
+    /// The cookie that this node presents to its peers.
     fn cookie(&self) -> Vec<u8>;
-    /// What it presents to clients.
+    /// The cookie that it presents to clients.
     fn cookie_for_clients(&self) -> Vec<u8>;
     /// Checks the cookie of a new connection. It is empty if the peer has no gate.
     fn admit(&self, peer: ProcessId, cookie: &[u8]) -> bool;

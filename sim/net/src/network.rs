@@ -52,7 +52,7 @@ impl Network {
         assert!(self.context.gate.set(gate).is_ok(), "a network has one gate");
     }
 
-    /// What the processes of this node send with.
+    /// The router for the messages of this node's processes.
     pub fn router(&self) -> &Arc<Router> {
         &self.router
     }

@@ -109,7 +109,7 @@ impl Router {
         self.queues.values().map(|queue| queue.len()).sum()
     }
 
-    /// What waits to be sent from a process on this node to one elsewhere.
+    /// The queue of frames from a process on this node to one elsewhere.
     pub(crate) fn queue(&self, from: ProcessId, to: ProcessId) -> Option<&Arc<OutQueue>> {
         self.queues.get(&(from, to))
     }

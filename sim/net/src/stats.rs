@@ -1,4 +1,4 @@
-//! What happened on a node's network, counted by kind, so that nothing goes wrong unseen.
+//! Counters of the events and errors on a node's network.
 
 use contract::Mark;
 use contract::codec::CodecError;
@@ -45,7 +45,7 @@ pub enum End {
     Forbidden,
 }
 
-/// What else is counted.
+/// The counters other than ended connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Count {
     /// Connections accepted.

@@ -30,7 +30,7 @@ pub struct Credentials {
     server: Arc<ServerConfig>,
 }
 
-/// What a node needs to check its peers.
+/// The credentials and names with which a node checks its peers.
 #[derive(Clone)]
 pub struct Trust {
     credentials: Credentials,
@@ -144,7 +144,7 @@ impl Trust {
         &self.credentials
     }
 
-    /// Who calls, and which node must answer for a process. No certificate has the name of an unknown one.
+    /// Our credentials, and the node that must answer for a process. No certificate has the name of an unknown one.
     pub(crate) fn towards(&self, process: ProcessId) -> (&Credentials, &str) {
         (&self.credentials, self.nodes.get(&process).map_or("", String::as_str))
     }

@@ -65,7 +65,7 @@ pub(crate) async fn dial(
     timeout(limits.handshake_timeout, handshake).await.map_err(|_| End::HandshakeTimeout)?
 }
 
-/// What an error in reading means.
+/// Classifies a read error.
 pub(crate) fn ended(error: &io::Error) -> End {
     match error.kind() {
         // TLS says this of a peer that closes without a word, as ours do: frames show whether something is missing.

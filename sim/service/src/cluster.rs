@@ -33,7 +33,7 @@ use toml::de::{DeTable, DeValue};
 
 /// Where data is kept if the file does not say it.
 const DATA: &str = "data";
-/// What a file may contain at its top.
+/// The top-level keys of a file.
 const KEYS: [&str; 8] = ["name", "data", "tls", "existing", "nodes", "metrics", "settings", "engines"];
 const NODES_HELP: &str = "write ROLE-INDEX = \"IP:PORT\" under [nodes], for example rcs-0 = \"127.0.0.1:7100\"";
 
@@ -54,7 +54,7 @@ pub struct Cluster {
     pub(crate) existing: bool,
     /// The nodes, in the order of the plan.
     pub nodes: Vec<Node>,
-    /// What runs on them.
+    /// The processes that run on the nodes.
     pub plan: Plan,
     settings: BTreeMap<&'static str, Knobs>,
     /// The URLs of the services that take the place of roles.
@@ -202,7 +202,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// What replaces a process, if an outside service takes the place of its role.
+    /// The gateway that replaces a process, if an outside service takes the place of its role.
     pub(crate) fn stand_in(&self, process: ProcessId) -> Result<Option<StandIn>, StartError> {
         let replaced = Replaced::of(&self.plan, process);
         let Some(url) = self.engines.get(replaced.role) else { return Ok(None) };

@@ -57,7 +57,7 @@ struct Identity {
 #[error("{0}")]
 pub struct FolderError(pub String);
 
-/// What a running node says of itself.
+/// The status that a running node publishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// Its process id.
@@ -161,7 +161,7 @@ pub fn holder(path: &Path) -> Option<u32> {
     text.trim().parse().ok()
 }
 
-/// What the node in that folder last said, and how long ago.
+/// The latest status of the node in that folder, and its age.
 pub fn status(path: &Path) -> Option<(Status, Duration)> {
     let path = path.join("status.json");
     let status = serde_json::from_slice(&std::fs::read(&path).ok()?).ok()?;
@@ -227,7 +227,7 @@ impl Flaw {
     }
 }
 
-/// What keeps `node` of `cluster` from using the folder, apart from its lock.
+/// The flaw that keeps `node` of `cluster` from using the folder, apart from its lock.
 pub(crate) fn flaw(path: &Path, cluster: &str, node: &str) -> Option<Flaw> {
     identify(path, cluster, node).err()
 }

@@ -42,7 +42,7 @@ pub use supervisor::run;
 use component::metrics;
 use contract::plan::Role;
 
-/// What a program can run as services.
+/// The roles that a program can run as services.
 #[derive(Clone, Default)]
 pub struct Catalog {
     /// All roles. Their order decides how processes are numbered, so it must be the same in all programs of a cluster.

@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 
-/// What is logged unless `RUST_LOG` says otherwise.
+/// The filter unless `RUST_LOG` is set.
 const USUAL: &str = "info";
 
 /// The form of log lines.

@@ -1,4 +1,4 @@
-//! What a node shows of itself: it turns marks into metrics and log lines.
+//! Turns a node's marks into its status, metrics and log lines.
 
 use crate::folder::Status;
 use crate::series::{self, Series};
@@ -127,7 +127,7 @@ impl Monitor {
         self.lock().is_ready()
     }
 
-    /// What the node says of itself.
+    /// The node's current status.
     pub fn status(&self) -> Status {
         let state = self.lock();
         let gauges = state.meter.readings().filter_map(|(metric, reading)| match reading {

@@ -1,4 +1,4 @@
-//! What `--record` keeps in the folder `recordings` of a node, for each start of each process.
+//! The files that `--record` keeps in the folder `recordings` of a node, for each start of each process.
 //!
 //! | file | content |
 //! |---|---|

@@ -23,7 +23,7 @@ pub(crate) enum Point {
     },
 }
 
-/// What the component declares, and what the host measures for every component.
+/// The metrics that the component declares, and those that the host measures for every component.
 pub(crate) fn all(meter: &Meter, sample: &Sample, ready: bool, starts: u32) -> Vec<Series> {
     let declared = meter.readings().map(|(metric, reading)| single(metric.name, metric.about, point(reading)));
     let mut waiting = Vec::new();
@@ -46,7 +46,7 @@ pub(crate) fn all(meter: &Meter, sample: &Sample, ready: bool, starts: u32) -> V
     declared.chain(measured).filter(|series| !series.points.is_empty()).collect()
 }
 
-/// What the gateways of a node report of their engine; nothing if it has none.
+/// The metrics of the engine behind a node's gateways; nothing if it has none.
 pub(crate) fn of_engine(conditions: &[Condition]) -> Vec<Series> {
     let Some(warnings) = conditions.iter().map(|it| it.warnings as u64).max() else { return Vec::new() };
     let is_up = conditions.iter().all(|it| it.trouble.is_none());

@@ -1,6 +1,6 @@
-//! `stormproof judge`: the simulator's judges read the marks of a real cluster, while it runs or afterwards.
+//! `stormproof judge`: the simulator's oracles read the marks of a real cluster, while it runs or afterwards.
 //!
-//! Judges need a whole history in order. So every start of every process must have been recorded, and marks are judged only
+//! Oracles need a whole history in order. So every start of every process must have been recorded, and marks are judged only
 //! when they are old enough for all earlier ones to have arrived. A violation is checked again from the start before it is told.
 
 use clap::Parser;
@@ -102,7 +102,7 @@ fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>,
     }
 }
 
-/// The judges, and how far they have read.
+/// The oracles, and how far they have read.
 struct Reading {
     panel: Panel,
     /// Bytes and lines of each file.

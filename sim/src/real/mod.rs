@@ -48,7 +48,7 @@ const NO_ENGINES: &str = "this program supports no engines: remove --engine";
 /// Runs scenarios on real processes.
 #[derive(Default)]
 pub struct Host {
-    /// What can replace processes, if anything can.
+    /// The external services that can replace processes.
     pub engines: Option<&'static dyn Engines>,
 }
 

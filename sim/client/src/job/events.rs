@@ -1,4 +1,4 @@
-//! What wakes the holder and the watchdog: signals, and the lines of the pipe between them.
+//! The events that wake the holder and the watchdog: signals, and the lines of the pipe between them.
 
 use rustix::process::Signal;
 use signal_hook::iterator::SignalsInfo;

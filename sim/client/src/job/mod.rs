@@ -27,7 +27,7 @@ use std::time::Duration;
 /// Makes a process a watchdog. The value is the path of the holder's pipe.
 const PIPE_VARIABLE: &str = "STORMPROOF_LOCK_PIPE";
 
-/// What to run under a lock.
+/// The command to run under a lock.
 #[derive(clap::Args, Debug)]
 pub struct Job {
     /// Releases the lock as soon as the command exits; its background processes go on without the lock.

@@ -1,4 +1,4 @@
-//! What a gateway knows about its service. A node shows it in `/readyz`, in its log and in metrics.
+//! The health of a gateway's service. A node shows it in `/readyz`, in its log and in metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -23,7 +23,7 @@ use tape::{Reader, Writer};
 /// How a recording begins.
 pub const MAGIC: &[u8] = b"stormproof inputs 1\n";
 
-/// What makes an actor run.
+/// An input that makes an actor run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
     /// Its start, as this process.
@@ -119,7 +119,7 @@ impl Cell for Recording {
 
 /// Runs a recording again, event by event.
 pub struct Replay {
-    /// What was given to [`recorded`].
+    /// The label that was given to [`recorded`].
     pub label: String,
     tape: Reader,
     me: ProcessId,
@@ -129,11 +129,11 @@ pub struct Replay {
 /// One event of a replay.
 #[derive(Debug)]
 pub struct Step {
-    /// What happened.
+    /// The input.
     pub event: Event,
     /// When, by the process's clock.
     pub at: Time,
-    /// What the actor did.
+    /// The actor's effects.
     pub effects: Vec<String>,
     /// Why this is the last step, if that is not just the end of the recording.
     pub end: Option<Ending>,
@@ -144,9 +144,9 @@ pub struct Step {
 pub enum Ending {
     /// The actor halted.
     Halted(Halt),
-    /// It panicked, as it did then.
+    /// The actor panicked, as in the recording.
     Panicked(String),
-    /// It did something else than it did then.
+    /// The actor's effects differ from the recording.
     Diverged,
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 /// Further witnesses are only counted.
 const NAMES_MAX: usize = 5;
 
-/// What to do while a node waits for its peers after a restore.
+/// The remedy while a node waits for its peers after a restore.
 pub(crate) const AWAIT_HELP: &str =
     "start the awaited nodes; to go on without a lost one, stop all nodes and restore again with `--without NODE`";
 

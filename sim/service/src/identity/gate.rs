@@ -48,7 +48,7 @@ struct Peer {
 }
 
 impl State {
-    /// What is wrong with this node's disk, if the word of `peer` alone proves it.
+    /// The mismatch of this node's disk, if the cookie of `peer` alone proves it.
     pub(super) fn proven_by(&self, peer: &Cookie) -> Option<Mismatch> {
         let mismatch = self.cookie.mismatch(&peer.roster);
         mismatch.filter(|it| matches!(it, Mismatch::Missing | Mismatch::OtherDisk | Mismatch::Outdated))

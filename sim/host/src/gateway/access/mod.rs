@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 /// The options for TLS, which a service's list of options usually starts with.
 pub const TLS: [&str; 4] = ["tls", "ca", "cert", "key"];
-/// What a path cannot contain as it is, if it is the value of an option.
+/// The characters to escape in a path that is the value of an option.
 const ESCAPED: &AsciiSet = &CONTROLS.add(b'%').add(b'&');
 
 /// The options of a service's URL. Files and variables are read when they are used, so a new connection has the new secret.

@@ -3,7 +3,7 @@
 use anyhow::bail;
 use std::path::PathBuf;
 
-/// What stands in for a secret.
+/// The text that is shown instead of a secret.
 const HIDDEN: &str = "***";
 
 /// Where a secret is kept.

@@ -7,7 +7,7 @@ use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Whom a gateway trusts, and who it is. The default trusts the system's authorities.
+/// A gateway's trusted authorities and client certificate. The default trusts the system's authorities.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Tls {

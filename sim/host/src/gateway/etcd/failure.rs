@@ -6,7 +6,7 @@ use etcd_client::Error;
 /// gRPC's code for a request that is wrong whatever the state of the server.
 const INVALID_ARGUMENT: i32 = 3;
 
-/// What etcd says if it cannot serve, and what the operator does then.
+/// etcd's errors when it cannot serve, each with the operator's remedy.
 const REMEDIES: [(&str, &str); 7] = [
     (
         "database space exceeded",

@@ -36,7 +36,7 @@ use tokio::runtime::Runtime;
 /// The default timeout of a call. After it, the next call goes to another server.
 pub const CALL_MAX: Duration = Duration::from_secs(2);
 
-/// What an answer may have in bytes: pages are the caller's business.
+/// The largest reply, in bytes. The caller must page larger reads.
 const ANSWER_MAX: usize = 256 << 20;
 
 /// A cluster of etcd servers, with the runtime that its connections need.
@@ -225,7 +225,7 @@ impl Etcd {
     /// Goes on to the next server, unless another thread did so already.
     fn leave(&self, number: usize) {
         let next = (number + 1) % self.servers.len();
-        // Whoever changed it in the meantime has left this server, too.
+        // The exchange fails only if another thread has already switched.
         let _ = self.current.compare_exchange(number, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 }

@@ -1,4 +1,4 @@
-//! What a server says about itself.
+//! The status of a server.
 
 use super::{Etcd, EtcdError, convert};
 
@@ -31,7 +31,7 @@ impl Etcd {
 }
 
 impl Status {
-    /// What to tell the operator if this version has known faults of consistency.
+    /// A warning for the operator, if this version has known faults of consistency.
     pub fn advice(&self) -> Option<String> {
         let numbers: Vec<u32> = self.version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
         let version: [u32; 3] = *numbers.first_chunk()?;

@@ -103,7 +103,7 @@ pub enum Step {
     Nested(Transaction),
 }
 
-/// What came of a transaction.
+/// The result of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transacted {
     /// The store's revision after it; of a nested one 0, for it has no other than the outer.
@@ -114,7 +114,7 @@ pub struct Transacted {
     pub steps: Vec<StepDone>,
 }
 
-/// What came of a step.
+/// The result of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepDone {
     /// Written.
@@ -205,7 +205,7 @@ impl Event {
 pub enum EtcdError {
     /// No answer came, or one that promises nothing. What was to be changed may have been changed.
     Unavailable(String),
-    /// What was before this revision is forgotten; 0 where etcd does not say which.
+    /// The history before this revision is compacted; 0 where etcd does not say which.
     Compacted(u64),
     /// The store has not reached that revision.
     Future,

@@ -23,7 +23,7 @@ pub(super) struct Address {
     access: Access,
     /// Whether the TLS handshake precedes the server's greeting.
     pub is_tls_first: bool,
-    /// What precedes the `@`.
+    /// The login before the `@`.
     login: Option<Login>,
 }
 

@@ -39,7 +39,7 @@ pub const NAME: &str = "stormproof";
 const HELD_MAX: i64 = 65_536;
 /// A batch that nobody touches for so long goes, with its tasks and results.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(7 * 24 * 3_600);
-/// What connecting or a call to the server may take.
+/// The timeout of a connection attempt or a call.
 const CALL_MAX: Duration = Duration::from_secs(5);
 
 /// A connection, with its runtime.
@@ -57,7 +57,7 @@ pub struct Posted {
     pub sequence: u64,
     /// The number of its task.
     pub number: u64,
-    /// What was posted.
+    /// The payload.
     pub body: Vec<u8>,
 }
 
@@ -139,7 +139,7 @@ impl Queue {
         Ok(batches)
     }
 
-    /// What [`Queue::open`] was given for the batch.
+    /// The header that [`Queue::open`] was given for the batch.
     pub fn header(&self, batch: &str) -> Result<Option<String>, String> {
         let found = self.call(async |session| last(&session.streams.results, &self.header_subject(batch)).await)?;
         Ok(found.map(|found| String::from_utf8_lossy(&found.payload).into_owned()))

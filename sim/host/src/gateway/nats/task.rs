@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 pub struct Task {
     queue: Arc<Queue>,
     receipt: Receipt,
-    /// What was posted.
+    /// The payload.
     pub body: Vec<u8>,
     /// How often it was handed out, this time included.
     pub delivery: u64,
