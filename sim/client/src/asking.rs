@@ -109,7 +109,7 @@ impl<Q: Question> Asking<Q> {
         Ok(asking)
     }
 
-    /// Waits `extra_wait` longer before a silent node is given up: for requests that a node replies only when there is
+    /// Waits `extra_wait` longer before a silent node is given up: for requests that a node answers only when there is
     /// news. A dead node is noticed earlier, by its missing heartbeats.
     #[must_use]
     pub fn patient(mut self, extra_wait: Duration) -> Self {

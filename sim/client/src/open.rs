@@ -32,7 +32,7 @@ struct Waiting {
     answers: Sender<Heard>,
 }
 
-/// Reads a reply's request and content.
+/// Reads a reply's request id and content.
 type Decode = fn(&[u8]) -> Option<(u64, Box<dyn Any + Send>)>;
 
 fn decode<Q: Question>(body: &[u8]) -> Option<(u64, Box<dyn Any + Send>)> {

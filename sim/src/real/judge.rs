@@ -3,6 +3,7 @@
 //! Oracles need a whole history in order. So every start of every process must have been recorded, and marks are judged only
 //! when they are old enough for all earlier ones to have arrived. A violation is checked again from the start before it is told.
 
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Parser;
 use contract::{Duration, Observed, Time};
 use oracles::{OracleKind, Panel, Violation};
@@ -51,7 +52,7 @@ struct Arguments {
 pub fn main(registry: &Registry, catalog: &Catalog, args: &[OsString]) -> ExitCode {
     let exit = match Arguments::try_parse_from(args.iter().skip(1)) {
         Ok(arguments) => {
-            judge(registry, catalog, &arguments).inspect_err(|why| eprintln!("error: {why}")).unwrap_or(Exit::Usage)
+            judge(registry, catalog, &arguments).inspect_err(|why| eprintln!("error: {why:#}")).unwrap_or(Exit::Usage)
         }
         Err(error) => {
             output::track(error.print());
@@ -61,10 +62,10 @@ pub fn main(registry: &Registry, catalog: &Catalog, args: &[OsString]) -> ExitCo
     output::finish(exit.into())
 }
 
-fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Result<Exit, String> {
-    let cluster = Cluster::load(&arguments.file, catalog).map_err(|error| error.to_string())?;
+fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Result<Exit> {
+    let cluster = Cluster::load(&arguments.file, catalog)?;
     let find = |name: &String| {
-        registry.oracle(name).copied().ok_or(format!("no oracle `{name}`: `stormproof list` shows all"))
+        registry.oracle(name).copied().with_context(|| format!("no oracle `{name}`: `stormproof list` shows all"))
     };
     let kinds: Vec<OracleKind> = arguments.oracles.iter().map(find).collect::<Result<_, _>>()?;
     let mut reading = Reading::new(&kinds);
@@ -74,6 +75,7 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
         std::thread::sleep(LAG);
         let mut violation = reading.advance(&cluster, horizon)?;
         if violation.is_some() {
+            // A late mark can cause a false alarm, so all marks are read again in order.
             reading = Reading::new(&kinds);
             violation = reading.advance(&cluster, horizon)?;
         }
@@ -105,11 +107,17 @@ fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>,
 /// The oracles, and how far they have read.
 struct Reading {
     panel: Panel,
-    /// Bytes and lines of each file.
-    files: BTreeMap<PathBuf, (u64, u64)>,
+    files: BTreeMap<PathBuf, Position>,
     /// The last mark of each process.
     last: BTreeMap<u32, Observed>,
     marks: u64,
+}
+
+/// How much of a file has been read.
+#[derive(Default)]
+struct Position {
+    bytes: u64,
+    lines: u64,
 }
 
 impl Reading {
@@ -118,19 +126,19 @@ impl Reading {
     }
 
     /// Judges the marks until `horizon`.
-    fn advance(&mut self, cluster: &Cluster, horizon: Time) -> Result<Option<Violation>, String> {
+    fn advance(&mut self, cluster: &Cluster, horizon: Time) -> Result<Option<Violation>> {
         let mut marks = Vec::new();
         for node in &cluster.nodes {
             let folder = recordings::folder(cluster, node);
             let missing =
-                |error| format!("cannot read {} ({error}): start {} with --record", folder.display(), node.name);
+                |error| anyhow!("cannot read {} ({error}): start {} with --record", folder.display(), node.name);
             let files: BTreeSet<PathBuf> =
                 folder.read_dir().map_err(missing)?.flatten().map(|entry| entry.path()).collect();
             for file in files.iter().filter(|file| file.extension().is_some_and(|it| it == "marks")) {
                 let place = self.files.entry(file.clone()).or_default();
                 let read = read(file, place, horizon, &mut marks);
                 read.map_err(|error| {
-                    format!("{}:{}: cannot read a mark ({error}): restore the file", file.display(), place.1 + 1)
+                    anyhow!("{}:{}: cannot read a mark ({error}): restore the file", file.display(), place.lines + 1)
                 })?;
             }
         }
@@ -140,11 +148,11 @@ impl Reading {
             let expected = last.as_ref().map_or(1, |last| last.incarnation + 1);
             if seen.incarnation > expected || seen.mark.kind == recordings::ENDED {
                 let name = cluster.plan.processes.get(seen.process.0 as usize).map_or("a process", |it| &it.name);
-                return Err(format!(
+                bail!(
                     "after {} marks without a violation, marks of {name} are missing: \
                      restore its recordings, or start a new cluster with --record",
                     self.marks
-                ));
+                );
             }
             // A process that was killed could not say so.
             let killed = last.filter(|last| last.incarnation < seen.incarnation && last.mark.kind != "system.exit");
@@ -163,17 +171,18 @@ impl Reading {
 }
 
 /// Reads on from `place`. A line without its end is still being written, or was cut off by a kill.
-fn read(file: &Path, place: &mut (u64, u64), horizon: Time, marks: &mut Vec<Observed>) -> std::io::Result<()> {
+fn read(file: &Path, place: &mut Position, horizon: Time, marks: &mut Vec<Observed>) -> std::io::Result<()> {
     let mut file = BufReader::new(File::open(file)?);
     let mut line = Vec::new();
-    file.seek(SeekFrom::Start(place.0))?;
+    file.seek(SeekFrom::Start(place.bytes))?;
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         let seen: Observed = serde_json::from_slice(&line)?;
         if seen.at > horizon {
             break;
         }
         marks.push(seen);
-        *place = (place.0 + line.len() as u64, place.1 + 1);
+        place.bytes += line.len() as u64;
+        place.lines += 1;
         line.clear();
     }
     Ok(())

@@ -18,12 +18,13 @@ mod replay;
 /// The earlier name of [`faults`].
 pub use faults as strikes;
 
+use anyhow::{Context, anyhow, bail, ensure};
 use contract::time::Duration;
 use contract::{Observed, ProcessId, Time};
 use host::cluster::How;
 use host::engine::{Engines, Replaced, StandIn};
 use host::gateway::access::redacted;
-use host::{Assignment, Cluster, ClusterConfig, ClusterError, ExitStatus, Limits, ProcessConfig, RunLog, run_process};
+use host::{Assignment, Cluster, ClusterConfig, ClusterError, ExitStatus, Limits, ProcessConfig, run_process};
 use kernel::{FaultCount, FaultKind};
 use runner::sweep::queue::WorkQueue;
 use runner::{Console, Exit, Inputs, Judge, RealJob, RealReport, RealWorld, Registry};
@@ -33,6 +34,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
+use tempfile::TempDir;
 
 /// The size of a disk that will be filled: large enough for a scenario's records, small enough to fill quickly.
 const SMALL_DISK: u64 = 64 << 20;
@@ -54,45 +56,15 @@ pub struct Host {
 
 impl RealWorld for Host {
     fn run(&self, job: &RealJob<'_>, judge: &mut Judge, say: &mut dyn FnMut(&str)) -> Result<RealReport, String> {
-        let folder = Folder::new()?;
-        let mut schedule = faults::plan(job.drawn);
-        let mut config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.0.clone());
-        config.small_disks = schedule.small_disks.iter().map(|&node| (node, SMALL_DISK)).collect();
-        let mut cluster = self.start(job, config)?;
-        for skipped in schedule.skipped {
-            cluster.skip(skipped);
-        }
-        let mut watch = Watch::new(judge);
-        let mut known = 0;
-        say(&format!("{} processes under {}", job.drawn.plan.processes.len(), folder.0.display()));
-        let safety_ends = job.drawn.safety;
-        let until_quiet = |judge: &Judge| judge.violation().is_some() || judge.is_quiescent();
-        loop {
-            let until = safety_ends.min(cluster.elapsed() + SAY_EVERY);
-            if drive(&mut cluster, &mut schedule.strikes, until, &mut known, &mut watch, until_quiet)?
-                || until == safety_ends
-            {
-                break;
-            }
-            say(&format!("{} of {} s, {known} marks, no violation", until.as_secs(), safety_ends.as_secs()));
-        }
-        say("healing");
-        watch.following = None;
-        cluster.heal().map_err(words)?;
-        let liveness_ends = cluster.elapsed() + job.scenario.limits.liveness;
-        run_liveness_phase(&mut cluster, liveness_ends, &mut known, &mut watch)?;
-        let started = cluster.started();
-        let elapsed = cluster.elapsed();
-        drop(watch);
-        report(job, judge, finish(cluster, job)?, started, elapsed)
+        self.run_with_faults(job, judge, say).map_err(to_text)
     }
 
     fn replay(&self, registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_>) -> Result<Exit, String> {
-        replay::replay(registry, inputs, console)
+        replay::replay(registry, inputs, console).map_err(to_text)
     }
 
     fn measure(&self) -> Result<BTreeMap<String, Vec<u64>>, String> {
-        host::probe::measure(&Folder::new()?.0).map_err(|error| error.0)
+        host::probe::measure(run_folder().map_err(to_text)?.path()).map_err(to_text)
     }
 
     fn process(&self, job: &RealJob<'_>, process: ProcessId) -> Result<Infallible, String> {
@@ -101,7 +73,7 @@ impl RealWorld for Host {
         if assignment.process != process {
             return Err(format!("assigned process {}, but started as {}", assignment.process.0, process.0));
         }
-        let stand_in = self.stand_in(job, process)?;
+        let stand_in = self.stand_in(job, process).map_err(to_text)?;
         let (blueprint, handle) = match stand_in {
             Some(stand_in) => (stand_in.blueprint, Some(stand_in.door)),
             None => (job.drawn.plan.processes[process.0 as usize].blueprint.clone(), None),
@@ -113,17 +85,17 @@ impl RealWorld for Host {
     }
 
     fn quiet(&self, job: &RealJob<'_>, judge: &mut Judge, say: &mut dyn FnMut(&str)) -> Result<(), String> {
-        let folder = Folder::new()?;
-        let config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.0.clone());
-        let mut cluster = self.start(job, config)?;
+        let folder = run_folder().map_err(to_text)?;
+        let config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.path().to_owned());
+        let mut cluster = self.start(job, config).map_err(to_text)?;
         for (index, process) in job.drawn.plan.processes.iter().enumerate() {
             let address = cluster.address(ProcessId(index as u32)).map_or(String::new(), |address| address.to_string());
             say(&format!("{:<24} {address}", process.name));
         }
         let mut watch = Watch::new(judge);
-        drive(&mut cluster, &mut Vec::new(), Duration::MAX, &mut 0, &mut watch, Judge::is_quiescent)?;
+        watch.drive(&mut cluster, &mut Vec::new(), Duration::MAX, Judge::is_quiescent).map_err(to_text)?;
         say("every client is done");
-        cluster.finish().map(drop).map_err(words)
+        cluster.finish().map(drop).map_err(to_text)
     }
 
     fn queue(&self, url: &str) -> Result<Arc<dyn WorkQueue>, String> {
@@ -137,9 +109,6 @@ impl RealWorld for Host {
         redacted(url)
     }
 }
-
-/// A cluster's log, and the name and error output of each process that panicked.
-type RunLogAndPanics = (RunLog, Vec<(String, String)>);
 
 /// Judges a run while it goes on.
 struct Watch {
@@ -157,6 +126,21 @@ impl Watch {
     fn new(judge: &Judge) -> Watch {
         let following = Some((judge.clone(), 0));
         Watch { fresh: judge.clone(), marks: Vec::new(), following, horizon: Time::ZERO, next_look: Instant::now() }
+    }
+
+    /// Runs the cluster until `until`, or until `done` accepts the marks so far. Returns whether it did.
+    fn drive(
+        &mut self,
+        cluster: &mut Cluster,
+        injections: &mut Vec<host::Planned>,
+        until: Duration,
+        done: impl Fn(&Judge) -> bool,
+    ) -> Result<bool, ClusterError> {
+        let mut known = self.marks.len();
+        cluster.drive(injections, until, &mut known, |seen| {
+            self.marks.extend_from_slice(seen);
+            self.look(&done)
+        })
     }
 
     /// Whether `done` accepts the marks so far. Takes at most a tenth of the time, however long the run is.
@@ -196,20 +180,50 @@ impl Watch {
 }
 
 impl Host {
-    /// The replacement for a process, if its role has an engine.
-    fn stand_in(&self, job: &RealJob<'_>, process: ProcessId) -> Result<Option<StandIn>, String> {
-        let replaced = Replaced::of(&job.drawn.plan, process);
-        let Some(engine) = job.engines.iter().find(|engine| engine.role == replaced.role) else { return Ok(None) };
-        self.engines.ok_or(NO_ENGINES)?.stand_in(&engine.url, &replaced).map(Some)
+    fn run_with_faults(
+        &self,
+        job: &RealJob<'_>,
+        judge: &mut Judge,
+        say: &mut dyn FnMut(&str),
+    ) -> anyhow::Result<RealReport> {
+        let folder = run_folder()?;
+        let mut schedule = faults::plan(job.drawn);
+        let mut config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.path().to_owned());
+        config.small_disks = schedule.small_disks.iter().map(|&node| (node, SMALL_DISK)).collect();
+        let mut cluster = self.start(job, config)?;
+        for skipped in schedule.skipped {
+            cluster.skip(skipped);
+        }
+        let mut watch = Watch::new(judge);
+        say(&format!("{} processes under {}", job.drawn.plan.processes.len(), folder.path().display()));
+        let safety = job.drawn.safety;
+        let is_over = |judge: &Judge| judge.violation().is_some() || judge.is_quiescent();
+        loop {
+            let until = safety.min(cluster.elapsed() + SAY_EVERY);
+            if watch.drive(&mut cluster, &mut schedule.strikes, until, is_over)? || until == safety {
+                break;
+            }
+            say(&format!("{} of {} s, {} marks, no violation", until.as_secs(), safety.as_secs(), watch.marks.len()));
+        }
+        say("healing");
+        run_liveness_phase(&mut cluster, job.scenario.limits.liveness, watch)?;
+        finish(cluster, job, judge)
     }
 
-    fn start(&self, job: &RealJob<'_>, config: ClusterConfig) -> Result<Cluster, String> {
+    /// The replacement for a process, if its role has an engine.
+    fn stand_in(&self, job: &RealJob<'_>, process: ProcessId) -> anyhow::Result<Option<StandIn>> {
+        let replaced = Replaced::of(&job.drawn.plan, process);
+        let Some(engine) = job.engines.iter().find(|engine| engine.role == replaced.role) else { return Ok(None) };
+        self.engines.context(NO_ENGINES)?.stand_in(&engine.url, &replaced).map(Some).map_err(anyhow::Error::msg)
+    }
+
+    fn start(&self, job: &RealJob<'_>, config: ClusterConfig) -> anyhow::Result<Cluster> {
         for engine in job.engines {
             let checked = self.engines.ok_or(NO_ENGINES.to_owned());
             let checked = checked.and_then(|engines| engines.check(&engine.role, &engine.url));
-            checked.map_err(|why| format!("--engine {}={}: {why}", engine.role, redacted(&engine.url)))?;
+            checked.map_err(|why| anyhow!("--engine {}={}: {why}", engine.role, redacted(&engine.url)))?;
         }
-        let program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
+        let program = std::env::current_exe().context("cannot find this program")?;
         let names: Vec<String> = job.drawn.plan.processes.iter().map(|process| process.name.clone()).collect();
         let file = job.path.to_owned();
         let seed = job.drawn.seed.to_string();
@@ -220,40 +234,20 @@ impl Host {
             command.args(&engines);
             command
         };
-        Cluster::start(config, spawn).map_err(words)
+        Ok(Cluster::start(config, spawn)?)
     }
 }
 
-/// Runs the cluster until `until`, or until `done` accepts the marks so far.
-fn drive(
-    cluster: &mut Cluster,
-    injections: &mut Vec<host::Planned>,
-    until: Duration,
-    known: &mut usize,
-    watch: &mut Watch,
-    done: impl Fn(&Judge) -> bool,
-) -> Result<bool, String> {
-    let ended = cluster.drive(injections, until, known, |seen| {
-        watch.marks.extend_from_slice(seen);
-        watch.look(&done)
-    });
-    ended.map_err(words)
-}
-
-/// Runs the healed cluster until no oracle waits for anything. Lists the files on its disks if an oracle needs them.
-fn run_liveness_phase(
-    cluster: &mut Cluster,
-    until: Duration,
-    known: &mut usize,
-    watch: &mut Watch,
-) -> Result<(), String> {
+/// Heals the cluster, and runs it until no oracle waits for anything. Lists its files if an oracle needs them.
+fn run_liveness_phase(cluster: &mut Cluster, limit: Duration, mut watch: Watch) -> Result<(), ClusterError> {
+    watch.following = None;
+    cluster.heal()?;
+    let until = cluster.elapsed() + limit;
     let is_over = |judge: &Judge| judge.violation().is_some() || judge.converged();
     let seems_over = |judge: &Judge| judge.violation().is_some() || judge.panel.is_settled();
-    while drive(cluster, &mut Vec::new(), until, known, watch, seems_over)? && watch.judge().panel.wants_files() {
-        cluster.state_files().map_err(words)?;
-        let seen = cluster.marks_after(*known);
-        *known += seen.len();
-        watch.marks.extend(seen);
+    while watch.drive(cluster, &mut Vec::new(), until, seems_over)? && watch.judge().panel.wants_files() {
+        cluster.state_files()?;
+        watch.marks.extend(cluster.marks_after(watch.marks.len()));
         if is_over(&watch.judge()) {
             break;
         }
@@ -261,39 +255,26 @@ fn run_liveness_phase(
     Ok(())
 }
 
-/// Stops all processes and reads the error output of those that panicked.
-fn finish(cluster: Cluster, job: &RealJob<'_>) -> Result<RunLogAndPanics, String> {
-    let names = &job.drawn.plan.processes;
-    let logs: Vec<PathBuf> = (0..names.len()).map(|index| cluster.error_log(ProcessId(index as u32))).collect();
-    let log = cluster.finish().map_err(words)?;
-    let code = How::Code(i32::from(ExitStatus::Panicked(String::new()).code()));
-    let panicked = log.exits.iter().filter(|exit| exit.how == code);
-    let panics = panicked.map(|exit| {
+/// Stops all processes, and judges the whole run in order of time.
+fn finish(cluster: Cluster, job: &RealJob<'_>, judge: &mut Judge) -> anyhow::Result<RealReport> {
+    let processes = &job.drawn.plan.processes;
+    let started = cluster.started();
+    let elapsed = cluster.elapsed();
+    let logs: Vec<PathBuf> = (0..processes.len()).map(|index| cluster.error_log(ProcessId(index as u32))).collect();
+    let log = cluster.finish()?;
+    let lost = log.marks_lost;
+    ensure!(lost == 0, "{lost} marks exceeded the limit, so the run cannot be checked: lower limits.requests");
+    let mut panics = Vec::new();
+    for exit in &log.exits {
         let index = exit.process.0 as usize;
-        (names[index].name.clone(), log_tail(&logs[index]))
-    });
-    let panics = panics.collect();
-    Ok((log, panics))
-}
-
-/// Judges the whole run in order of time.
-fn report(
-    job: &RealJob<'_>,
-    judge: &mut Judge,
-    (log, panics): RunLogAndPanics,
-    started: Time,
-    elapsed: Duration,
-) -> Result<RealReport, String> {
-    if log.marks_lost > 0 {
-        return Err(format!(
-            "{} marks exceeded the limit, so the run cannot be checked: lower limits.requests",
-            log.marks_lost
-        ));
-    }
-    let unable = ExitStatus::CouldNotStart(String::new()).code();
-    if let Some(exit) = log.exits.iter().find(|exit| exit.how == How::Code(i32::from(unable))) {
-        let name = &job.drawn.plan.processes[exit.process.0 as usize].name;
-        return Err(format!("{name} could not start: its port, its data directory or /proc could not be used"));
+        let name = &processes[index].name;
+        let exited_with = |status: ExitStatus| exit.how == How::Code(status.code().into());
+        if exited_with(ExitStatus::CouldNotStart(String::new())) {
+            bail!("{name} could not start: {}", log_tail(&logs[index]));
+        }
+        if exited_with(ExitStatus::Panicked(String::new())) {
+            panics.push((name.clone(), log_tail(&logs[index])));
+        }
     }
     log.marks.iter().all(|seen| judge.observe(seen));
     let count = |tally: &host::cluster::Tally| {
@@ -315,8 +296,9 @@ fn cluster_id() -> u64 {
     u64::from(std::process::id())
 }
 
-fn words(error: ClusterError) -> String {
-    error.0
+/// The error with its causes, for [`RealWorld`], whose errors are text.
+fn to_text(error: impl std::fmt::Display) -> String {
+    format!("{error:#}")
 }
 
 fn log_tail(log: &Path) -> String {
@@ -327,40 +309,20 @@ fn log_tail(log: &Path) -> String {
 }
 
 /// The folder for data and error logs of one run, removed at its end.
-struct Folder(PathBuf);
-
-impl Folder {
-    /// A run that was killed leaves its folder, and in containers the next run has the same process id.
-    fn new() -> Result<Folder, String> {
-        _ = std::fs::create_dir_all(std::env::temp_dir());
-        let mut attempt = 0_u32;
-        loop {
-            let path = std::env::temp_dir().join(format!("stormproof-{}-{attempt}", std::process::id()));
-            match std::fs::create_dir(&path) {
-                Ok(()) => return Ok(Folder(path)),
-                Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => attempt += 1,
-                Err(error) => return Err(format!("cannot make {}: {error}", path.display())),
-            }
-        }
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        // If this fails, the system cleans up its temporary folder.
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
+fn run_folder() -> anyhow::Result<TempDir> {
+    _ = std::fs::create_dir_all(std::env::temp_dir());
+    TempDir::with_prefix("stormproof-").context("cannot make a folder for the run")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Folder;
+    use super::run_folder;
 
     #[test]
     fn a_run_never_gets_the_data_of_another_with_the_same_process_id() {
-        let left = Folder::new().unwrap();
-        std::fs::write(left.0.join("data"), "old").unwrap();
-        assert_eq!(std::fs::read_dir(&Folder::new().unwrap().0).unwrap().count(), 0);
-        assert!(left.0.join("data").exists());
+        let left = run_folder().unwrap();
+        std::fs::write(left.path().join("data"), "old").unwrap();
+        assert_eq!(std::fs::read_dir(run_folder().unwrap().path()).unwrap().count(), 0);
+        assert!(left.path().join("data").exists());
     }
 }

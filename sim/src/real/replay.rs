@@ -1,5 +1,6 @@
 //! `replay` for what a node has recorded: runs the same actor on the same inputs, and compares all that it does.
 
+use anyhow::Result;
 use contract::plan::Plan;
 use host::recording::{Ending, Event, Replay, Step};
 use runner::{Console, Exit, Inputs, Registry};
@@ -10,10 +11,10 @@ use service::{Catalog, recordings};
 const EFFECT_MAX: usize = 300;
 
 /// Replays and reports.
-pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_>) -> Result<Exit, String> {
-    let mut replay = Replay::of(std::fs::read(inputs.file).map_err(|error| error.to_string())?)?;
-    let (cluster, process) =
-        recordings::subject(&replay.label, &Catalog { roles: registry.roles.clone(), ..Catalog::default() })?;
+pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_>) -> Result<Exit> {
+    let mut replay = Replay::of(std::fs::read(inputs.file)?).map_err(anyhow::Error::msg)?;
+    let catalog = Catalog { roles: registry.roles.clone(), ..Catalog::default() };
+    let (cluster, process) = recordings::subject(&replay.label, &catalog).map_err(anyhow::Error::msg)?;
     let plan = &cluster.plan;
     let process = &cluster.plan.processes[process];
     let mut events = 0;
@@ -22,9 +23,10 @@ pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_
     let mut end = None;
     while end.is_none() && inputs.until != Some(events) {
         let Some(step) = replay.step(&*process.blueprint) else { break };
-        (events, seconds) = (events + 1, step.at.since(*began.get_or_insert(step.at)).as_secs_f64());
+        events += 1;
+        seconds = step.at.since(*began.get_or_insert(step.at)).as_secs_f64();
         if inputs.trace || (step.end.is_some() && !inputs.json) {
-            console.say(format!("{events:>8} {seconds:>12.6}s  {}", words(plan, &step)));
+            console.say(format!("{events:>8} {seconds:>12.6}s  {}", describe(plan, &step)));
         }
         end = step.end;
     }
@@ -53,7 +55,7 @@ pub fn replay(registry: &Registry, inputs: &Inputs<'_>, console: &mut Console<'_
     Ok(exit)
 }
 
-fn words(plan: &Plan, step: &Step) -> String {
+fn describe(plan: &Plan, step: &Step) -> String {
     let event = match step.event {
         Event::Boot(_) => "start".to_owned(),
         Event::Timer(slot, _) => format!("timer {slot}"),
