@@ -1,5 +1,6 @@
 //! The relay on real sockets. The test plays a server of the AT Protocol and the directory of accounts.
 
+use crate::program::{Background, command};
 use crate::running::{Running, certificate};
 use atproto::identity::syntax::Tid;
 use atproto::server::account::Account;
@@ -10,7 +11,7 @@ use host::ReservedPort;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -54,22 +55,12 @@ impl World {
 
     /// The command that follows an address, with one line for each event.
     fn follow(&self, address: &str) -> Vec<BTreeMap<String, serde_json::Value>> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        command.args(["atproto", "follow", address, "--directory", &self.directory, "--from", "0", "--json"]);
+        let mut command = command(".", &["atproto", "follow", address]);
+        command.args(["--directory", &self.directory, "--from", "0", "--json"]);
         command.env("SSL_CERT_FILE", certificate()).stdout(Stdio::piped());
-        let mut follower = Ended(command.spawn().unwrap());
+        let mut follower = Background(command.spawn().unwrap());
         let lines = BufReader::new(follower.0.stdout.take().unwrap()).lines().take(EVENTS);
         lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap()).collect()
-    }
-}
-
-/// A process that is killed in the end.
-struct Ended(Child);
-
-impl Drop for Ended {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 
@@ -161,7 +152,7 @@ fn the_world_sees_a_relay() {
     let port = ReservedPort::on_loopback().unwrap();
     let relay = port.address().to_string();
     let mut front = running.command(&["atproto", "relay", "--listen", &relay]);
-    let _front = Ended(front.stderr(Stdio::null()).spawn().unwrap());
+    let _front = Background(front.stderr(Stdio::null()).spawn().unwrap());
     // As `xargs` passes it from a list that Windows saved.
     running.check(&["atproto", "crawl", &format!("\u{feff}{}\r", world.server)], 0);
 

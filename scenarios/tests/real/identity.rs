@@ -26,14 +26,13 @@ impl Site {
     #[track_caller]
     fn cluster(&self, lines: &str) {
         for line in lines.split("; ") {
-            self.0.check(&Vec::from_iter(["cluster"].into_iter().chain(line.split(' '))), 0);
+            self.0.expect(&format!("cluster {line}"), 0, "");
         }
     }
 
     #[track_caller]
     fn refused(&self, line: &str, reason: &str) {
-        let said = self.0.check(&Vec::from_iter(["cluster"].into_iter().chain(line.split(' '))), 1);
-        assert!(said.contains(reason), "{line}: {said}");
+        self.0.expect(&format!("cluster {line}"), 1, reason);
     }
 
     /// Starts the primary, and gives it data in the place of an edge.

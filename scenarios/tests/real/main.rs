@@ -23,6 +23,8 @@ mod territory;
 mod trusted;
 mod workspace;
 
+use running::program;
+
 /// As in the program: simulated runs allocate a lot.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,11 +1,12 @@
 //! The outbound gateway on real sockets. The test plays the clients and, with TLS, the destination.
 
+use crate::program::Background;
 use crate::running::{Running, certificate, tls};
 use host::ReservedPort;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
@@ -57,7 +58,7 @@ impl Site {
         let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut log = BufReader::new(child.stderr.take().unwrap());
         until(&mut log, "leads to");
-        Gateway { child, port, log }
+        Gateway { _child: Background(child), port, log }
     }
 
     fn next(&self) -> (String, Secure) {
@@ -78,7 +79,7 @@ impl Site {
 
 /// Killed when it is dropped.
 struct Gateway {
-    child: Child,
+    _child: Background,
     port: ReservedPort,
     log: BufReader<std::process::ChildStderr>,
 }
@@ -93,12 +94,6 @@ impl Gateway {
         stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
         stream.write_all(format!("{head}\r\n{}0\r\n\r\n", chunks.collect::<String>()).as_bytes()).unwrap();
         BufReader::new(stream)
-    }
-}
-
-impl Drop for Gateway {
-    fn drop(&mut self) {
-        let _ = (self.child.kill(), self.child.wait());
     }
 }
 

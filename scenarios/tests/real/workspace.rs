@@ -1,33 +1,27 @@
 //! Tests `stormproof workspace` as users see it: a whole session, and the message and advice for each failure.
 
+use crate::program::{self, PROGRAM};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use tempfile::TempDir;
 
 /// A temporary directory. In compared output it appears as `DIR`.
-struct Scratch(PathBuf);
+struct Scratch(TempDir);
 
 impl Scratch {
     fn new() -> Scratch {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("stormproof-cli-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir_all(&path).unwrap();
-        Scratch(path)
+        Scratch(TempDir::new().unwrap())
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        command.arg("workspace").args(line.split(' ')).current_dir(&self.0).env_remove("STORMPROOF_WORKSPACE");
-        command
+        program::command(&self.0, &Vec::from_iter(format!("workspace {line}").split(' ')))
     }
 
     /// Runs a command and returns its output and exit code, without anything that differs between runs.
     fn run(&self, line: &str) -> String {
         let ended = self.command(line).stdin(Stdio::null()).output().unwrap();
-        let printed = [&*ended.stdout, &*ended.stderr].map(String::from_utf8_lossy).concat();
-        let printed = printed.replace(&self.0.display().to_string(), "DIR");
-        let printed = printed.replace(env!("CARGO_BIN_EXE_stormproof"), "stormproof");
+        let printed = program::printed(&ended).replace(&self.0.path().display().to_string(), "DIR");
+        let printed = printed.replace(PROGRAM, "stormproof");
         format!("{printed}exit {}", ended.status.code().unwrap())
     }
 
@@ -37,13 +31,7 @@ impl Scratch {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.0.join("w").join(name)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        self.0.path().join("w").join(name)
     }
 }
 
@@ -96,7 +84,7 @@ fn a_lock_is_held_while_its_command_runs_and_its_code_is_passed_on() {
     let here = Scratch::new();
     here.run("init w");
     here.expect("lock report w -- sh -c exit\t7", "exit 7");
-    let inner = format!("{} workspace lock report w --patience 0 -- true", env!("CARGO_BIN_EXE_stormproof"));
+    let inner = format!("{} workspace lock report w --patience 0 -- true", PROGRAM);
     let outer = here.command("lock report w -- sh -c").arg(inner).output().unwrap();
     let said = String::from_utf8_lossy(&outer.stderr);
     assert_eq!(outer.status.code(), Some(3), "{said}");
@@ -192,7 +180,7 @@ fn damage_is_reported_with_the_way_back() {
 #[test]
 fn formats_are_migrated_or_refused() {
     let here = Scratch::new();
-    std::fs::create_dir(here.0.join("w")).unwrap();
+    std::fs::create_dir(here.0.path().join("w")).unwrap();
     std::fs::write(here.file("events.jsonl"), "{\"eventId\":1,\"domain\":\"tx\",\"payload\":1}\n{\"eventId\"").unwrap();
     let needs = "error: NEEDS_MIGRATION: the workspace has format 1, and this program writes format 2\n  \
                  bring it up to date: stormproof workspace migrate w\nexit 4";
@@ -211,10 +199,7 @@ fn formats_are_migrated_or_refused() {
 
 #[test]
 fn the_list_of_commands_names_it_and_each_command_has_an_example() {
-    let help = |args: &[&str]| {
-        let ended = Command::new(env!("CARGO_BIN_EXE_stormproof")).args(args).output().unwrap();
-        String::from_utf8(ended.stdout).unwrap()
-    };
+    let help = |args: &[&str]| program::run(args, &[0]);
     assert!(help(&["--help"]).contains("  workspace     Local workspace"), "{}", help(&["--help"]));
     let commands = "init status append log lock verify repair snapshot restore migrate project";
     for command in commands.split(' ') {
@@ -228,10 +213,8 @@ fn the_list_of_commands_names_it_and_each_command_has_an_example() {
 fn a_full_disk_fails_a_command_and_a_closed_pipe_does_not() {
     let here = Scratch::new();
     here.run("init w");
-    let run = |line: &str, out: Stdio| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        command.args(line.split(' ')).current_dir(&here.0).stdout(out).output().unwrap()
-    };
+    let run =
+        |line: &str, out: Stdio| program::command(&here.0, &[]).args(line.split(' ')).stdout(out).output().unwrap();
     let results = ["workspace append w --domain tx --payload 1", "workspace log w --json", "archive ingest", "list"];
     let helps = scenarios::registry().extras.into_iter().map(|extra| format!("{} --help", extra.name));
     for line in helps.chain(results.map(str::to_owned)) {

@@ -12,6 +12,8 @@ mod files;
 mod http;
 mod libraries;
 mod names;
+#[path = "../program/mod.rs"]
+mod program;
 mod sandbox;
 mod transcript;
 
@@ -28,8 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// `STORMPROOF_PROGRAM` selects another build, to check the fixtures against the release itself.
 fn program(args: &str) -> Command {
-    let mut command =
-        Command::new(std::env::var("STORMPROOF_PROGRAM").unwrap_or(env!("CARGO_BIN_EXE_stormproof").to_owned()));
+    let mut command = Command::new(std::env::var("STORMPROOF_PROGRAM").unwrap_or(program::PROGRAM.to_owned()));
     // A variable such as STORMPROOF_CLUSTER would send the writes to a developer's own cluster.
     command.args(args.split_whitespace()).env_clear();
     command

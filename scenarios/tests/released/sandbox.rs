@@ -1,12 +1,13 @@
 //! A temporary copy of a fixture, with its ports and background processes.
 
+use super::program::{Background, data_folder};
 use super::{FIXTURES, files, http, program};
 use host::ReservedPort;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::process::Stdio;
+use tempfile::TempDir;
 
 const LOG: &str = "background.log";
 
@@ -23,19 +24,20 @@ pub struct Sandbox {
     pub original: PathBuf,
     pub folder: PathBuf,
     ports: BTreeMap<String, ReservedPort>,
-    background: Vec<Child>,
+    background: Vec<Background>,
+    /// Removed after the processes have been killed.
+    _scratch: TempDir,
 }
 
 impl Sandbox {
     pub fn copy_of(release: &str, fixture: &str) -> Sandbox {
-        static COPIES: AtomicUsize = AtomicUsize::new(0);
-        let parent = std::env::var("STORMPROOF_RUN_IN").unwrap_or(env!("CARGO_TARGET_TMPDIR").to_owned());
-        let name = format!("released-{}-{}", std::process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
+        let scratch = data_folder("released");
         let mut sandbox = Sandbox {
             original: Path::new(FIXTURES).join(release).join(fixture),
-            folder: Path::new(&parent).join(name),
+            folder: scratch.path().to_owned(),
             ports: BTreeMap::new(),
             background: Vec::new(),
+            _scratch: scratch,
         };
         files::copy(&sandbox.original, &sandbox.folder);
         for file in ["cluster.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
@@ -63,11 +65,11 @@ impl Sandbox {
         let log = File::options().create(true).append(true).open(self.folder.join(LOG)).unwrap();
         let mut command = program(&self.expand(line));
         command.current_dir(&self.folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        self.background.push(command.spawn().unwrap());
+        self.background.push(Background(command.spawn().unwrap()));
     }
 
     pub fn background_is_running(&mut self) -> bool {
-        self.background.iter_mut().all(|child| child.try_wait().unwrap().is_none())
+        self.background.iter_mut().all(|child| child.0.try_wait().unwrap().is_none())
     }
 
     pub fn background_log(&self) -> String {
@@ -90,15 +92,5 @@ impl Sandbox {
                 stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
             }),
         }
-    }
-}
-
-impl Drop for Sandbox {
-    fn drop(&mut self) {
-        for child in &mut self.background {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }

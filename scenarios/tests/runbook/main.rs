@@ -13,6 +13,7 @@ mod running;
 mod services;
 mod site;
 
+use running::program;
 use site::Site;
 use std::time::Instant;
 

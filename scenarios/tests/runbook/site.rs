@@ -1,6 +1,7 @@
 //! A cluster with every shipped service, and the operator's shell.
 
 use super::clients::Clients;
+use crate::program::{PROGRAM, printed};
 use crate::running::Running;
 use host::disk_fill::SmallDisk;
 use std::path::PathBuf;
@@ -33,19 +34,18 @@ impl Site {
     pub(super) fn start(program: Option<&str>) -> Site {
         let running = Running::prepare("runbook", &Vec::from_iter(NODES.split(' ')), SETTINGS);
         let site = Site { clients: Clients::new(&running.folder.join("cluster.toml")), running, disks: Vec::new() };
-        site.tool(program.unwrap_or(env!("CARGO_BIN_EXE_stormproof")), "cluster up");
+        site.tool(program.unwrap_or(PROGRAM), "cluster up");
         site
     }
 
     #[track_caller]
     pub(super) fn run(&self, line: &str) -> String {
-        self.running.check(&Vec::from_iter(line.split(' ')), 0)
+        self.running.expect(line, 0, "")
     }
 
     #[track_caller]
     pub(super) fn refused(&self, line: &str, code: i32, reason: &str) {
-        let said = self.running.check(&Vec::from_iter(line.split(' ')), code);
-        assert!(said.contains(reason), "{line}: {said}");
+        self.running.expect(line, code, reason);
     }
 
     /// Repeats a command until it ends with `code` and prints `text`.
@@ -53,7 +53,7 @@ impl Site {
     pub(super) fn wait_for(&self, line: &str, code: i32, text: &str) -> String {
         eventually(line, || {
             let output = self.running.command(&Vec::from_iter(line.split(' '))).output().unwrap();
-            let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+            let said = printed(&output);
             if output.status.code() == Some(code) && said.contains(text) { Ok(said) } else { Err(said) }
         })
     }

@@ -1,31 +1,37 @@
 //! A cluster file in a temporary folder, and the `stormproof` command there. Its nodes are killed in the end.
 #![allow(dead_code, reason = "each test binary uses a part")]
 
+#[path = "../program/mod.rs"]
+pub mod program;
+
 use host::ReservedPort;
+use program::{command, data_folder, printed};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
+use tempfile::TempDir;
 
 pub struct Running {
     pub folder: PathBuf,
     pub nodes: Vec<String>,
     _ports: Vec<ReservedPort>,
+    _scratch: TempDir,
 }
 
 impl Running {
     /// Writes a cluster file with these nodes, on free ports, and with `more` after them. Starts nothing.
     pub fn prepare(test: &str, nodes: &[&str], more: &str) -> Running {
-        let place = std::env::var("STORMPROOF_RUN_IN").unwrap_or(env!("CARGO_TARGET_TMPDIR").to_owned());
-        let folder = Path::new(&place).join(format!("{test}-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+        let scratch = data_folder(test);
+        let folder = scratch.path().to_owned();
         let ports: Vec<ReservedPort> = nodes.iter().map(|_| ReservedPort::on_loopback().unwrap()).collect();
         let lines = nodes.iter().zip(&ports).map(|(node, port)| format!("{node} = \"{}\"\n", port.address()));
         let text = format!("name = \"{test}\"\n[nodes]\n{}{more}", lines.collect::<String>());
         std::fs::write(folder.join("cluster.toml"), text).unwrap();
-        Running { folder, nodes: nodes.iter().map(|node| (*node).to_owned()).collect(), _ports: ports }
+        let nodes = nodes.iter().map(|node| (*node).to_owned()).collect();
+        Running { folder, nodes, _ports: ports, _scratch: scratch }
     }
 
     /// The same, and starts the nodes.
@@ -36,9 +42,15 @@ impl Running {
     }
 
     pub fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        command.current_dir(&self.folder).args(args).env_remove("RUST_LOG");
-        command
+        command(&self.folder, args)
+    }
+
+    /// Runs a command line, which must exit with `code` and print `text`; returns all that it printed.
+    #[track_caller]
+    pub fn expect(&self, line: &str, code: i32, text: &str) -> String {
+        let said = self.check(&Vec::from_iter(line.split(' ')), code);
+        assert!(said.contains(text), "{line}: {said}");
+        said
     }
 
     /// Runs a command that must exit with `code`; returns all that it printed.
@@ -54,9 +66,9 @@ impl Running {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         // A command that needs no input may have ended.
         let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
-        let Output { status, stdout, stderr } = child.wait_with_output().unwrap();
-        let text = String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned();
-        assert_eq!(status.code(), Some(code), "{args:?}\n{text}");
+        let output = child.wait_with_output().unwrap();
+        let text = printed(&output);
+        assert_eq!(output.status.code(), Some(code), "{args:?}\n{text}");
         text
     }
 }
@@ -69,7 +81,6 @@ impl Drop for Running {
             eprintln!("{}", String::from_utf8_lossy(&logs.stdout));
         }
         let _ = self.command(&["cluster", "kill"]).args(&self.nodes).output();
-        let _ = std::fs::remove_dir_all(&self.folder);
     }
 }
 

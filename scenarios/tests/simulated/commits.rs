@@ -3,19 +3,20 @@
 
 #![cfg(feature = "planted")]
 
+use crate::program::{PROGRAM, scratch};
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
+use tempfile::TempDir;
 
 const SCENARIO: &str = "title = 'one record'\nseed = 1\nnodes = { edge = 1, primary = 1 }\nlimits = { requests = 1 }\n\
                         [[workload]]\nname = 'ingest'\n[expect]\nsignature = 'lost'\n";
 
-struct Project(PathBuf);
+struct Project(TempDir);
 
 impl Project {
     fn new(name: &str) -> Project {
-        let project = Project(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name} {}", std::process::id())));
-        fs::create_dir_all(project.0.join("src")).unwrap();
+        let project = Project(scratch(&format!("{name} with spaces ")));
+        fs::create_dir_all(project.0.path().join("src")).unwrap();
         assert_eq!(project.run("git", &["init"]).0, 0);
         project.commit("Cargo.toml", "[package]\nname = 'store'\nedition = '2024'\n[workspace]\n", "begin");
         project.commit("red.toml", SCENARIO, "scenario");
@@ -24,13 +25,16 @@ impl Project {
 
     fn run(&self, program: &str, arguments: &[&str]) -> (i32, String) {
         let mut command = Command::new(program);
-        command.current_dir(&self.0).env("CARGO_TARGET_DIR", self.0.join("target")).env("GIT_CONFIG_GLOBAL", "none");
+        command
+            .current_dir(&self.0)
+            .env("CARGO_TARGET_DIR", self.0.path().join("target"))
+            .env("GIT_CONFIG_GLOBAL", "none");
         let output = command.env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE").args(arguments).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
     }
 
     fn commit(&self, file: &str, text: &str, subject: &str) {
-        fs::write(self.0.join(file), text).unwrap();
+        fs::write(self.0.path().join(file), text).unwrap();
         self.run("git", &["add", file]);
         assert_eq!(self.run("git", &["-c", "user.name=A", "-c", "user.email=a@b", "commit", "-m", subject]).0, 0);
     }
@@ -44,17 +48,11 @@ impl Project {
 
     #[track_caller]
     fn check(&self, line: &str, code: i32, parts: &[&str]) {
-        let (exit, said) = self.run(env!("CARGO_BIN_EXE_stormproof"), &line.split(' ').collect::<Vec<_>>());
+        let (exit, said) = self.run(PROGRAM, &line.split(' ').collect::<Vec<_>>());
         assert!(exit == code && parts.iter().all(|part| said.contains(part)), "exit {exit}\n{said}");
         if let Some((command, _)) = line.split_once(' ').filter(|_| line.contains("--json")) {
             runner::outputs::check(command, said.lines().last().unwrap()).unwrap();
         }
-    }
-}
-
-impl Drop for Project {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 
@@ -70,11 +68,11 @@ fn bisect_builds_little_and_blames_only_what_it_has_seen() {
     for nth in 0..9 {
         project.commit(["notes.md", "src/unused.rs"][nth % 2], &nth.to_string(), "unrelated");
     }
-    fs::write(project.0.join("notes.md"), "not committed").unwrap();
+    fs::write(project.0.path().join("notes.md"), "not committed").unwrap();
     project.check("bisect red.toml --good HEAD~10", 0, &["found with 2 builds", " culprit\n"]);
     project.check("bisect red.toml --json", 0, &["\"subject\":\"culprit\""]);
     project.check("bisect red.toml --good HEAD~2", 6, &["No commit was found at which it passes"]);
-    assert_eq!(fs::read_to_string(project.0.join("notes.md")).unwrap(), "not committed");
+    assert_eq!(fs::read_to_string(project.0.path().join("notes.md")).unwrap(), "not committed");
 
     project.program(None, "fix");
     project.commit("src/main.rs", "fn main() { typo }", "broken");
@@ -99,7 +97,7 @@ fn prove_demands_evidence() {
     project.check(prove, 0, &["30 fresh seeds pass (30 distinct)", "Fixed: 9 of 30", "fewer than 1 in 10"]);
 
     project.commit("src/once.rs", "impl Judge for Once {}", "judge");
-    fs::remove_file(project.0.join("src/once.rs")).unwrap();
+    fs::remove_file(project.0.path().join("src/once.rs")).unwrap();
     project.check(prove, 6, &["add --reviewed src/once.rs", "Not proven"]);
     project.check(&format!("{prove} --reviewed src/once.rs"), 0, &["Fixed"]);
 }
@@ -114,8 +112,9 @@ fn prove_is_not_fooled_by_a_seed_that_passes() {
     let planted =
         include_str!("../../negative/p01_teardown_unlink.toml").replace("[expect]", "[expect]\nsignature = 'lost'");
     let passes = |seed: &u64| {
-        fs::write(project.0.join("lucky.toml"), planted.replace("seed   = 3", &format!("seed = {seed}"))).unwrap();
-        [0, 6].contains(&project.run(env!("CARGO_BIN_EXE_stormproof"), &["run", "lucky.toml"]).0)
+        fs::write(project.0.path().join("lucky.toml"), planted.replace("seed   = 3", &format!("seed = {seed}")))
+            .unwrap();
+        [0, 6].contains(&project.run(PROGRAM, &["run", "lucky.toml"]).0)
     };
     let seed = (0..100).find(passes).unwrap();
     project.check("prove lucky.toml --runs 100", 1, &[&format!("seed {seed} passes"), "Not fixed", "replay: "]);

@@ -4,20 +4,7 @@
 // Builds without planted defects cannot read the negative scenarios.
 #![cfg(feature = "planted")]
 
-use std::path::Path;
-use std::process::{Command, Output};
-
-/// The project's root. Scenario paths are relative to it.
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}
-
-fn crash_points(args: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-    command.current_dir(root()).arg("crash-points").args(args).env_remove("STORMPROOF_SEED");
-    let Output { status, stdout, .. } = command.output().unwrap();
-    (status.code(), String::from_utf8(stdout).unwrap())
-}
+use crate::program::{root, run, scratch};
 
 /// A release build takes half a minute for the whole scenario, so this test runs only its first few requests.
 #[test]
@@ -25,53 +12,43 @@ fn edge_custody_recovers_from_a_crash_at_every_boundary_and_from_a_second_one() 
     let whole = std::fs::read_to_string(root().join("scenarios/fast/edge_custody.toml")).unwrap();
     let text = whole.replace("requests = 200", "requests = 8");
     assert_ne!(text, whole);
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("custody-{}.toml", std::process::id()));
+    let folder = scratch("custody");
+    let file = folder.path().join("custody.toml");
     std::fs::write(&file, text).unwrap();
-    let (code, text) = crash_points(&[file.to_str().unwrap(), "--second", "300"]);
-    std::fs::remove_file(&file).unwrap();
-    assert_eq!(code, Some(0), "{text}");
-    for expected in ["CERTIFIED", "edge/buffer", "primary/ledger", "sampled 300 of "] {
-        assert!(text.contains(expected), "{expected} is missing:\n{text}");
-    }
+    check_certified(file.to_str().unwrap(), &["edge/buffer", "primary/ledger"]);
 }
 
 #[track_caller]
-fn check_certified(scenario: &str, process: &str) {
-    let (code, text) = crash_points(&[scenario, "--second", "300"]);
-    assert_eq!(code, Some(0), "{text}");
-    for expected in ["CERTIFIED", process, "sampled 300 of "] {
+fn check_certified(scenario: &str, processes: &[&str]) {
+    let text = run(&["crash-points", scenario, "--second", "300"], &[0]);
+    for expected in ["CERTIFIED", "sampled 300 of "].iter().chain(processes) {
         assert!(text.contains(expected), "{expected} is missing:\n{text}");
     }
 }
 
 #[test]
 fn a_workspace_recovers_from_a_crash_at_every_boundary_and_from_a_second_one_in_the_takeover() {
-    check_certified("scenarios/fast/workspace_takeover.toml", "workspace/program-2");
+    check_certified("scenarios/fast/workspace_takeover.toml", &["workspace/program-2"]);
 }
 
 #[test]
 fn a_ledger_recovers_from_a_crash_at_every_boundary_and_from_a_second_one_in_the_repair() {
-    check_certified("scenarios/fast/workspace_append.toml", "workspace/program-2");
+    check_certified("scenarios/fast/workspace_append.toml", &["workspace/program-2"]);
 }
 
 #[test]
 fn a_snapshot_store_recovers_from_a_crash_at_every_boundary_of_a_commit_and_from_a_second_one() {
-    check_certified("scenarios/fast/dss_commit.toml", "dss_host/host");
+    check_certified("scenarios/fast/dss_commit.toml", &["dss_host/host"]);
 }
 
 #[test]
 fn a_replicated_log_recovers_from_a_crash_at_every_boundary_of_appends_and_takeovers() {
-    let (code, text) = crash_points(&["scenarios/fast/rls_takeover.toml", "--second", "300"]);
-    assert_eq!(code, Some(0), "{text}");
-    for expected in ["CERTIFIED", "bookie/bookie", "rls/log-0", "sampled 300 of "] {
-        assert!(text.contains(expected), "{expected} is missing:\n{text}");
-    }
+    check_certified("scenarios/fast/rls_takeover.toml", &["bookie/bookie", "rls/log-0"]);
 }
 
 #[track_caller]
 fn check_fails(scenario: &str, invariant: &str, place: &str) {
-    let (code, text) = crash_points(&[scenario]);
-    assert_eq!(code, Some(1), "{text}");
+    let text = run(&["crash-points", scenario], &[1]);
     let named = text.lines().find(|line| line.contains("edge-0/buffer") && line.contains(" just "));
     let named = named.unwrap_or_else(|| panic!("no boundary is named:\n{text}"));
     assert!(text.contains(&format!("by custody, invariant {invariant}")), "{text}");

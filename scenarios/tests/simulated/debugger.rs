@@ -1,6 +1,6 @@
 //! Tests what users do at a terminal: the debugger runs in tmux, which sends keys and shows the screen; `shrink` gets Ctrl-C.
 
-use std::path::Path;
+use crate::program::{self, PROGRAM, root};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
@@ -62,12 +62,8 @@ impl Drop for Terminal {
     }
 }
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}
-
 fn debug() -> String {
-    format!("'{}' debug {SCENARIO} --seed 1", env!("CARGO_BIN_EXE_stormproof"))
+    format!("'{PROGRAM}' debug {SCENARIO} --seed 1")
 }
 
 #[test]
@@ -115,9 +111,7 @@ fn no_colour_where_it_is_not_wanted() {
 
 #[test]
 fn without_a_terminal_it_says_what_to_do() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-    let output =
-        command.current_dir(root()).args(["debug", SCENARIO]).stdin(std::process::Stdio::null()).output().unwrap();
+    let output = program::command(root(), &["debug", SCENARIO]).output().unwrap();
     let err = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2));
     assert!(err.contains("needs a terminal") && err.contains("--script FILE"), "{err}");
@@ -128,18 +122,14 @@ fn without_a_terminal_it_says_what_to_do() {
 fn an_interrupted_shrink_writes_the_smallest_file_so_far() {
     use std::io::{BufRead, BufReader};
     use std::process::Stdio;
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("interrupted-{}.toml", std::process::id()));
-    let program = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        command.current_dir(root()).stdout(Stdio::null()).stderr(Stdio::piped());
-        command
-    };
+    let folder = program::scratch("interrupted");
+    let file = folder.path().join("smallest.toml");
     let search = "shrink scenarios/negative/p01_teardown_unlink.toml --seed 1 --effort 100000 --jobs 1 --out";
-    let mut child = program().args(search.split(' ')).arg(&file).spawn().unwrap();
+    let mut shrink = program::command(root(), &Vec::from_iter(search.split(' ')));
+    let mut child = shrink.arg(&file).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
     assert!(progress.any(|line| line.unwrap().contains(" -> ")));
     assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success());
     assert_eq!(child.wait().unwrap().code(), Some(0));
-    assert_eq!(program().arg("replay").arg(&file).output().unwrap().status.code(), Some(1));
-    std::fs::remove_file(file).unwrap();
+    program::run(&["replay", file.to_str().unwrap()], &[1]);
 }

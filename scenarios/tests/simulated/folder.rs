@@ -4,28 +4,15 @@
 // Builds without planted defects cannot read the negative scenarios.
 #![cfg(feature = "planted")]
 
+use crate::program::{command, root, run, scratch};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
+use tempfile::TempDir;
 
-/// The project's root. Scenario paths are relative to it.
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
-}
-
-fn stormproof(args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-    command.current_dir(root()).args(args).env_remove("STORMPROOF_SEED").output().unwrap()
-}
-
-/// Runs the command and returns its output. Fails with that output unless the exit code is `code`.
 #[track_caller]
 fn check(args: &[&str], code: i32) -> String {
-    let output = stormproof(args);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{args:?}\n{text}\n{}", String::from_utf8_lossy(&output.stderr));
-    text
+    run(args, &[code])
 }
 
 /// The scenario files of a folder, as paths from the root.
@@ -35,27 +22,11 @@ fn files(folder: &str) -> BTreeSet<String> {
     names.filter(|name| name.ends_with(".toml")).map(|name| format!("scenarios/{folder}/{name}")).collect()
 }
 
-/// A temporary folder for one test.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(test: &str) -> Folder {
-        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{test}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
-    }
-
-    fn write(&self, name: &str, text: &str) -> String {
-        let path = self.0.join(name);
-        std::fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
+/// Writes a file, and returns its path.
+fn write(folder: &TempDir, name: &str, text: &str) -> String {
+    let path = folder.path().join(name);
+    std::fs::write(&path, text).unwrap();
+    path.to_str().unwrap().to_owned()
 }
 
 #[test]
@@ -115,7 +86,7 @@ fn is_like_another(file: &str) -> bool {
 
 #[test]
 fn without_its_defect_no_negative_scenario_fails() {
-    let folder = Folder::new("controls");
+    let folder = scratch("controls");
     let mut args = vec!["sweep".to_owned()];
     for file in files("negative") {
         let text = std::fs::read_to_string(root().join(&file)).unwrap();
@@ -126,7 +97,7 @@ fn without_its_defect_no_negative_scenario_fails() {
         let lines = text.lines().filter(|line| !line.starts_with("defect ") && !line.starts_with("caught_by "));
         let control = lines.collect::<Vec<_>>().join("\n");
         assert_ne!(control, text.trim_end(), "{file} plants nothing");
-        args.push(folder.write(file.rsplit('/').next().unwrap(), &control));
+        args.push(write(&folder, file.rsplit('/').next().unwrap(), &control));
     }
     args.extend(["--seeds", "0..10"].map(String::from));
     check(&args.iter().map(String::as_str).collect::<Vec<_>>(), 0);
@@ -158,29 +129,26 @@ fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
 /// Seeds never turn a shortcut on. If it let sound code fail, `shrink` could end at a failure that is none.
 #[test]
 fn the_workspace_passes_with_its_shortcut() {
-    let folder = Folder::new("shortcut");
+    let folder = scratch("shortcut");
     for (name, programs) in [("ledger", 3), ("locks", 3), ("ledger", 1), ("files", 1)] {
         let text = std::fs::read_to_string(root().join(format!("scenarios/fast/workspace_{name}.toml"))).unwrap();
         let knobs = format!("[knobs.workspace]\nlong_turns = true\nprograms = {programs}\n");
-        let file = folder.0.join("long_turns.toml");
-        std::fs::write(&file, text.replace("[knobs.workspace]\n", &knobs)).unwrap();
-        // Some faults need a second program, or more seeds, to meet anybody.
-        let output = stormproof(&["sweep", file.to_str().unwrap(), "--seeds", "0..30"]);
-        assert!(
-            text.contains("[knobs.workspace]\n") && matches!(output.status.code(), Some(0 | 6)),
-            "{name}: {output:?}"
-        );
+        assert!(text.contains("[knobs.workspace]\n"), "{name}");
+        let file = write(&folder, &format!("{name}.toml"), &text.replace("[knobs.workspace]\n", &knobs));
+        // Some faults need a second program, or more seeds, to take effect.
+        check_either(&["sweep", &file, "--seeds", "0..30"]);
     }
 }
 
 /// The report of a run that does not converge repeats its last phase.
 #[test]
 fn expected_panics_of_children_stay_silent_when_a_stall_is_explained() {
-    let folder = Folder::new("silent");
+    let folder = scratch("silent");
     let text = std::fs::read_to_string(root().join("scenarios/fast/names_teams.toml")).unwrap();
     let limits = text.lines().find(|line| line.starts_with("limits")).unwrap();
     let hurried = text.replace(limits, r#"limits = { requests = 120, safety = "20s", liveness = "10ms" }"#);
-    let output = stormproof(&["sweep", &folder.write("hurried.toml", &hurried), "--seeds", "0..12"]);
+    let file = write(&folder, "hurried.toml", &hurried);
+    let output = command(root(), &["sweep", &file, "--seeds", "0..12"]).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("NOT CONVERGED"), "{output:?}");
     assert!(!String::from_utf8_lossy(&output.stderr).contains("panicked"), "{output:?}");
 }
@@ -218,8 +186,8 @@ fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
 
 #[test]
 fn a_run_is_explained_in_which_a_later_copy_of_a_lost_message_meets_another_fault() {
-    let folder = Folder::new("copies");
-    let out = folder.0.join("page.html");
+    let folder = scratch("copies");
+    let out = folder.path().join("page.html");
     check_either(&[
         "explain",
         "scenarios/fast/edge_custody.toml",
@@ -261,15 +229,12 @@ fn a_run_and_its_replay_have_one_fingerprint_and_repeat_event_by_event() {
 /// Runs a command that must pass. Faults need not take effect (exit code 6).
 #[track_caller]
 fn check_either(args: &[&str]) -> String {
-    let output = stormproof(args);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(matches!(output.status.code(), Some(0 | 6)), "{args:?}\n{text}");
-    text
+    run(args, &[0, 6])
 }
 
 #[test]
 fn the_same_oracles_pass_a_run_on_real_processes_that_are_killed_and_stopped() {
-    let folder = Folder::new("real");
+    let folder = scratch("real");
     let text = r#"
 title  = "a short run on real processes"
 nodes  = { edge = 1, primary = 1 }
@@ -293,7 +258,7 @@ safety = false
 [expect]
 oracles = ["custody", "exactly_once", "convergence"]
 "#;
-    let text = check(&["run", "--real", &folder.write("real.toml", text)], 0);
+    let text = check(&["run", "--real", &write(&folder, "real.toml", text)], 0);
     for expected in ["\nPASSED", "process_crash ", "workload.done 1", "skipped power_loss"] {
         assert!(text.contains(expected), "{expected} is missing:\n{text}");
     }

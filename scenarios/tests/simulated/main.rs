@@ -12,6 +12,8 @@ mod crash_points;
 mod debugger;
 mod files;
 mod folder;
+#[path = "../program/mod.rs"]
+mod program;
 mod quick_start;
 mod slips;
 mod starter;

@@ -5,6 +5,7 @@
 #[path = "../../../sim/runner/src/cli/new/lib.rs"]
 mod project;
 
+use crate::program::{command, printed, scratch};
 use project::{Fact, registry};
 use std::path::Path;
 use std::process::Command;
@@ -99,12 +100,11 @@ fn the_help_names_the_program_and_a_scenario_of_its_own() {
 
 #[test]
 fn a_new_project_has_its_name_and_never_overwrites_another() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("new-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let scratch = scratch("new");
+    let folder = scratch.path();
     let new = |name: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        let output = command.current_dir(&folder).args(["new", name]).output().unwrap();
-        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+        let output = command(folder, &["new", name]).output().unwrap();
+        (output.status.code(), printed(&output))
     };
     let (code, said) = new("my-counter");
     assert_eq!(code, Some(0), "{said}");
@@ -116,15 +116,15 @@ fn a_new_project_has_its_name_and_never_overwrites_another() {
     assert!(code == Some(2) && said.contains("exists already"), "{said}");
     let (code, said) = new("My Counter");
     assert!(code == Some(2) && said.contains("cannot be the name"), "{said}");
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 /// `make new` builds and sweeps it.
 #[test]
 fn an_async_project_has_its_name_and_a_service_without_the_simulator() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("async-{}", std::process::id()));
+    let scratch = scratch("async");
+    let folder = scratch.path();
     let project = folder.join("my-shop");
-    let made = Command::new(env!("CARGO_BIN_EXE_stormproof")).args(["new", "--async"]).arg(&project).output().unwrap();
+    let made = command(".", &["new", "--async"]).arg(&project).output().unwrap();
     assert!(made.status.success(), "{made:?}");
     let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
     assert!(read("src/main.rs").contains("my_shop_sim::registry()"));
@@ -143,15 +143,14 @@ fn an_async_project_has_its_name_and_a_service_without_the_simulator() {
     let service = metadata["packages"].as_array().unwrap().iter().find(|it| it["name"] == "my-shop").unwrap();
     let names: Vec<_> = service["dependencies"].as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
     assert_eq!(names, ["axum", "tokio", "tracing"]);
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
 fn a_new_project_depends_on_a_copy_unless_a_flag_names_another_source() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("sources-{}", std::process::id()));
+    let scratch = scratch("sources");
+    let folder = scratch.path();
     let new = |name: &str, flags: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof"));
-        let output = command.arg("new").arg(folder.join(name)).args(flags).output().unwrap();
+        let output = command(".", &["new"]).arg(folder.join(name)).args(flags).output().unwrap();
         let manifest = std::fs::read_to_string(folder.join(name).join("Cargo.toml"));
         manifest.map_err(|_| output.status.code())
     };
@@ -174,5 +173,4 @@ fn a_new_project_depends_on_a_copy_unless_a_flag_names_another_source() {
     for flags in [&["--git", "git@example.org:a"][..], &["--rev", "v1"], &["--copy", "--rev", "v1"]] {
         assert_eq!(new("refused", flags), Err(Some(2)), "{flags:?}");
     }
-    std::fs::remove_dir_all(&folder).unwrap();
 }

@@ -170,7 +170,7 @@ fn a_command_reads_from_the_terminal() {
     for lock in locks("prompt") {
         let line = format!("\"$PROGRAM\" {lock} -- sh -c 'test -t 0 && read code </dev/tty && exit $code'");
         let mut script = Command::new("script");
-        script.args(["-qec", &line, "/dev/null"]).env("PROGRAM", env!("CARGO_BIN_EXE_stormproof"));
+        script.args(["-qec", &line, "/dev/null"]).env("PROGRAM", crate::program::PROGRAM);
         script.env("SHELL", "/bin/sh").current_dir(&setup.folder).stdin(Stdio::piped()).stdout(Stdio::null());
         let mut terminal = script.spawn().expect("`script` of util-linux is installed");
         let mut keyboard = terminal.stdin.take().unwrap();
