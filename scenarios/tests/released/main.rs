@@ -135,6 +135,6 @@ fn coverage_results_merge() {
 fn lost_data_is_reported() {
     let mut sandbox = Sandbox::copy_of(FIRST, "workspace");
     std::fs::remove_file(sandbox.folder.join("w/state/totals.json")).unwrap();
-    let error = transcript::replay(&mut sandbox).unwrap_err();
+    let error = transcript::replay(&mut sandbox).unwrap_err().to_string();
     assert!(error.contains(r#"files was ["totals"] and is []"#), "{error}");
 }

@@ -3,6 +3,7 @@
 use super::TIMEOUT;
 use super::files::FILLER;
 use super::sandbox::{Reply, Sandbox};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde_json::{Deserializer, Value, json};
 use std::fmt::Write;
 use std::time::{Duration, Instant};
@@ -23,11 +24,11 @@ struct Step<'a> {
     fragments: Vec<&'a str>,
 }
 
-pub fn replay(sandbox: &mut Sandbox) -> Result<(), String> {
+pub fn replay(sandbox: &mut Sandbox) -> Result<()> {
     let path = sandbox.original.with_extension("txt");
     for step in parse(&std::fs::read_to_string(&path).unwrap()) {
         step.run(sandbox).map_err(|error| {
-            format!("{}:{}: `{}`: {error}\n{}", path.display(), step.line, step.command, sandbox.background_log())
+            anyhow!("{}:{}: `{}`: {error}\n{}", path.display(), step.line, step.command, sandbox.background_log())
         })?;
     }
     Ok(())
@@ -60,18 +61,15 @@ impl<'a> Step<'a> {
         }
     }
 
-    fn run(&self, sandbox: &mut Sandbox) -> Result<(), String> {
+    fn run(&self, sandbox: &mut Sandbox) -> Result<()> {
         if self.mode == Mode::Background {
             sandbox.spawn(self.command);
             return Ok(());
         }
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let result =
-                sandbox.run(self.command).map_err(|error| error.to_string()).and_then(|reply| self.check(&reply));
-            if !sandbox.background_is_running() {
-                return Err("a background process has exited".to_owned());
-            }
+            let result = sandbox.run(self.command).map_err(anyhow::Error::from).and_then(|reply| self.check(&reply));
+            ensure!(sandbox.background_is_running(), "a background process has exited");
             if result.is_ok() || self.mode == Mode::Once || Instant::now() > deadline {
                 return result;
             }
@@ -79,19 +77,17 @@ impl<'a> Step<'a> {
         }
     }
 
-    fn check(&self, Reply { status, body, stderr }: &Reply) -> Result<(), String> {
+    fn check(&self, Reply { status, body, stderr }: &Reply) -> Result<()> {
         let body = &abbreviated(body);
-        if !self.statuses.contains(status) {
-            return Err(format!("status {status}, expected {:?}\n{body}{stderr}", self.statuses));
-        }
+        ensure!(self.statuses.contains(status), "status {status}, expected {:?}\n{body}{stderr}", self.statuses);
         if let Some(missing) = self.fragments.iter().find(|fragment| !body.contains(*fragment)) {
-            return Err(format!("`{missing}` is missing from\n{body}"));
+            bail!("`{missing}` is missing from\n{body}");
         }
         if self.json.is_empty() {
             return Ok(());
         }
         let values: Result<Value, _> = Deserializer::from_str(body).into_iter::<Value>().collect();
-        compare(&json!(self.json), &values.map_err(|error| format!("{error} in\n{body}"))?, "output")
+        compare(&json!(self.json), &values.map_err(|error| anyhow!("{error} in\n{body}"))?, "output")
     }
 }
 
@@ -109,11 +105,11 @@ fn abbreviated(mut text: &str) -> String {
 }
 
 /// Accepts new keys, and no other difference.
-fn compare(old: &Value, new: &Value, path: &str) -> Result<(), String> {
+fn compare(old: &Value, new: &Value, path: &str) -> Result<()> {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => old.iter().try_for_each(|(key, old)| {
             let path = format!("{path}.{key}");
-            compare(old, new.get(key).ok_or_else(|| format!("{path} is missing"))?, &path)
+            compare(old, new.get(key).with_context(|| format!("{path} is missing"))?, &path)
         }),
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             (0..old.len()).try_for_each(|index| compare(&old[index], &new[index], &format!("{path}[{index}]")))
@@ -123,7 +119,7 @@ fn compare(old: &Value, new: &Value, path: &str) -> Result<(), String> {
         (_, Value::Bool(_)) if old == "<boolean>" => Ok(()),
         (_, Value::Array(_)) if old == "<array>" => Ok(()),
         _ if old == new => Ok(()),
-        _ => Err(format!("{path} was {old} and is {new}")),
+        _ => bail!("{path} was {old} and is {new}"),
     }
 }
 
@@ -131,9 +127,10 @@ fn compare(old: &Value, new: &Value, path: &str) -> Result<(), String> {
 fn a_new_key_is_accepted_and_other_changes_are_rejected() {
     let steps = parse("$ list\n{\"a\":[1],\"b\":\"<number>\"}\n");
     let check = |body: Value| steps[0].check(&Reply { body: body.to_string(), ..Reply::default() });
-    assert_eq!(check(json!({"a": [1], "b": 7, "c": 0})), Ok(()));
-    assert_eq!(check(json!({"a": [1]})).unwrap_err(), "output[0].b is missing");
-    assert_eq!(check(json!({"a": [], "b": 7})).unwrap_err(), "output[0].a was [1] and is []");
-    assert_eq!(check(json!({"a": [2], "b": 7})).unwrap_err(), "output[0].a[0] was 1 and is 2");
-    assert_eq!(check(json!({"a": [1], "b": "7"})).unwrap_err(), r#"output[0].b was "<number>" and is "7""#);
+    check(json!({"a": [1], "b": 7, "c": 0})).unwrap();
+    let error = |body| check(body).unwrap_err().to_string();
+    assert_eq!(error(json!({"a": [1]})), "output[0].b is missing");
+    assert_eq!(error(json!({"a": [], "b": 7})), "output[0].a was [1] and is []");
+    assert_eq!(error(json!({"a": [2], "b": 7})), "output[0].a[0] was 1 and is 2");
+    assert_eq!(error(json!({"a": [1], "b": "7"})), r#"output[0].b was "<number>" and is "7""#);
 }
