@@ -444,7 +444,14 @@ impl Cluster {
         let could_not_start = How::Code(i32::from(ExitStatus::CouldNotStart(String::new()).code()));
         if how == could_not_start {
             let log = self.error_log(process);
-            return Err(ClusterError(format!("process {} could not start; see {}", process.0, log.display())));
+            // The log is quoted, because `run --real` removes its folder before the user sees this error.
+            let text = fs::read_to_string(&log).unwrap_or_default();
+            let why = text.lines().last().unwrap_or_default();
+            return Err(ClusterError(format!(
+                "process {} could not start; {} ends with: {why}",
+                process.0,
+                log.display()
+            )));
         }
         Ok(())
     }

@@ -380,7 +380,7 @@ fn a_process_that_cannot_start_is_an_error_that_names_the_log() {
     let error = cluster.drive(&mut Vec::new(), LIMIT, &mut 0, |_| false).unwrap_err();
     assert!(error.0.contains("process 0 could not start") && error.0.contains("ledger-0-ledger.stderr"), "{error}");
     let why = std::fs::read_to_string(cluster.error_log(LEDGER)).unwrap();
-    assert!(why.contains("data directory"), "{why}");
+    assert!(why.contains("data directory") && error.0.contains("data directory"), "{why}\n{error}");
 }
 
 #[test]
