@@ -341,7 +341,7 @@ class Printing(Queue):
         for words in mistakes:
             self.assertIn("***", self.stormproof(*words, status=2))
         for wrong in f"{url}/a.b", f"nats://{HOST}?user=me&password={SECRET}", f"nats://me:{SECRET}?a=b@{HOST}":
-            self.refused(wrong, "is no queue")
+            self.refused(wrong, "is not a queue URL")
 
     def test_the_command_that_resumes_is_quoted_and_has_no_secret(self) -> None:
         self.nats(self.login())

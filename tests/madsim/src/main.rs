@@ -24,7 +24,7 @@ use sweep::Story;
 #[cfg(not(madsim))]
 compile_error!("start cargo in tests/madsim, and let no RUSTFLAGS displace the flags of .cargo/config.toml");
 
-const DEFECTS: [Defect; 2] = [Defect::EndlessBackoff, Defect::PatientReader];
+const DEFECTS: [Defect; 2] = [Defect::EndlessBackoff, Defect::NoIdleTimeout];
 
 const USAGE: &str = "usage: stormproof-madsim sweep|defects|conformance FIRST..END, for example `sweep 0..10000`";
 

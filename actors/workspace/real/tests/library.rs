@@ -293,7 +293,7 @@ fn a_full_disk_refuses_and_relieved_it_goes_on() {
     assert!(workspace.snapshot(Some("s")).is_err());
     assert_eq!(workspace.snapshots(), Ok(Vec::new()));
     assert_eq!(keys(&workspace), ["before"]);
-    disk.relieve().unwrap();
+    disk.heal().unwrap();
     assert_eq!(workspace.append(&[event("after")]), Ok(2..3));
     assert_eq!(keys(&workspace), ["before", "after"]);
     assert_eq!(workspace.load("totals"), Ok(None));
