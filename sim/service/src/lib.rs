@@ -30,7 +30,7 @@ pub mod recordings;
 mod series;
 mod settings;
 mod supervisor;
-mod trouble;
+mod warnings;
 
 pub use cluster::{Cluster, FileError};
 pub use embedded::Embedded;

@@ -2,7 +2,7 @@
 
 use crate::folder::Status;
 use crate::series::{self, Series};
-use crate::trouble::{Dropped, Drops, Throttle, Trouble};
+use crate::warnings::{Dropped, Drops, Throttle, Trouble};
 use component::metrics::{self, Meter, Metric, Reading};
 use contract::Observed;
 use host::gateway::{Condition, Health};

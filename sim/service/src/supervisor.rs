@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::identity::{AWAIT_HELP, Interruption, Keeper};
 use crate::monitor::{MarkLogger, Monitor};
-use crate::trouble::Throttle;
+use crate::warnings::Throttle;
 use crate::{Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
