@@ -2,9 +2,10 @@
 
 use crate::folder::Status;
 use crate::series::{self, Series};
-use crate::warnings::{Dropped, Drops, Throttle, Trouble};
+use crate::warnings::{Dropped, Drops, Throttle, meaning_by_name};
 use component::metrics::{self, Meter, Metric, Reading};
-use contract::Observed;
+use contract::mark::Meaning;
+use contract::{Mark, Observed};
 use host::gateway::{Condition, Health};
 use host::{MarkSink, Node, Syncs};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -202,7 +203,7 @@ impl MarkSink for MarkLogger {
     fn state(&mut self, observed: &Observed) {
         let process = &*self.names[self.process];
         let mark = &observed.mark;
-        let turned = self.monitor.lock().meter.see(mark);
+        let has_switched = self.monitor.lock().meter.see(mark);
         match &*mark.kind {
             "system.sent" => {
                 let to = mark.number("to").and_then(|to| self.names.get(to as usize));
@@ -217,24 +218,56 @@ impl MarkSink for MarkLogger {
             "actor.ended" if mark.text("why").is_some_and(|why| why.starts_with("failed")) => {
                 tracing::warn!(target: "mark", process, "{mark}");
             }
-            // What an operator may have to do something about, in every component.
-            kind if kind.ends_with("lost") || kind.ends_with("failed") => {
-                tracing::warn!(target: "mark", process, "{mark}");
-            }
             "system.boot" => tracing::info!(target: "mark", process, "{mark}"),
-            kind => match Trouble::of(kind) {
-                Some(Trouble::Damage) => tracing::error!(target: "mark", process, "stored data is damaged: {mark}"),
-                Some(Trouble::TornTail) => {
-                    tracing::warn!(target: "mark", process, "dropped an incomplete or damaged last write: {mark}");
-                }
-                Some(Trouble::BackPressure) if self.throttle.admits(kind, Instant::now()) => {
-                    tracing::warn!(target: "mark", process, "requests are turned away: {mark}");
-                }
-                _ if turned || kind.ends_with(".reconfigured") || kind.ends_with(".restored") => {
-                    tracing::info!(target: "mark", process, "{mark}");
-                }
-                _ => tracing::debug!(target: "mark", process, "{mark}"),
-            },
+            _ => self.log_by_meaning(mark, has_switched),
         }
+    }
+}
+
+impl MarkLogger {
+    /// `has_switched` says that the mark turned a metric on or off, which is always worth a line.
+    fn log_by_meaning(&mut self, mark: &Mark, has_switched: bool) {
+        let process = &*self.names[self.process];
+        let declared = mark.meaning();
+        let classified_by = declared.is_none().then_some("name");
+        match declared.unwrap_or_else(|| meaning_by_name(&mark.kind)) {
+            Meaning::Damage => {
+                tracing::error!(target: "mark", process, classified_by, "stored data is damaged: {mark}");
+            }
+            Meaning::TornWrite => {
+                tracing::warn!(target: "mark", process, classified_by, "dropped an incomplete or damaged last write: {mark}");
+            }
+            Meaning::BackPressure if self.throttle.admits(&mark.kind, Instant::now()) => {
+                tracing::warn!(target: "mark", process, classified_by, "requests are turned away: {mark}");
+            }
+            Meaning::Failure => tracing::warn!(target: "mark", process, classified_by, "{mark}"),
+            Meaning::Notice => tracing::info!(target: "mark", process, classified_by, "{mark}"),
+            _ if has_switched => tracing::info!(target: "mark", process, "{mark}"),
+            _ => tracing::debug!(target: "mark", process, "{mark}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn log_of(mark: &Mark) -> String {
+        let monitor = Arc::new(Monitor::new("hotel-0", &metrics::Role { role: "hotel", metrics: &[] }));
+        let mut logger =
+            MarkLogger { monitor, process: 0, names: ["main".to_owned()].into(), throttle: Throttle::default() };
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(file.reopen().unwrap()).finish();
+        tracing::subscriber::with_default(subscriber, || logger.log_by_meaning(mark, false));
+        std::fs::read_to_string(file.path()).unwrap()
+    }
+
+    #[test]
+    fn a_declared_meaning_wins_and_a_guess_is_shown() {
+        let guessed = log_of(&Mark::new("hotel.full"));
+        assert!(guessed.contains("WARN") && guessed.contains(r#"classified_by="name""#), "{guessed}");
+        assert_eq!(log_of(&Mark::new("hotel.full").with_meaning(Meaning::Ordinary)), "");
+        let declared = log_of(&Mark::new("hotel.bad_checksum").with_meaning(Meaning::Damage));
+        assert!(declared.contains("ERROR") && !declared.contains("classified_by"), "{declared}");
     }
 }

@@ -1,29 +1,27 @@
-//! Marks that report data loss or back-pressure. They are recognised by the last words of their kind, in any component.
+//! Decides which marks and dropped messages a node warns of, and how often.
 
+use contract::mark::Meaning;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// The least time between two log lines about the same back-pressure, which may affect every request.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
-/// What a mark means to an operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
-    Damage,
-    TornTail,
-    BackPressure,
-}
-
-impl Trouble {
-    pub(crate) fn of(kind: &str) -> Option<Trouble> {
-        let ends = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
-        if ["rot", "damaged"].iter().any(ends) {
-            Some(Trouble::Damage)
-        } else if ["tail_repaired", "tail_cut"].iter().any(ends) {
-            Some(Trouble::TornTail)
-        } else {
-            ["full", "drain_refused", "list_refused", "paused"].iter().any(ends).then_some(Trouble::BackPressure)
-        }
+/// The meaning of a mark that declares none. Released programs rely on these words.
+pub(crate) fn meaning_by_name(kind: &str) -> Meaning {
+    let ends_with = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
+    if kind.ends_with("lost") || kind.ends_with("failed") {
+        Meaning::Failure
+    } else if ["rot", "damaged"].iter().any(ends_with) {
+        Meaning::Damage
+    } else if ["tail_repaired", "tail_cut"].iter().any(ends_with) {
+        Meaning::TornWrite
+    } else if ["full", "drain_refused", "list_refused", "paused"].iter().any(ends_with) {
+        Meaning::BackPressure
+    } else if kind.ends_with(".reconfigured") || kind.ends_with(".restored") {
+        Meaning::Notice
+    } else {
+        Meaning::Ordinary
     }
 }
 
@@ -94,9 +92,9 @@ mod tests {
 
     #[test]
     fn only_whole_words_count() {
-        assert_eq!(Trouble::of("bank.ledger_rot"), Some(Trouble::Damage));
-        assert_eq!(Trouble::of("bank.full"), Some(Trouble::BackPressure));
-        assert_eq!(Trouble::of("zoo.parrot"), None);
+        assert_eq!(meaning_by_name("bank.ledger_rot"), Meaning::Damage);
+        assert_eq!(meaning_by_name("bank.full"), Meaning::BackPressure);
+        assert_eq!(meaning_by_name("zoo.parrot"), Meaning::Ordinary);
     }
 
     #[test]
