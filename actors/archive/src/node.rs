@@ -1,6 +1,6 @@
 //! The process of the role `archive`: a [`Keeper`] that also serves long answers, erases deleted records, and repairs accounts.
 
-use crate::erasure::inspect;
+use crate::inspect;
 use crate::keeper::{self, Keeper, Keeping};
 use crate::message::Read;
 use crate::paging::{self, Fetch};

@@ -1,7 +1,7 @@
 //! The roles that scenario files can name.
 
 use crate::node::RepairingNode;
-use crate::workload::{PagingReader, Reader};
+use crate::testing::workload::{PagingReader, Reader};
 
 component::roles! {
     system "archive": "keeps what a relay has sent, and hides what is deleted" only 1 node, { "archive" => RepairingNode }

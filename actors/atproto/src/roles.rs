@@ -2,17 +2,17 @@
 
 use crate::audit::Audit;
 use crate::crawler::Crawler;
-use crate::directory::DirectoryV2;
 use crate::mesh::Mesh;
 use crate::metrics::METRICS;
 use crate::relay::RelayV2;
-use crate::server::ServerV2;
 use crate::stream::worker::Worker;
-use crate::workload::Author;
-use crate::workload::comparison::Comparison;
-use crate::workload::consumer::Consumer;
-use crate::workload::mishaps::Mishaps;
-use crate::workload::watcher::Watcher;
+use crate::testing::directory::DirectoryV2;
+use crate::testing::server::ServerV2;
+use crate::testing::workload::Author;
+use crate::testing::workload::comparison::Comparison;
+use crate::testing::workload::consumer::Consumer;
+use crate::testing::workload::mishaps::Mishaps;
+use crate::testing::workload::watcher::Watcher;
 use component::client::Driver;
 
 component::roles! {

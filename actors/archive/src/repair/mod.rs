@@ -13,7 +13,7 @@ use crate::planted::repairs::{Defect, Planted};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Repos, Resolve, Subscribe};
 use atproto::repair::{Download, Export, FetchError, REPOSITORY_BYTES, Schedule, url};
-use atproto::server::process;
+use atproto::stream::gateway_index;
 use atproto::wire::Blocks;
 use component::config::{Given, Place, Source};
 use component::{Answer, Ctx, To, once};
@@ -194,7 +194,7 @@ impl Repairs {
             self.schedule.add(did, ctx.now() + PAUSE);
             return Ok(());
         }
-        let (gateway, url) = (gateways[process(&server, gateways.len())], url(&server, "getRepo", "did", &did));
+        let (gateway, url) = (gateways[gateway_index(&server, gateways.len())], url(&server, "getRepo", "did", &did));
         let download = Download::start(gateway, url, self.config.repository_bytes, ctx);
         self.running.insert(did, Step::Download { download, key, server });
         Ok(())

@@ -7,7 +7,7 @@ use crate::store::Store;
 use atproto::identity::key::SigningKey;
 use atproto::identity::syntax::Tid;
 use atproto::repair::{Export, FetchError};
-use atproto::server::repository::{Envelope, Repository};
+use atproto::testing::server::repository::{Envelope, Repository};
 use atproto::wire::{Blocks, Commit, Frame, mst};
 use contract::{Blob, Disk, Wall};
 use kit::FakeDisk;

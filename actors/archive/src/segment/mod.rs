@@ -45,7 +45,6 @@ mod bytes;
 pub mod cluster;
 mod compact;
 pub mod dictionary;
-pub mod files;
 pub mod folder;
 pub mod index;
 mod links;
@@ -60,6 +59,8 @@ mod read;
 mod shard;
 mod vocabulary;
 
+#[doc(hidden)]
+pub use crate::compat::segment_files as files;
 pub use builder::{AddError, Builder, Sealed};
 pub use cluster::Unpacker;
 pub use dictionary::{Dictionary, DictionaryId};

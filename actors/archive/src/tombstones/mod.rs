@@ -25,8 +25,9 @@
 //! **Several writers.** Each has a `Tombstones` with a log of its own, and all share the same [`Epochs`].
 
 mod bits;
-pub mod files;
 
+#[doc(hidden)]
+pub use crate::compat::tombstone_files as files;
 pub use bits::{EPOCH_WORDS, Epochs, PlainEpochs};
 
 use crate::planted::Planted;

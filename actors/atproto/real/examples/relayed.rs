@@ -11,8 +11,8 @@
 
 use atproto::identity::syntax::Tid;
 use atproto::message::Crawl;
-use atproto::server::account::Account;
-use atproto::server::repository::Envelope;
+use atproto::testing::server::account::Account;
+use atproto::testing::server::repository::Envelope;
 use atproto::wire::Frame;
 use client::{Client, Cluster};
 use contract::calls::Retry;

@@ -10,8 +10,8 @@
 )]
 
 use atproto::identity::syntax::Tid;
-use atproto::server::account::Account;
-use atproto::server::repository::Envelope;
+use atproto::testing::server::account::Account;
+use atproto::testing::server::repository::Envelope;
 use atproto::wire::Frame;
 use firehose::dial::{Dialer, Reach};
 use firehose::directory::Directory;

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
     use crate::identity::key::SigningKey;
     use crate::identity::syntax::Tid;
-    use crate::server::repository::{Envelope, Repository};
+    use crate::testing::server::repository::{Envelope, Repository};
     use crate::wire::verify_sync;
     use proptest::prelude::{ProptestConfig, any, proptest};
     use proptest::test_runner::RngSeed;

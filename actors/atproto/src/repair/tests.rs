@@ -3,7 +3,7 @@
 use super::*;
 use crate::identity::key::SigningKey;
 use crate::identity::syntax::Tid;
-use crate::server::repository::{Envelope, Repository};
+use crate::testing::server::repository::{Envelope, Repository};
 use crate::wire::car::write_car;
 use crate::wire::{Blocks, Frame};
 use contract::{Duration, Time, Wall};

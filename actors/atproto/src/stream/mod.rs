@@ -19,3 +19,12 @@ pub mod status;
 pub mod store;
 pub(crate) mod watchdog;
 pub mod worker;
+
+use crate::fact::id;
+use crate::wire::Cid;
+
+/// Which of `count` gateways serves the server at `address`. A simulated server is its own gateway.
+pub fn gateway_index(address: &str, count: usize) -> usize {
+    let number = address.strip_prefix("https://pds-").and_then(|rest| rest.strip_suffix(".test")?.parse().ok());
+    number.unwrap_or_else(|| id(&Cid::of_raw(address.as_bytes())) as usize) % count
+}

@@ -150,8 +150,8 @@ mod tests {
     use super::*;
     use atproto::identity::key::SigningKey;
     use atproto::identity::syntax::Tid;
-    use atproto::server::account::Account;
     use atproto::stream::store::keys::Keys;
+    use atproto::testing::server::account::Account;
 
     #[test]
     fn a_whole_export_fills_the_table_that_nodes_use_and_a_partial_one_is_refused() {

@@ -4,7 +4,7 @@ use archive::planted::Planted;
 use archive::segment::{Builder, Config, Dictionary, Folder, Message, Segment, SegmentId};
 use atproto::identity::key::SigningKey;
 use atproto::identity::syntax::Tid;
-use atproto::server::repository::{Envelope, Repository};
+use atproto::testing::server::repository::{Envelope, Repository};
 use atproto::wire::Frame;
 use atproto::wire::frame::IdentityEvent;
 use contract::Disk;

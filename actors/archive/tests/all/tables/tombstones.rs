@@ -1,6 +1,6 @@
 //! The tombstones beside a set, and after a crash at every call to the disk.
 
-use archive::tombstones::files::{Model, Op, TombstoneFiles};
+use archive::testing::crash_points::tombstones::{Model, Op, TombstoneFiles};
 use archive::tombstones::{Config, Epochs, PlainEpochs, Tombstones};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, FileProtocol};

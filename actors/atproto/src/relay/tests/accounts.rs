@@ -49,7 +49,7 @@ impl World {
 
     fn commit(&mut self, server: &'static str, did: &str) {
         let rev = Tid::new(self.clock as u64, 0).unwrap();
-        let repository = crate::server::repository::Repository::new(did, rev, &self.rig.account.signer().0);
+        let repository = crate::testing::server::repository::Repository::new(did, rev, &self.rig.account.signer().0);
         self.send(server, |seq, time| repository.first(Envelope { seq, did, time }));
     }
 

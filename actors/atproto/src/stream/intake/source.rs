@@ -7,7 +7,7 @@ use super::progress::Rewound;
 use super::{FUTURE_MICROSECONDS, Intake, Owner};
 use crate::message::{Batch, Subscribe};
 use crate::planted::trust;
-use crate::server::process;
+use crate::stream::gateway_index;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
 use crate::wire::Frame;
@@ -73,7 +73,7 @@ pub(super) struct Source {
 
 impl Intake {
     pub(super) fn gateway(&self, server: usize) -> To<Subscribe> {
-        self.config.servers[process(&self.sources[server].address, self.config.servers.len())]
+        self.config.servers[gateway_index(&self.sources[server].address, self.config.servers.len())]
     }
 
     /// Bytes that a server may queue, and also hold.

@@ -1,20 +1,15 @@
 //! How events change what an intake knows of servers and accounts.
 //!
-//! [`Recalled`] and [`Rounds`] serve owners that keep all accounts in their own log, as the relay and the mesh of 0.1.0 did.
+//! [`Recalled`] serves owners that keep all accounts in their own log, as the relay and the mesh of 0.1.0 did.
 
 use super::{Intake, Source, What};
 use crate::identity::syntax::Tid;
 use crate::message::{Host, Hosts, Repo};
 use crate::wire::Cid;
 use contract::Time;
-use journal::Log;
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 
-/// Accounts that are written again with each event. The round is over long before the log has twice as many events as accounts.
-const ACCOUNTS_EACH: usize = 4;
-/// Accounts or servers in one entry of the log.
-const ENTRY: usize = 500;
 /// Servers in one answer.
 const PAGE: usize = 1_000;
 
@@ -41,7 +36,7 @@ pub enum Recalled {
 /// An account, as it stands in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Account {
-    pub(super) did: String,
+    pub(crate) did: String,
     head: Option<Head>,
     /// For each server whether events were passed on from there, and why the account is switched off there.
     places: Vec<(String, bool, Option<String>)>,
@@ -152,7 +147,21 @@ impl Intake {
         self.accounts.in_memory(from).filter_map(|(did, account)| account.repo(did))
     }
 
-    /// Takes in what the log says.
+    /// The contents of [`Recalled::Servers`].
+    pub(crate) fn cursors(&self) -> Vec<(String, u64)> {
+        self.sources.iter().map(|source| (source.address.clone(), source.seq)).collect()
+    }
+
+    /// The contents of [`Recalled::Accounts`], from this account on.
+    pub(crate) fn logged_accounts(&self, from: &str) -> impl Iterator<Item = Account> + use<'_> {
+        self.accounts.in_memory(from).map(|(did, account)| {
+            let inactive = account.inactive.iter().map(|it| (it.server.clone(), false, Some(it.status.clone())));
+            let own = account.repo(did).map(|repo| (repo.server, true, repo.status));
+            Account { did: did.clone(), head: account.head, places: inactive.chain(own).collect() }
+        })
+    }
+
+    /// Applies an entry of the owner's log.
     pub fn recall(&mut self, recalled: Recalled) {
         match recalled {
             Recalled::Servers(servers) => {
@@ -178,47 +187,3 @@ impl Intake {
         }
     }
 }
-
-/// The rounds in which a log gets again what an intake knows.
-#[derive(Clone, Debug, Default)]
-pub struct Rounds {
-    /// The entry with which the current round has begun, and the account with which it goes on.
-    current: Option<(u64, String)>,
-}
-
-impl Rounds {
-    /// What to write after so many events. `oldest` is the first entry that the owner still needs for itself, and `next` the one
-    /// that follows.
-    pub fn go_on<T>(&mut self, intake: &Intake, log: &Log<T>, oldest: u64, next: u64, events: usize) -> Vec<Recalled>
-    where
-        T: Serialize + serde::de::DeserializeOwned,
-    {
-        let mut entries = Vec::new();
-        // Half of the log can go.
-        if self.current.is_none() && oldest.saturating_sub(log.start()) > next - oldest {
-            self.current = Some((next, String::new()));
-            let servers: Vec<_> = intake.sources.iter().map(|source| (source.address.clone(), source.seq)).collect();
-            entries.extend(servers.chunks(ENTRY).map(|some| Recalled::Servers(some.to_vec())));
-        }
-        let Some((_, from)) = &mut self.current else { return entries };
-        let mut accounts = intake.accounts.in_memory(from);
-        let some = accounts.by_ref().take((events * ACCOUNTS_EACH).min(ENTRY)).map(|(did, account)| {
-            let inactive = account.inactive.iter().map(|it| (it.server.clone(), false, Some(it.status.clone())));
-            let own = account.repo(did).map(|repo| (repo.server, true, repo.status));
-            Account { did: did.clone(), head: account.head, places: inactive.chain(own).collect() }
-        });
-        entries.push(Recalled::Accounts(some.collect()));
-        // After the last one, there is none whose name begins with this character.
-        *from = accounts.next().map_or_else(|| END.to_owned(), |(did, _)| did.clone());
-        entries
-    }
-
-    /// Where the log can be cut, once that is written.
-    pub fn end(&mut self, oldest: u64) -> Option<u64> {
-        let (began, _) = self.current.take_if(|(_, from)| from == END)?;
-        Some(began.min(oldest))
-    }
-}
-
-/// Greater than every name of an account.
-const END: &str = "~";

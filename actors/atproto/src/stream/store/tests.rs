@@ -2,7 +2,7 @@
 
 use super::keys::{Keys, fingerprint, reference};
 use super::*;
-use crate::server::account::signer;
+use crate::testing::server::account::signer;
 use contract::Wall;
 use contract::disk::Storage;
 use kit::FakeDisk;

@@ -1,16 +1,16 @@
 //! The directory's answers.
 
 use crate::discovery::world::{key, profile};
-use atproto::directory::{Config, Directory};
 use atproto::identity::directory::{Entry, History, Operation};
 use atproto::message::{Export, Exported, Resolve, Submit};
+use atproto::testing::directory::{Config, DirectoryV2};
 use component::alone::Alone;
 use contract::Disk;
 use kit::FakeDisk;
 
 struct Fixture {
     disk: FakeDisk,
-    directory: Alone<Directory>,
+    directory: Alone<DirectoryV2>,
 }
 
 impl Fixture {
@@ -45,7 +45,7 @@ impl Fixture {
     }
 }
 
-fn boot(disk: &mut FakeDisk) -> Alone<Directory> {
+fn boot(disk: &mut FakeDisk) -> Alone<DirectoryV2> {
     Alone::boot(component::config::defaults::<Config>().unwrap(), &mut Disk::new(disk)).unwrap()
 }
 

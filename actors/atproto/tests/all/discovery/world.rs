@@ -1,10 +1,10 @@
 //! A small world: an author who changes accounts, and a mesh that only notes what the crawler tells it.
 
 use atproto::crawler::Crawler;
-use atproto::directory::Directory;
 use atproto::identity::directory::{Operation, Profile, Service as Entry};
 use atproto::identity::key::SigningKey;
 use atproto::message::{Crawl, Resolve, Submit};
+use atproto::testing::directory::DirectoryV2;
 use component::oracle::{OracleKind, Violation};
 use component::{Answer, Ask, Ctx, Judge, Service, To};
 use contract::calls::Retry;
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 component::roles! {
-    system "directory": "the directory of accounts" { "directory" => Directory }
+    system "directory": "the directory of accounts" { "directory" => DirectoryV2 }
     system "mesh": "learns of servers" { "mesh" => Mesh, "crawler" => Crawler }
     client "author": "changes accounts" { "author" => Author }
 }

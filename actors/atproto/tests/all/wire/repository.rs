@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use atproto::identity::key::SigningKey;
 use atproto::identity::syntax::Tid;
-use atproto::server::repository::{self, Envelope, Writes};
+use atproto::testing::server::repository::{self, Envelope, Writes};
 use atproto::wire::frame::CommitEvent;
 use atproto::wire::{Cid, Frame};
 use contract::Blob;

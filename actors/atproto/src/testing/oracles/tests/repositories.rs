@@ -1,6 +1,6 @@
 //! Histories of servers and an archive.
 
-use crate::judges::repositories::Repositories;
+use crate::testing::oracles::repositories::Repositories;
 use component::judge::judge;
 use component::trial::check;
 

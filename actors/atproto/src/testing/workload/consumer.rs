@@ -1,8 +1,8 @@
 //! A consumer of the relay behind a front of its own. It connects with various cursors, and reads at its own pace.
 
 use crate::front::{Feed, INCOMPLETE, Session, Step, partial_commit};
-use crate::judges::replays::Fact;
 use crate::message::{Replay, Subscribe};
+use crate::testing::oracles::replays::Fact;
 use crate::wire::frame::{CommitEvent, RecordOp};
 use crate::wire::{Blocks, Frame};
 use component::config::{Given, Place, Source};

@@ -1,7 +1,7 @@
-//! The archive's files for `stormproof exhaust`, which tries every crash of every short sequence of operations.
+//! The files of segments as a file protocol.
 
-use super::{Builder, Config, Dictionary, Folder, Message, Segment, SegmentError, SegmentId};
 use crate::planted::Planted;
+use crate::segment::{Builder, Config, Dictionary, Folder, Message, Segment, SegmentError, SegmentId};
 use atproto::wire::Frame;
 use atproto::wire::frame::IdentityEvent;
 use contract::file_protocol::Event;

@@ -1,6 +1,6 @@
 //! Histories of audits.
 
-use crate::judges::audits::Audits;
+use crate::testing::oracles::audits::Audits;
 use component::judge;
 use component::trial::check;
 

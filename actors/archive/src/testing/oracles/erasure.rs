@@ -1,30 +1,13 @@
-//! The oracle for deleted content. It judges raw bytes, whereas [`judge`](crate::judge) judges what a reply claims to show.
+//! The oracle for deleted content. It checks raw bytes, whereas [`archives`](super::archives) checks what a reply claims to show.
 //!
 //! - **B3** No part of a reply, such as a proof or dictionary, contains a deleted record or one of an inactive account.
 //! - **B4** After an erasure, no file contains a record that was deleted before it. An erasure follows each deletion.
 
-pub(crate) mod inspect;
-
+use crate::inspect::Fact;
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
-
-component::facts! {
-    /// Facts about the contents of records.
-    pub enum Fact {
-        /// The archive has taken a message.
-        Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
-        /// The bytes of a reply contain these records.
-        Received { as_of: u64, records: Vec<u64> } = "reader.received",
-        /// A file contains these records, after the deletions up to `as_of` were erased.
-        Stored { as_of: u64, file: String, records: Vec<u64> } = "archive.stored",
-        /// The node will report its files. Without this, nobody waits for an erasure.
-        Inspecting {} = "archive.inspecting",
-        /// All files were reported.
-        Inspected { as_of: u64 } = "archive.inspected",
-    }
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Erasure {
@@ -118,48 +101,5 @@ impl Judge for Erasure {
     fn waits_for(&self) -> Option<String> {
         (self.is_inspecting && self.inspected < self.last_deletion)
             .then(|| format!("the erasure of what message {} deletes", self.last_deletion))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Erasure;
-    use component::judge::judge;
-    use component::trial::check;
-
-    fn after_an_update(story: &str) {
-        let start = "
-            archive archive.took seq=1 did=anna kind=commit records=[a/1:5 a/2:6 a/3:6] tree=1
-            archive archive.took seq=2 did=anna kind=commit records=[a/1:7 a/3:0] tree=2
-        ";
-        check(judge::<Erasure>(), &format!("{start}{story}"));
-    }
-
-    #[test]
-    fn files_lose_deleted_records() {
-        after_an_update(
-            "
-            archive archive.stored as_of=1 file=log records=[5 6 7]
-            pending nothing
-            archive archive.inspecting
-            pending the erasure
-            archive archive.stored as_of=2 file=log records=[6 7]
-            archive archive.inspected as_of=2
-            pending nothing
-            archive archive.stored as_of=2 file=log records=[5]      <- B4",
-        );
-    }
-
-    #[test]
-    fn replies_contain_only_live_records_of_active_accounts() {
-        after_an_update("reader reader.received as_of=2 records=[5]      <- B3");
-        for kind in ["off", "deleted", "sync"] {
-            after_an_update(&format!(
-                "
-                archive archive.took seq=3 did=anna kind={kind} records=[] tree=9
-                reader reader.received as_of=2 records=[6 7]
-                reader reader.received as_of=3 records=[7]      <- B3"
-            ));
-        }
     }
 }

@@ -1,8 +1,8 @@
 //! Reports what a relay says about accounts, for the oracle `accounts`.
 
-use crate::judges::accounts::{Fact, Notice};
 use crate::message::{Repos, Subscribe};
 use crate::stream::parts::Joiner;
+use crate::testing::oracles::accounts::{Fact, Notice};
 use crate::wire::Frame;
 use component::{Answer, Ctx, Service, To, once};
 use contract::{Duration, Halt};

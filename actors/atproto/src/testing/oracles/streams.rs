@@ -8,7 +8,7 @@
 //! ones: then nobody can know any more that it was right, and later commits may have come first. That a consumer notices dead servers (M5) shows in the end: it waits for their commits.
 
 use crate::fact::{BY_SERVER, Fact};
-use crate::server::address;
+use crate::testing::server::address;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};

@@ -8,8 +8,8 @@ use crate::identity::directory::{DirectoryError, History, Operation};
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::{Export, Exported, Operations, Resolve, Submit};
 use crate::stream::parts::fitting;
+use crate::testing::workload::mishaps::{Mishap, UNRESOLVABLE};
 use crate::wire::Cid;
-use crate::workload::mishaps::{Mishap, UNRESOLVABLE};
 use component::{Ask, Call, Ctx, Service};
 use contract::time::nanos;
 use contract::{Blob, Duration, Halt, ProcessId, Time, mark};
@@ -41,7 +41,8 @@ component::config! {
 
 component::hears! {
     /// Messages that a directory receives.
-    pub enum Heard {
+    #[non_exhaustive]
+    pub enum Input {
         /// A new operation.
         Submit(Ask<Submit>),
         /// From those who need an account's key or server.
@@ -50,18 +51,7 @@ component::hears! {
         Operations(Ask<Operations>),
         /// From those who read all operations.
         Export(Ask<Export>),
-    }
-}
-
-component::hears! {
-    /// [`Heard`], and the requests of the workload `mishaps`.
-    #[non_exhaustive]
-    #[allow(missing_docs, reason = "see `Heard`")]
-    pub enum Input {
-        Submit(Ask<Submit>),
-        Resolve(Ask<Resolve>),
-        Operations(Ask<Operations>),
-        Export(Ask<Export>),
+        /// From the workload `mishaps`.
         Mishap(Ask<Mishap>),
     }
 }
@@ -137,10 +127,6 @@ impl Account {
         let start = format!(r#"{{"type":"sequenced_op","did":"{did}","operation":{last},"#);
         format!(r#"{start}"cid":"{cid}","createdAt":"{changed_at}","seq":{seq}}}"#).into_bytes().into()
     }
-}
-
-component::forward! {
-    Directory => DirectoryV2, Heard => Input { Submit, Resolve, Operations, Export }
 }
 
 impl Service for DirectoryV2 {

@@ -1,7 +1,6 @@
-//! The tombstones' log as a file protocol for `stormproof exhaust`, which tries every crash of every short sequence of
-//! operations.
+//! The tombstones' log as a file protocol.
 
-use super::{Config, PlainEpochs, Tombstones};
+use crate::tombstones::{Config, PlainEpochs, Tombstones};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
 use journal::Failure;

@@ -1,6 +1,6 @@
 //! Histories of streams.
 
-use crate::judges::streams::Streams;
+use crate::testing::oracles::streams::Streams;
 use component::judge;
 use component::trial::check;
 

@@ -2,8 +2,8 @@
 //!
 //! It also writes one record early, because the oracle demands one and authors may delete all accounts first.
 
-use crate::judges::repositories::Fact;
 use crate::message::{Change, Write};
+use crate::testing::oracles::repositories::Fact;
 use component::{Answer, Ctx, Service, To, once};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A reader: looks records up, follows the stream, fetches accounts and checks proofs.
 
-use crate::erasure;
 use crate::fact::{Fact, id};
+use crate::inspect;
 use crate::message::{Packed, Read, Shown, What};
 use crate::paging::{Fetch, Page, Pager};
 use crate::rules;
@@ -156,7 +156,7 @@ impl Reader {
     /// States what a page shows. After the last one, schedules the next question.
     fn report(&mut self, question: Read, page: Page, ctx: &mut Ctx<'_, impl Service<Timer = ()>>) -> Result<(), Halt> {
         let Page { shown: Shown { as_of, what, missing }, after: skipped, more_after, .. } = page;
-        let (id, last, records) = (self.id(), more_after.unwrap_or(as_of), erasure::inspect::reply(&what));
+        let (id, last, records) = (self.id(), more_after.unwrap_or(as_of), inspect::reply(&what));
         let missing: Vec<String> = missing.iter().map(|(first, last)| format!("{first}-{last}")).collect();
         let missing = (!missing.is_empty()).then(|| missing.join(","));
         match (question, what) {
@@ -182,7 +182,7 @@ impl Reader {
             (Read::Proof { .. }, What::Proof(None)) => {}
             (question, what) => return Err(Halt::new(format!("{question:?} was answered with {what:?}"))),
         }
-        ctx.state(erasure::Fact::Received { as_of, records });
+        ctx.state(inspect::Fact::Received { as_of, records });
         if more_after.is_none() {
             ctx.set_timer_about((), self.config.rate);
         }

@@ -1,6 +1,6 @@
 //! Histories of consumers.
 
-use crate::judges::replays::Replays;
+use crate::testing::oracles::replays::Replays;
 use component::judge;
 use component::trial::check;
 

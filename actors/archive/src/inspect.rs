@@ -1,7 +1,6 @@
 //! Finds records in arbitrary bytes. It knows nothing of logs, manifests, indexes or tombstones, so it also finds what the
 //! store has forgotten.
 
-use super::Fact;
 use crate::fact::id;
 use crate::message::What;
 use crate::segment::{Dictionary, Unpacker};
@@ -9,6 +8,22 @@ use atproto::wire::Cid;
 use contract::{Disk, Open};
 
 const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
+
+component::facts! {
+    /// Facts about the contents of records.
+    pub enum Fact {
+        /// The archive has taken a message.
+        Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
+        /// The bytes of a reply contain these records.
+        Received { as_of: u64, records: Vec<u64> } = "reader.received",
+        /// A file contains these records, after the deletions up to `as_of` were erased.
+        Stored { as_of: u64, file: String, records: Vec<u64> } = "archive.stored",
+        /// The node will report its files. Without this, nobody waits for an erasure.
+        Inspecting {} = "archive.inspecting",
+        /// All files were reported.
+        Inspected { as_of: u64 } = "archive.inspected",
+    }
+}
 
 /// Reports the records in each readable file of the directory.
 pub(crate) fn files(as_of: u64, disk: &mut Disk<'_>) -> Vec<Fact> {

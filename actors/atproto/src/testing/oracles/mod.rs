@@ -1,4 +1,4 @@
-//! The judges of what streams, and those who compare them, promise.
+//! The oracles for streams, replays and the audit.
 
 use component::judge;
 use component::oracle::OracleKind;
@@ -11,8 +11,8 @@ pub mod streams;
 #[cfg(test)]
 mod tests;
 
-/// The judges that scenario files can name.
-pub fn judges() -> Vec<OracleKind> {
+/// The oracles that scenario files can name.
+pub fn oracles() -> Vec<OracleKind> {
     vec![
         judge::<streams::Streams>(),
         judge::<audits::Audits>(),

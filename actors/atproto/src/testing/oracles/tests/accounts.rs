@@ -1,6 +1,6 @@
 //! Histories of changes of accounts.
 
-use crate::judges::accounts::Accounts;
+use crate::testing::oracles::accounts::Accounts;
 use component::judge;
 use component::trial::check;
 

@@ -15,13 +15,13 @@ mod xrpc;
 
 use crate::fact::{Fact, id};
 use crate::identity::syntax::{Datetime, Tid};
-use crate::judges::repositories;
 use crate::message::{self, Activate, Adopt, Crawl, Submit, Subscribe, Write};
 use crate::stream::outlet::{self, Outlet};
 use crate::stream::status::StatusRequest;
+use crate::testing::oracles::repositories;
+use crate::testing::workload::mishaps::Mishap;
+use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
-use crate::wire::{Cid, Frame};
-use crate::workload::mishaps::Mishap;
 use account::{Account, Change, Secret, Status};
 use component::{Answer, Ask, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
@@ -35,12 +35,6 @@ use std::sync::Arc;
 /// The address of a server, as accounts state it.
 pub fn address(server: u32) -> String {
     format!("https://pds-{server}.test")
-}
-
-/// Which of so many processes is reached under an address. On real networks, processes share the servers.
-pub fn process(address: &str, count: usize) -> usize {
-    let number = address.strip_prefix("https://pds-").and_then(|rest| rest.strip_suffix(".test")?.parse().ok());
-    number.unwrap_or_else(|| id(&Cid::of_raw(address.as_bytes())) as usize) % count
 }
 
 /// The latest clock reading that revisions use. They have 53 bits, which end in 2255, and each must exceed the one before.
@@ -66,7 +60,8 @@ component::config! {
 
 component::hears! {
     /// Messages that a server receives.
-    pub enum Heard {
+    #[non_exhaustive]
+    pub enum Input {
         /// From consumers.
         Subscribe(Ask<Subscribe>),
         /// From authors.
@@ -83,22 +78,7 @@ component::hears! {
         Activated(Answer<Activate>),
         /// The relay knows this server.
         Noted(Answer<Crawl>),
-    }
-}
-
-component::hears! {
-    /// [`Heard`], and the requests of the workload `mishaps`.
-    #[non_exhaustive]
-    #[allow(missing_docs, reason = "see `Heard`")]
-    pub enum Input {
-        Subscribe(Ask<Subscribe>),
-        Write(Ask<Write>),
-        Submitted(Answer<Submit>),
-        Adopt(Ask<Adopt>),
-        Adopted(Answer<Adopt>),
-        Activate(Ask<Activate>),
-        Activated(Answer<Activate>),
-        Noted(Answer<Crawl>),
+        /// From the workload `mishaps`.
         Mishap(Ask<Mishap>),
     }
 }
@@ -146,10 +126,6 @@ pub struct ServerV2 {
     /// Accounts that were reactivated without an event. They stay active, so that a consumer can find that out at any time.
     revived: BTreeSet<String>,
     aftermath: mishaps::Aftermath,
-}
-
-component::forward! {
-    Server => ServerV2, Heard => Input { Subscribe, Write, Submitted, Adopt, Adopted, Activate, Activated, Noted }
 }
 
 impl Service for ServerV2 {

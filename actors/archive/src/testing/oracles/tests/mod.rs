@@ -1,0 +1,4 @@
+//! Histories that each oracle must accept or reject.
+
+mod archives;
+mod erasure;

@@ -1,0 +1,21 @@
+//! The released paths and inbox of the simulated directory.
+
+use crate::message::{Export, Operations, Resolve, Submit};
+use component::Ask;
+
+pub use crate::testing::directory::{Config, DirectoryV2, Input};
+
+component::hears! {
+    /// [`Input`] without the requests of the workload `mishaps`.
+    #[allow(missing_docs, reason = "see `Input`")]
+    pub enum Heard {
+        Submit(Ask<Submit>),
+        Resolve(Ask<Resolve>),
+        Operations(Ask<Operations>),
+        Export(Ask<Export>),
+    }
+}
+
+component::forward! {
+    Directory => DirectoryV2, Heard => Input { Submit, Resolve, Operations, Export }
+}
