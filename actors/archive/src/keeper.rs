@@ -87,7 +87,7 @@ impl Keeper {
         let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
             .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
-        tell(&news, ctx);
+        report(&news, ctx);
         let mut keeper = Keeper {
             config: Arc::clone(config),
             connection,
@@ -137,13 +137,13 @@ impl Keeper {
     /// The log may no longer have the messages after this, so tell of them first.
     fn tend(&mut self, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         let news = self.store.tend(&mut ctx.disk())?;
-        tell(&news, ctx);
+        report(&news, ctx);
         Ok(())
     }
 
     pub(crate) fn add_repair(&mut self, message: Blob, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
-        tell(&self.store.add_repair(time_us, message, &mut ctx.disk())?, ctx);
+        report(&self.store.add_repair(time_us, message, &mut ctx.disk())?, ctx);
         self.tend(ctx)
     }
 
@@ -187,7 +187,7 @@ impl Keeper {
         }
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
         let news = self.store.add(time_us, messages, &mut ctx.disk())?;
-        tell(&news, ctx);
+        report(&news, ctx);
         self.set_following(!is_refused, ctx);
         if !is_refused && !self.joiner.is_joining() {
             // What was lost had come in one batch, and a later one with the same beginning is not shorter.
@@ -218,7 +218,7 @@ fn missed(why: &'static str, ctx: &mut Ctx<'_, impl Service>) {
 }
 
 /// States what the store has done.
-pub(crate) fn tell(news: &[News], ctx: &mut Ctx<'_, impl Service>) {
+pub(crate) fn report(news: &[News], ctx: &mut Ctx<'_, impl Service>) {
     for news in news {
         match news {
             News::Took(seq, bytes) => took(*seq, bytes, ctx),

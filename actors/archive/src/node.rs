@@ -123,7 +123,7 @@ impl Service for Node {
 impl Node {
     fn erase(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
-        keeper::tell(&self.keeper.store.erase(time_us, self.config.erase_every, &mut ctx.disk())?, ctx);
+        keeper::report(&self.keeper.store.erase(time_us, self.config.erase_every, &mut ctx.disk())?, ctx);
         let as_of = self.keeper.store.erased();
         if as_of > std::mem::replace(&mut self.reported, as_of) {
             ctx.mark(mark!("archive.erased", as_of = as_of));

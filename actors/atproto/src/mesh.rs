@@ -104,11 +104,11 @@ impl Service for Mesh {
             match entry {
                 Entry::Event { server, did, what } => {
                     mesh.intake.replay(number, &server, &did, &what, None, ctx)?;
-                    mesh.see(number, server, did, what, ctx);
+                    mesh.add_sighting(number, server, did, what, ctx);
                 }
                 Entry::Passed { server, did, what, progress } => {
                     mesh.intake.replay(number, &server, &did, &what, Some(progress), ctx)?;
-                    mesh.see(number, server, did, what, ctx);
+                    mesh.add_sighting(number, server, did, what, ctx);
                 }
                 Entry::Recalled(recalled) => mesh.intake.migrate(recalled, ctx)?,
             }
@@ -138,7 +138,7 @@ impl Service for Mesh {
                 // It asks again if the answer takes long.
                 self.waiting.retain(|(waiting, _)| waiting.id != call.id);
                 self.waiting.push((call, question.after));
-                self.tell(ctx);
+                self.reply_to_waiting(ctx);
                 return Ok(());
             }
             Heard::Hosts(Ask { call, question }) => {
@@ -172,18 +172,18 @@ impl Service for Mesh {
             let first = self.log.append_all(&entries, &mut ctx.disk())?;
             for (number, entry) in (first..).zip(entries) {
                 let Entry::Passed { server, did, what, .. } = entry else { unreachable!("only events were written") };
-                self.see(number, server, did, what, ctx);
+                self.add_sighting(number, server, did, what, ctx);
             }
         }
         self.intake.settle(ctx);
-        self.tell(ctx);
-        self.shorten(ctx)
+        self.reply_to_waiting(ctx);
+        self.cut_log(ctx)
     }
 }
 
 impl Mesh {
     /// Notes a sighting, if the event is a commit.
-    fn see(&mut self, number: u64, server: (String, u64), did: String, what: What, ctx: &mut Ctx<'_, Self>) {
+    fn add_sighting(&mut self, number: u64, server: (String, u64), did: String, what: What, ctx: &mut Ctx<'_, Self>) {
         let What::Commit(New { head, key }) = what else { return };
         ctx.state(Fact::Seen { number, did: did.clone(), rev: head.rev.to_string(), commit: id(&head.commit) });
         self.sightings.push_back(Sighting { number, server, did, rev: head.rev, commit: head.commit, key });
@@ -193,7 +193,7 @@ impl Mesh {
     }
 
     /// Answers the readers for whom there is something new.
-    fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn reply_to_waiting(&mut self, ctx: &mut Ctx<'_, Self>) {
         let last = self.sightings.back().map_or(0, |last| last.number);
         for (call, after) in self.waiting.extract_if(.., |(_, after)| *after < last) {
             let next = self.sightings.partition_point(|sighting| sighting.number <= after);
@@ -202,7 +202,7 @@ impl Mesh {
     }
 
     /// Cuts the log once half of it is no longer needed, and bounds the accounts in memory.
-    fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn cut_log(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let next = self.log.next();
         let oldest = self.sightings.front().map_or(next, |sighting| sighting.number);
         let needless = oldest - self.log.start();

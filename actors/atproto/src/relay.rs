@@ -174,7 +174,7 @@ impl Service for Relay {
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
                 self.pace(ctx);
-                self.window.tell(ctx);
+                self.window.reply_to_waiting(ctx);
                 self.watchdog.check(&self.intake, ctx);
                 ctx.set_timer(Timer::KeepAlive, self.config.outlet.keep_alive);
             }
@@ -284,11 +284,11 @@ impl Relay {
         if !events.is_empty() {
             self.window.append(&events, ctx)?;
             events.into_iter().for_each(|(event, _)| state_relayed(event, ctx));
-            self.window.tell(ctx);
+            self.window.reply_to_waiting(ctx);
         }
         self.intake.settle(ctx);
         let last = self.window.next() - 1;
-        self.window.shorten(ctx, |ctx| self.intake.checkpoint(last, ctx))?;
+        self.window.cut_log(ctx, |ctx| self.intake.checkpoint(last, ctx))?;
         self.intake.trim(last, ctx)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::opening;
 use crate::snapshot::Snapshot;
-use archive::message::{Proven, Read as Question, What};
+use archive::message::{Proven, Read as Request, What};
 use archive::segment::{Message, SegmentError, SegmentId};
 use archive::store::{Page, Stats, Store, StoreError};
 use atproto::wire::Frame;
@@ -85,21 +85,21 @@ pub struct Folder {
 }
 
 enum Access {
-    Write { here: Box<Local>, _locks: Vec<File> },
+    Write { host: Box<Local>, _locks: Vec<File> },
     Read(Snapshot),
 }
 
 impl Access {
     fn disk(&mut self) -> Disk<'_> {
         match self {
-            Access::Write { here, .. } => Disk::new(here.storage()),
+            Access::Write { host, .. } => Disk::new(host.storage()),
             Access::Read(snapshot) => Disk::new(snapshot),
         }
     }
 
     fn writer(&mut self) -> Result<&mut Local, StoreError> {
         match self {
-            Access::Write { here, .. } => Ok(here),
+            Access::Write { host, .. } => Ok(host),
             Access::Read(_) => {
                 Err(SegmentError::Disk { path: "the archive".to_owned(), error: DiskError::ReadOnly }.into())
             }
@@ -160,10 +160,10 @@ impl Folder {
 
     /// Opens the archive in a folder, or makes one.
     pub fn create(dir: &Path) -> Result<Folder, Error> {
-        let mut here = opening::disk(dir)?;
+        let mut host = opening::disk(dir)?;
         let locks = opening::lock(dir)?;
-        let store = opening::store(&mut here)?;
-        Ok(Folder::new(dir, Access::Write { here: Box::new(here), _locks: locks }, store))
+        let store = opening::store(&mut host)?;
+        Ok(Folder::new(dir, Access::Write { host: Box::new(host), _locks: locks }, store))
     }
 
     /// Adds the messages of an input. `added` hears how many there were in each piece.
@@ -225,8 +225,8 @@ impl Folder {
 
     /// The commit with the current version of a record.
     pub fn record(&mut self, did: &str, path: &str) -> Result<Option<Vec<u8>>, Error> {
-        let question = Question::Record { did: did.to_owned(), path: path.to_owned() };
-        let What::Message(message) = self.read(&question)? else { unreachable!("a question about a record") };
+        let request = Request::Record { did: did.to_owned(), path: path.to_owned() };
+        let What::Message(message) = self.read(&request)? else { unreachable!("a question about a record") };
         Ok(message.map(|bytes| bytes.to_vec()))
     }
 
@@ -252,12 +252,12 @@ impl Folder {
 
     /// The proof that a message is part of its segment.
     pub fn prove(&mut self, seq: u64) -> Result<Option<Proven>, Error> {
-        let What::Proof(proven) = self.read(&Question::Proof { seq })? else { unreachable!("a question for a proof") };
+        let What::Proof(proven) = self.read(&Request::Proof { seq })? else { unreachable!("a question for a proof") };
         Ok(proven.map(|proven| *proven))
     }
 
-    fn read(&mut self, question: &Question) -> Result<What, Error> {
-        let shown = self.query(|store, disk| store.read(question, disk))?;
+    fn read(&mut self, request: &Request) -> Result<What, Error> {
+        let shown = self.query(|store, disk| store.read(request, disk))?;
         // Nothing is missing from what was found.
         if matches!(shown.what, What::Message(None) | What::Proof(None)) {
             self.is_whole(&shown.missing)?;

@@ -67,8 +67,8 @@ pub(crate) fn snapshot(dir: &Path) -> Result<(Store, Snapshot), Error> {
     Err(Error::Busy(dir.display().to_string()))
 }
 
-pub(crate) fn store(here: &mut Local) -> Result<Store, Error> {
-    recover([here.random(), here.random()], &mut Disk::new(here.storage()))
+pub(crate) fn store(host: &mut Local) -> Result<Store, Error> {
+    recover([host.random(), host.random()], &mut Disk::new(host.storage()))
 }
 
 fn recover(random: [u64; 2], disk: &mut Disk<'_>) -> Result<Store, Error> {

@@ -164,10 +164,10 @@ impl Repairs {
         if is_in_step && !holdings.is_partial {
             store.unmark(did, &mut ctx.disk())?;
             self.schedule.finish(did);
-        } else if store.is_off(did) && !store.marks.is_crowded() {
+        } else if store.is_inactive(did) && !store.marks.is_crowded() {
             // Its activation marks it again.
             self.schedule.finish(did);
-        } else if is_in_step || store.is_off(did) {
+        } else if is_in_step || store.is_inactive(did) {
             self.postpone(did.clone(), keeper, ctx)?;
         } else {
             return Ok(true);

@@ -79,7 +79,7 @@ fn compare(repo: &Repo, store: &mut Store, disk: &mut Disk<'_>) -> Result<Option
     let Some((rev, _)) = repo.head.filter(|_| !is_deleted(repo)) else { return Ok(None) };
     let head = store.head(&repo.did, u64::MAX, disk)?;
     let mark = Mark { did: repo.did.clone(), rev: rev.to_string(), is_urgent: head.is_some() };
-    let has_returned = repo.status.is_none() && store.is_off(&repo.did);
+    let has_returned = repo.status.is_none() && store.is_inactive(&repo.did);
     if has_returned || head.is_none_or(|head| head.rev < mark.rev) {
         return Ok(Some(mark));
     }
@@ -94,7 +94,7 @@ fn compare(repo: &Repo, store: &mut Store, disk: &mut Disk<'_>) -> Result<Option
 }
 
 fn adopt_status(repo: &Repo, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
-    let mut differs = keeper.store.is_off(&repo.did) != repo.status.is_some();
+    let mut differs = keeper.store.is_inactive(&repo.did) != repo.status.is_some();
     if !differs && is_deleted(repo) {
         let holdings = keeper.store.holdings(&repo.did, &mut ctx.disk())?;
         differs = holdings.is_partial || !holdings.paths.is_empty();

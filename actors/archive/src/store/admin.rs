@@ -31,17 +31,17 @@ pub struct Stats {
 impl Store {
     /// The number of the last message.
     pub fn last(&self) -> u64 {
-        self.standing.next_seq - 1
+        self.metadata.next_seq - 1
     }
 
     /// The segments, oldest first.
     pub fn segments(&self) -> Vec<SegmentId> {
-        self.shelf.ids()
+        self.catalog.ids()
     }
 
     /// Why the segment with that message cannot be read, in whole or in part.
     pub fn why(&self, seq: u64) -> Option<&SegmentError> {
-        self.shelf.find(seq).and_then(|index| self.shelf.why(index))
+        self.catalog.find(seq).and_then(|index| self.catalog.why(index))
     }
 
     /// Reads all files of a segment, and compares them with their checksums and each other.
@@ -49,8 +49,8 @@ impl Store {
     /// # Errors
     /// The first file that is missing, damaged or unreadable.
     pub fn verify(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        self.shelf.ask(index, self.standing.next_seq, disk, Segment::verify)?;
-        self.shelf.why(index).map_or(Ok(()), |why| Err(why.clone().into()))
+        self.catalog.read(index, self.metadata.next_seq, disk, Segment::verify)?;
+        self.catalog.why(index).map_or(Ok(()), |why| Err(why.clone().into()))
     }
 
     /// Counts everything.
@@ -64,9 +64,9 @@ impl Store {
             disk_bytes: self.disk_bytes(),
             ..Stats::default()
         };
-        for index in 0..self.shelf.len() {
+        for index in 0..self.catalog.len() {
             stats.segments += 1;
-            let read = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
+            let read = self.catalog.read(index, self.metadata.next_seq, disk, |segment, disk| {
                 Ok((segment.manifest().records(), segment.manifest().count(), segment.message_bytes(disk)?))
             });
             let Some((records, messages, message_bytes)) = read? else {
@@ -84,9 +84,9 @@ impl Store {
     /// The length of the segments' files, with their dictionaries.
     pub fn disk_bytes(&self) -> u64 {
         let dictionaries =
-            self.shelf.readable().filter_map(|it| Some((it.manifest().dictionary?, it.dictionary()?.len())));
+            self.catalog.readable().filter_map(|it| Some((it.manifest().dictionary?, it.dictionary()?.len())));
         let dictionaries: BTreeMap<_, _> = dictionaries.collect();
-        let segments = self.shelf.readable().map(|segment| segment.manifest().disk_bytes());
+        let segments = self.catalog.readable().map(|segment| segment.manifest().disk_bytes());
         segments.sum::<u64>() + dictionaries.values().map(|len| *len as u64).sum::<u64>()
     }
 }

@@ -1,8 +1,8 @@
 //! The entries of `archive.log`. Long messages and tables span several entries, and count once their last entry is written.
 
-use super::Standing;
+use super::Metadata;
+use super::catalog::Loss;
 use super::marks::{Mark, Survey};
-use super::shelf::Loss;
 use contract::codec::BODY_MAX;
 use contract::{Blob, Disk};
 use journal::{Failure, Log};
@@ -36,7 +36,7 @@ pub(super) enum Entry {
     /// A damaged segment, within a checkpoint.
     Lost(Loss),
     /// Completes a checkpoint.
-    End(Standing),
+    End(Metadata),
     /// An account is out of step. Checkpoints repeat it.
     Marked(Mark),
     /// It is no longer marked.
@@ -112,7 +112,7 @@ pub(super) fn append(
 /// The last complete checkpoint of a log, and the entries after it.
 #[derive(Default)]
 pub(super) struct Recovered {
-    pub standing: Option<Standing>,
+    pub metadata: Option<Metadata>,
     pub lost: Vec<Loss>,
     /// Parts are joined into messages.
     pub tail: Vec<Entry>,
@@ -128,7 +128,7 @@ impl Recovered {
     pub fn push(&mut self, entry: Entry) {
         match entry {
             Entry::Window(Version1 { next_seq, next_record, cursor, is_anew, off, lost }) => {
-                self.standing = Some(Standing { next_seq, next_record, cursor, is_anew, off, ..Standing::default() });
+                self.metadata = Some(Metadata { next_seq, next_record, cursor, is_anew, off, ..Metadata::default() });
                 self.lost =
                     lost.into_iter().map(|(first_seq, since)| Loss { first_seq, since, shards: None }).collect();
                 self.has_leftovers = true;
@@ -137,8 +137,8 @@ impl Recovered {
             Entry::Begin => (self.pending_off, self.pending_lost, self.pending_marks) = Default::default(),
             Entry::Off(did) => _ = self.pending_off.insert(did),
             Entry::Lost(loss) => self.pending_lost.push(loss),
-            Entry::End(standing) => {
-                self.standing = Some(Standing { off: std::mem::take(&mut self.pending_off), ..standing });
+            Entry::End(metadata) => {
+                self.metadata = Some(Metadata { off: std::mem::take(&mut self.pending_off), ..metadata });
                 self.lost = std::mem::take(&mut self.pending_lost);
                 self.has_leftovers |= self.tail.len() > self.pending_marks.len();
                 self.tail = std::mem::take(&mut self.pending_marks);

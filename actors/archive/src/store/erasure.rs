@@ -8,7 +8,7 @@
 //! | drafts, and replaced files whose removal failed or is not durable | the sweep at the end |
 
 use super::entries::{Entry, Erased};
-use super::{MESSAGES_LOG, News, Store, StoreError, shelf};
+use super::{MESSAGES_LOG, News, Store, StoreError, catalog};
 use crate::segment::{Dictionary, Segment};
 use contract::{Disk, Duration};
 use journal::{Failure, Names};
@@ -33,7 +33,7 @@ impl Store {
     pub fn compact_all(&mut self, share: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
         self.clear_log(disk)?;
         let mut written = 0;
-        for index in 0..self.shelf.len() {
+        for index in 0..self.catalog.len() {
             written += usize::from(self.compact(index, share, disk)?);
         }
         self.sweep(disk)?;
@@ -46,19 +46,19 @@ impl Store {
     /// # Errors
     /// A file cannot be read or written. Nothing is lost.
     pub fn erase(&mut self, time_us: u64, interval: Duration, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
-        let last = self.standing.erased;
+        let last = self.metadata.erased;
         if let Some(pass) = self.pass.take() {
             self.continue_pass(pass, time_us, disk)?;
         } else if last.seq < self.last() && Duration::from_micros(time_us.abs_diff(last.time_us)) >= interval {
             self.clear_log(disk)?;
-            self.pass = Some(Pass { seq: self.last(), segments: 0..self.shelf.len() });
+            self.pass = Some(Pass { seq: self.last(), segments: 0..self.catalog.len() });
         }
         Ok(self.news())
     }
 
     /// [`Store::erase`] has removed all that the messages up to this one delete.
     pub fn erased(&self) -> u64 {
-        self.standing.erased.seq
+        self.metadata.erased.seq
     }
 
     fn continue_pass(&mut self, mut pass: Pass, time_us: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
@@ -67,11 +67,11 @@ impl Store {
                 self.sweep(disk)?;
                 return self.commit(vec![Entry::Erased(Erased { time_us, seq: pass.seq.max(self.erased()) })], disk);
             };
-            self.take_back(index, disk)?;
+            self.reinstate(index, disk)?;
             if self.compact(index, 0, disk)? {
                 break;
             }
-            if self.shelf.why(index).is_some() {
+            if self.catalog.why(index).is_some() {
                 pass.seq = 0;
             }
         }
@@ -106,7 +106,7 @@ impl Store {
     /// Rewrites a segment if at least `share` percent of its records are hidden and still on the disk.
     fn compact(&mut self, index: usize, share: u64, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
         let is_hidden = |record| self.tombstones.is_hidden(record);
-        let compacted = self.shelf.ask(index, self.standing.next_seq, disk, |segment, disk| {
+        let compacted = self.catalog.read(index, self.metadata.next_seq, disk, |segment, disk| {
             let records = segment.manifest().records();
             let is_much = |count: u64| count > 0 && count * 100 >= (records.end - records.start) * share;
             // The first count needs no index.
@@ -125,8 +125,8 @@ impl Store {
         if self.needs_heads || !self.is_begun {
             self.restart_log(disk)?;
         }
-        let (old, new) = (self.shelf.ids()[index], self.folder.write(&compacted, disk)?);
-        self.shelf.replace(index, shelf::tried(|| Segment::open(&self.folder, new, disk))??);
+        let (old, new) = (self.catalog.ids()[index], self.folder.write(&compacted, disk)?);
+        self.catalog.replace(index, catalog::retry_read(|| Segment::open(&self.folder, new, disk))??);
         // The next sweep or start repeats a failed removal.
         let _ = self.folder.remove(old, disk);
         self.packed.retain(|(id, _), _| *id != old);
@@ -142,10 +142,10 @@ impl Store {
             disk.unlink(&name.to_string()).map_err(Failure::Refused)?;
         }
         // An unreadable manifest may name any dictionary.
-        if self.shelf.readable().count() == self.shelf.len() {
-            let used = self.shelf.readable().filter_map(|segment| segment.manifest().dictionary).collect();
+        if self.catalog.readable().count() == self.catalog.len() {
+            let used = self.catalog.readable().filter_map(|segment| segment.manifest().dictionary).collect();
             self.folder.retain_dictionaries(&used, disk)?;
         }
-        Ok(self.folder.retain(&self.shelf.ids(), disk)?)
+        Ok(self.folder.retain(&self.catalog.ids(), disk)?)
     }
 }

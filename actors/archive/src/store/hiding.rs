@@ -23,8 +23,8 @@ impl Store {
     ) -> Result<(), StoreError> {
         let effect = rules::effect(frame);
         match effect {
-            Effect::Delete | Effect::SwitchOff => _ = self.standing.off.insert(did.to_owned()),
-            Effect::SwitchOn => _ = self.standing.off.remove(did),
+            Effect::Delete | Effect::SwitchOff => _ = self.metadata.off.insert(did.to_owned()),
+            Effect::SwitchOn => _ = self.metadata.off.remove(did),
             Effect::Replace(_) | Effect::Restart(_) | Effect::Nothing => {}
         }
         if effect == Effect::Delete {
@@ -32,7 +32,7 @@ impl Store {
         }
         let paths = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
-        self.hide_sealed(0..self.shelf.len(), (did, seq), &paths, disk)
+        self.hide_sealed(0..self.catalog.len(), (did, seq), &paths, disk)
     }
 
     /// The paths of which a message makes all earlier versions out of date. `None` stands for everything from the account.
@@ -48,7 +48,7 @@ impl Store {
             Effect::Delete => vec![None],
             Effect::Restart(tree) => {
                 let before = self.head(did, seq, disk)?.map(|head| head.tree);
-                if before.is_none() && self.shelf.lost().next().is_some() {
+                if before.is_none() && self.catalog.lost().next().is_some() {
                     self.news.push(News::Unsure(seq, did.to_owned()));
                 }
                 self.needs_heads |= tree == before && self.window.head(did, seq).is_none();
@@ -72,13 +72,14 @@ impl Store {
         let paths: Option<BTreeSet<&str>> = paths.iter().map(Option::as_deref).collect();
         let mut hidden = Vec::new();
         for index in segments {
-            if self.shelf.seqs(index).0 >= before {
+            if self.catalog.seqs(index).0 >= before {
                 break;
             }
-            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| match &paths {
-                Some(paths) => segment.records_at(did, paths, disk),
-                None => segment.account(did, disk),
-            });
+            let found =
+                self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| match &paths {
+                    Some(paths) => segment.records_at(did, paths, disk),
+                    None => segment.account(did, disk),
+                });
             let found = found?.unwrap_or_default();
             if !found.is_empty() {
                 self.candidates.insert(index);
@@ -102,10 +103,10 @@ impl Store {
         if let Some(head) = self.window.head(did, before) {
             return Ok(Some(head));
         }
-        for index in (0..self.shelf.len()).rev() {
+        for index in (0..self.catalog.len()).rev() {
             let found = self
-                .shelf
-                .ask_about(index, did, self.standing.next_seq, disk, |segment, disk| segment.account(did, disk));
+                .catalog
+                .read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| segment.account(did, disk));
             let Some(found) = found? else { return Ok(None) };
             let earlier = found.iter().rev().filter(|found| found.message.seq < before);
             let head = earlier.into_iter().find_map(|it| rules::head(&Frame::decode(&it.message.bytes).ok()?));
@@ -117,18 +118,18 @@ impl Store {
     }
 
     /// Takes back a segment that was set aside, if it can be read again.
-    pub(super) fn take_back(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let Some(loss) = self.shelf.take_back(&self.folder, index, disk)? else { return Ok(()) };
+    pub(super) fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let Some(loss) = self.catalog.reinstate(&self.folder, index, disk)? else { return Ok(()) };
         // It may be damaged once more while it is read.
-        if !self.hide_again(index, loss.since, disk)? || self.shelf.why(index).is_some() {
-            self.shelf.set_aside(loss);
+        if !self.hide_again(index, loss.since, disk)? || self.catalog.why(index).is_some() {
+            self.catalog.quarantine(loss);
         }
         Ok(())
     }
 
     /// Hides in a segment what was deleted since that message. Returns whether all messages since then could be read.
     fn hide_again(&mut self, index: usize, since: u64, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
-        for first in (since..self.standing.next_seq).step_by(PAGE as usize) {
+        for first in (since..self.metadata.next_seq).step_by(PAGE as usize) {
             let (messages, missing) = self.stored(first..=first + PAGE - 1, disk)?;
             if !missing.is_empty() {
                 return Ok(false);

@@ -55,15 +55,16 @@ impl Holdings {
 }
 
 impl Store {
-    pub(crate) fn is_off(&self, did: &str) -> bool {
-        self.standing.off.contains(did)
+    pub(crate) fn is_inactive(&self, did: &str) -> bool {
+        self.metadata.off.contains(did)
     }
 
     pub(crate) fn holdings(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<Holdings, StoreError> {
         let mut holdings = Holdings::default();
-        for index in 0..self.shelf.len() {
-            let found =
-                self.shelf.ask_about(index, did, self.standing.next_seq, disk, |it, disk| it.account(did, disk))?;
+        for index in 0..self.catalog.len() {
+            let found = self
+                .catalog
+                .read_shard_of(index, did, self.metadata.next_seq, disk, |it, disk| it.account(did, disk))?;
             holdings.is_partial |= found.is_none();
             for found in found.into_iter().flatten() {
                 holdings.add(&found.message.bytes, |nth| self.tombstones.is_hidden(found.record + nth as u64));

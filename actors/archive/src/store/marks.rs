@@ -108,7 +108,7 @@ impl Store {
 
     /// The message after which a replay may start. Before a new beginning, the relay's numbers meant other events.
     pub(crate) fn replay_start(&self) -> u64 {
-        if self.is_surveyed() && !self.standing.is_anew { 0 } else { self.standing.gap }
+        if self.is_surveyed() && !self.metadata.is_anew { 0 } else { self.metadata.gap }
     }
 
     pub(crate) fn mark(&mut self, marks: Vec<Mark>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
@@ -144,7 +144,7 @@ impl Store {
             self.marks.switched.iter_mut().for_each(|switched| _ = switched.insert(did.clone()));
             if !event.active {
                 unapplied.off.insert(did);
-            } else if self.is_off(&did) || unapplied.off.contains(&did) {
+            } else if self.is_inactive(&did) || unapplied.off.contains(&did) {
                 // It may return from a deletion, and its repository could not be fetched meanwhile.
                 entries.push(self.marks.entry(Mark { did, rev: String::new(), is_urgent: true }));
             }

@@ -21,9 +21,10 @@ impl Store {
         if let Some(verdict) = self.window.of(did).find_map(|(stored, _)| compare(&frame, stored, &mut is_old)) {
             return Ok(verdict);
         }
-        for index in (0..self.shelf.len()).rev() {
-            let found =
-                self.shelf.ask_about(index, did, self.standing.next_seq, disk, |it, disk| it.account(did, disk))?;
+        for index in (0..self.catalog.len()).rev() {
+            let found = self
+                .catalog
+                .read_shard_of(index, did, self.metadata.next_seq, disk, |it, disk| it.account(did, disk))?;
             if let Some(verdict) =
                 found.iter().flatten().rev().find_map(|found| compare(&frame, &found.message, &mut is_old))
             {

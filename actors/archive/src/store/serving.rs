@@ -72,18 +72,18 @@ impl Store {
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn read(&mut self, question: &Read, disk: &mut Disk<'_>) -> Result<Shown, StoreError> {
-        Ok(self.read_within(question, Bounds { after: 0, bytes_max: usize::MAX, as_stored: false }, disk)?.shown)
+    pub fn read(&mut self, request: &Read, disk: &mut Disk<'_>) -> Result<Shown, StoreError> {
+        Ok(self.read_within(request, Bounds { after: 0, bytes_max: usize::MAX, as_stored: false }, disk)?.shown)
     }
 
     pub(crate) fn read_within(
         &mut self,
-        question: &Read,
+        request: &Read,
         bounds: Bounds,
         disk: &mut Disk<'_>,
     ) -> Result<Bounded, StoreError> {
         let mut more_after = None;
-        let (what, missing) = match question {
+        let (what, missing) = match request {
             Read::Record { did, path } => {
                 let (message, missing) = self.record(did, path, disk)?;
                 (What::Message(message), missing)
@@ -95,7 +95,7 @@ impl Store {
                 let messages = page.messages.into_iter().map(|message| (message.seq, message.bytes.into()));
                 (What::Messages(messages.collect()), page.missing)
             }
-            Read::Account { did } if self.standing.off.contains(did) => {
+            Read::Account { did } if self.metadata.off.contains(did) => {
                 (What::Packed(Vec::new(), Vec::new()), Vec::new())
             }
             Read::Account { did } => return self.account(did, bounds, disk),
@@ -126,15 +126,18 @@ impl Store {
     }
 
     fn stored_len(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
-        let Some(index) = self.shelf.find(seq) else { return Ok(self.window.get(seq).map_or(0, |it| it.bytes.len())) };
-        let len =
-            self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| segment.stored_len(seq, disk));
+        let Some(index) = self.catalog.find(seq) else {
+            return Ok(self.window.get(seq).map_or(0, |it| it.bytes.len()));
+        };
+        let len = self
+            .catalog
+            .read_intact(index, self.metadata.next_seq, disk, |segment, disk| segment.stored_len(seq, disk));
         Ok(len?.unwrap_or(0))
     }
 
     /// The commit with the record's current version. Earlier ones are hidden, so the latest one decides.
     fn record(&mut self, did: &str, path: &str, disk: &mut Disk<'_>) -> Result<(Option<Blob>, Missing), StoreError> {
-        if self.standing.off.contains(did) {
+        if self.metadata.off.contains(did) {
             return Ok((None, Vec::new()));
         }
         for (message, hidden) in self.window.of(did) {
@@ -144,14 +147,14 @@ impl Store {
             }
         }
         let mut missing = Vec::new();
-        for index in (0..self.shelf.len()).rev() {
-            let found = self.shelf.ask_about(index, did, self.standing.next_seq, disk, |segment, disk| {
+        for index in (0..self.catalog.len()).rev() {
+            let found = self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| {
                 let Some(latest) = segment.record(did, path, disk)?.pop() else { return Ok(None) };
                 let first = segment.first_record(latest.message.seq, disk)?;
                 Ok(Some((latest, first)))
             });
             let Some(found) = found? else {
-                missing.push(self.shelf.seqs(index));
+                missing.push(self.catalog.seqs(index));
                 continue;
             };
             let Some((latest, first)) = found else { continue };
@@ -180,7 +183,7 @@ impl Store {
         let (stored, missing) = self.stored(seqs, disk)?;
         let visible = stored.into_iter().filter_map(|(message, hidden)| {
             let did = Subject::of(&message.bytes).map_or("", |subject| subject.did);
-            let bytes = visible(&message.bytes, &hidden, self.standing.off.contains(did))?.into_owned();
+            let bytes = visible(&message.bytes, &hidden, self.metadata.off.contains(did))?.into_owned();
             Some(Message { bytes, ..message })
         });
         Ok((visible.collect(), missing))
@@ -193,12 +196,12 @@ impl Store {
         disk: &mut Disk<'_>,
     ) -> Result<(Stored, Missing), StoreError> {
         let (mut messages, mut missing) = (Vec::new(), Vec::new());
-        for index in 0..self.shelf.len() {
-            let (first, last) = self.shelf.seqs(index);
+        for index in 0..self.catalog.len() {
+            let (first, last) = self.catalog.seqs(index);
             if first > *seqs.end() || last < *seqs.start() {
                 continue;
             }
-            let found = self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| {
+            let found = self.catalog.read_intact(index, self.metadata.next_seq, disk, |segment, disk| {
                 Ok((segment.by_seq(seqs.clone(), disk)?, segment.excluded_among(seqs.clone(), disk)?))
             });
             let Some((found, excluded)) = found? else {
@@ -220,16 +223,17 @@ impl Store {
     /// An account's clusters and unsealed messages. Clusters with hidden records are compressed again, and kept until more is hidden.
     fn account(&mut self, did: &str, bounds: Bounds, disk: &mut Disk<'_>) -> Result<Bounded, StoreError> {
         let (mut packed, mut open, mut missing, mut more_after) = (Vec::new(), Vec::new(), Vec::new(), None);
-        let (mut room, now) = (Room { left: bounds.bytes_max, is_empty: true }, self.standing.next_seq);
-        'segments: for index in 0..self.shelf.len() {
-            if self.shelf.seqs(index).1 <= bounds.after {
+        let (mut room, now) = (Room { left: bounds.bytes_max, is_empty: true }, self.metadata.next_seq);
+        'segments: for index in 0..self.catalog.len() {
+            if self.catalog.seqs(index).1 <= bounds.after {
                 continue;
             }
-            let places =
-                self.shelf.ask_about(index, did, now, disk, |it, disk| it.clusters_after(did, bounds.after, disk))?;
-            missing.extend(places.is_none().then(|| self.shelf.seqs(index)));
+            let places = self
+                .catalog
+                .read_shard_of(index, did, now, disk, |it, disk| it.clusters_after(did, bounds.after, disk))?;
+            missing.extend(places.is_none().then(|| self.catalog.seqs(index)));
             for (place, first) in places.into_iter().flatten() {
-                let found = self.shelf.ask_about(index, did, now, disk, |segment, disk| {
+                let found = self.catalog.read_shard_of(index, did, now, disk, |segment, disk| {
                     let found = cluster(segment, place, &self.tombstones, &mut self.packed, self.planted, disk)?;
                     let Some(cluster) = found else { return Ok(None) };
                     // A trained dictionary may quote deleted records. A cluster that was sealed since the last page overlaps it.
@@ -242,7 +246,7 @@ impl Store {
                     }))
                 });
                 let Some(found) = found? else {
-                    missing.push(self.shelf.seqs(index));
+                    missing.push(self.catalog.seqs(index));
                     break;
                 };
                 if found
@@ -272,15 +276,15 @@ impl Store {
 
     /// A proof shows the whole message, so there is none once something in it is hidden.
     fn proof(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<(Option<Box<Proven>>, Missing), StoreError> {
-        let Some(index) = self.shelf.find(seq) else { return Ok((None, Vec::new())) };
-        let found = self.shelf.ask_intact(index, self.standing.next_seq, disk, |segment, disk| {
+        let Some(index) = self.catalog.find(seq) else { return Ok((None, Vec::new())) };
+        let found = self.catalog.read_intact(index, self.metadata.next_seq, disk, |segment, disk| {
             let proven = segment.prove(seq, disk)?.map(|proof| Proven { root: segment.manifest().root, proof });
             Ok((proven, segment.first_record(seq, disk)?, segment.excluded_among(seq..=seq, disk)?))
         });
-        let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.shelf.seqs(index)])) };
+        let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.catalog.seqs(index)])) };
         let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
-        let is_active = !self.standing.off.contains(subject.did);
+        let is_active = !self.metadata.off.contains(subject.did);
         if self.leaks.has(leaks::Defect::ProofOfDeleted) {
             return Ok((is_active.then(|| Box::new(proven)), Vec::new()));
         }

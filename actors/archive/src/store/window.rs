@@ -77,8 +77,8 @@ impl Window {
 }
 
 /// What readers see of a message.
-pub fn visible<'m>(bytes: &'m [u8], hidden: &[bool], is_off: bool) -> Option<Cow<'m, [u8]>> {
-    if is_off && !Frame::decode(bytes).is_ok_and(|frame| rules::is_about_the_account(&frame)) {
+pub fn visible<'m>(bytes: &'m [u8], hidden: &[bool], is_inactive: bool) -> Option<Cow<'m, [u8]>> {
+    if is_inactive && !Frame::decode(bytes).is_ok_and(|frame| rules::is_about_the_account(&frame)) {
         return None;
     }
     mask(bytes, hidden)

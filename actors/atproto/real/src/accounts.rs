@@ -83,13 +83,13 @@ host::gateway! {
     }
     reports {
         /// From its own thread.
-        Done(Done) => tell,
+        Done(Done) => on_done,
     }
     state quiet_until: Time = Time::ZERO;
 }
 
 /// Passes on what the thread has done.
-fn tell(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+fn on_done(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
     match done {
         Done::Resolved(reply_to, answered) => ctx.send(reply_to, answered),
         Done::Operations(reply_to, answered) => ctx.send(reply_to, answered),
@@ -104,19 +104,19 @@ fn tell(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Re
     Ok(())
 }
 
-async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Waiting>) {
+async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: Requests<Waiting>) {
     let directory = match Service::parse(&address).and_then(|it| Directory::new(&it.address, it.dialer(reach)?)) {
         Ok(directory) => directory,
         Err(why) => {
-            door.put(Done::Wrong(why));
+            mailbox.put(Done::Wrong(why));
             return;
         }
     };
-    tokio::spawn(probe(directory.clone(), "/_health", door.health().clone()));
-    let (pools, bytes_max) = (Pools::default(), questions.message_bytes_max);
+    tokio::spawn(probe(directory.clone(), "/_health", mailbox.health().clone()));
+    let (pools, bytes_max) = (Pools::default(), requests.message_bytes_max);
     let [sites, lookups, histories, pages] =
         [SITES_AT_ONCE, AT_ONCE, AT_ONCE, AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
-    while let Some(waiting) = questions.recv().await {
+    while let Some(waiting) = requests.recv().await {
         let (place, turns) = match &waiting {
             Waiting::Resolve(asked) if asked.question.did.starts_with("did:web:") => {
                 (pools.enter("sites", OPEN_MAX, asked.id), &sites)
@@ -127,10 +127,10 @@ async fn serve(Config { address, reach, door }: Config, mut questions: Requests<
             Waiting::Export(asked) => (pools.enter("pages", AT_ONCE, asked.id), &pages),
         };
         let Some(place) = place else { continue };
-        let (directory, door, turns) = (directory.clone(), door.clone(), Arc::clone(turns));
+        let (directory, mailbox, turns) = (directory.clone(), mailbox.clone(), Arc::clone(turns));
         tokio::spawn(async move {
             let _turn = turns.acquire().await;
-            door.put(answer(&directory, waiting, bytes_max).await.unwrap_or_else(Done::Failed));
+            mailbox.put(answer(&directory, waiting, bytes_max).await.unwrap_or_else(Done::Failed));
             drop(place);
         });
     }

@@ -24,7 +24,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
 /// How long a connection may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection. TLS needs much more memory than TCP alone, so it has a place of its own.
 pub type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
@@ -108,8 +108,8 @@ impl Dialer {
     /// # Errors
     /// Why that is not possible, or not allowed.
     pub async fn dial(&self, target: &Target) -> Result<Stream, String> {
-        let dialled = timeout(PATIENCE, self.connect(target)).await;
-        let dialled = dialled.unwrap_or_else(|_| Err(format!("no connection within {} s", PATIENCE.as_secs())));
+        let dialled = timeout(TIMEOUT, self.connect(target)).await;
+        let dialled = dialled.unwrap_or_else(|_| Err(format!("no connection within {} s", TIMEOUT.as_secs())));
         dialled.map_err(|why| format!("{}:{}: {why}", target.host, target.port))
     }
 

@@ -30,12 +30,12 @@ const IDLE: Duration = Duration::from_secs(15);
 pub(crate) struct Downloads(BTreeMap<u64, Sender<Asked<Subscribe>>>);
 
 impl Downloads {
-    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, door: &Door) {
+    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, mailbox: &Door) {
         self.0.retain(|_, download| !download.is_closed());
         let connection = asked.question.connection;
         if !self.0.contains_key(&connection) && self.0.len() < DOWNLOADS_MAX {
             let (sender, requests) = channel(1);
-            tokio::spawn(run(requests, http.clone(), door.clone()));
+            tokio::spawn(run(requests, http.clone(), mailbox.clone()));
             self.0.insert(connection, sender);
         }
         if let Some(download) = self.0.get(&connection) {
@@ -44,7 +44,7 @@ impl Downloads {
     }
 }
 
-async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, door: Door) {
+async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: Door) {
     let mut download = Download::default();
     let mut last: Option<Answered<Subscribe>> = None;
     while let Ok(Some(asked)) = timeout(IDLE, requests.recv()).await {
@@ -54,14 +54,14 @@ async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, door: Door) {
         };
         // The reply to a repeated request is usually ignored, so it must not be the one that ends the download.
         if let Some(last) = last.as_ref().filter(|last| last.id == asked.id) {
-            door.put(Done::Answered(asked.reply_to, last.clone()));
+            mailbox.put(Done::Answered(asked.reply_to, last.clone()));
             continue;
         }
         let began = Instant::now();
         let chunk = download.chunk(request, &http).await.unwrap_or_else(Chunk::Failed);
         let has_more = matches!(chunk, Chunk::Body { status: 200, is_last: false, .. });
         let reply = last.insert(Answered { id: asked.id, answer: chunk.into() });
-        door.put(Done::Answered(asked.reply_to, reply.clone()));
+        mailbox.put(Done::Answered(asked.reply_to, reply.clone()));
         // A copy of a slow request may be on its way, and would start the download again.
         if !has_more && began.elapsed() < SLOW {
             return;

@@ -15,22 +15,22 @@ pub const RELAY: &str = "relay";
 pub const DIRECTORY: &str = "directory";
 
 /// The blueprint that replaces the servers. `public` keeps connections out of this network.
-pub fn servers(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
+pub fn servers(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
     let reach = match url {
         "sockets://public" => Reach::Public,
         "sockets://everywhere" => Reach::Everywhere,
         _ => return Err("write sockets://public, or sockets://everywhere for servers in this network".to_owned()),
     };
-    Ok(servers::blueprint(servers::Config { reach, may_be_relay: false, door: door.clone() }))
+    Ok(servers::blueprint(servers::Config { reach, may_be_relay: false, door: mailbox.clone() }))
 }
 
 /// The blueprint that replaces the relay.
-pub fn relay(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
+pub fn relay(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
     let service = Service::parse(url)?;
     // It connects to nothing else, so a private relay needs none of the system's authorities.
     let reach = if service.is_private() { Reach::Everywhere } else { reach(url) };
-    service.announce(door.health());
-    Ok(relays::blueprint(relays::Config { address: url.to_owned(), reach, door: door.clone() }))
+    service.announce(mailbox.health());
+    Ok(relays::blueprint(relays::Config { address: url.to_owned(), reach, door: mailbox.clone() }))
 }
 
 /// Checks the URL of a directory or a relay, and the files that its options name.
@@ -44,7 +44,7 @@ fn reach(url: &str) -> Reach {
 }
 
 /// The blueprint that replaces the directory. Accounts name the places of their documents, so they may not lead into this network.
-pub fn directory(url: &str, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    Service::parse(url)?.announce(door.health());
-    Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: door.clone() }))
+pub fn directory(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
+    Service::parse(url)?.announce(mailbox.health());
+    Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: mailbox.clone() }))
 }

@@ -136,7 +136,7 @@ async fn work(mut waiting: Receiver<Event>, directory: Arc<Directory>, reports: 
         }
         let known = accounts.entry(did.clone()).or_default();
         let (kind, seq, verdict) = match Frame::decode(&message) {
-            Ok(frame) => (kind(&frame), frame.seq(), judge(&frame, &message, known, &directory).await),
+            Ok(frame) => (kind(&frame), frame.seq(), verify_event(&frame, &message, known, &directory).await),
             Err(error) => ("broken", None, Verdict::Refused(error.to_string())),
         };
         let told = Told { server, place, seq, kind, did, verdict, took: came.elapsed() };
@@ -158,7 +158,7 @@ fn kind(frame: &Frame<'_>) -> &'static str {
     }
 }
 
-async fn judge(frame: &Frame<'_>, message: &[u8], known: &mut Known, directory: &Directory) -> Verdict {
+async fn verify_event(frame: &Frame<'_>, message: &[u8], known: &mut Known, directory: &Directory) -> Verdict {
     let (did, rev, before) = match frame {
         Frame::Commit(event) => (event.repo, event.rev, event.since.zip(event.prev_data)),
         Frame::Sync(event) => (event.did, event.rev, None),

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// How long a reply may take, and how long a request waits for the end of a `Retry-After`.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Some servers assemble a whole repository before they reply.
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(25);
 const REDIRECTS_MAX: usize = 3;
@@ -50,7 +50,7 @@ impl Http {
         is_proof: fn(StatusCode, &[u8]) -> bool,
     ) -> Result<Option<Bytes>, String> {
         let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let reply = self.open(url, PATIENCE).await?;
+        let reply = self.open(url, TIMEOUT).await?;
         let get = async {
             let status = reply.status();
             let body = Limited::new(reply.into_body(), bytes_max).collect().await;
@@ -64,7 +64,7 @@ impl Http {
                 status => Err(failed(&status)),
             }
         };
-        timeout(PATIENCE, get).await.map_err(|_| failed(&"no answer"))?
+        timeout(TIMEOUT, get).await.map_err(|_| failed(&"no answer"))?
     }
 
     /// Follows redirects, and returns the response before its body is read. The dialer checks each address.
@@ -89,7 +89,7 @@ impl Http {
             format!("{}{}", uri.authority().map_or("", |it| it.as_str()), if is_export { "/export" } else { "" });
         let began = Instant::now();
         while let Some(wait) = self.waits.left(&host, Instant::now()) {
-            if is_export || began.elapsed() + wait > PATIENCE {
+            if is_export || began.elapsed() + wait > TIMEOUT {
                 return Err(failed(&StatusCode::TOO_MANY_REQUESTS));
             }
             sleep(wait).await;

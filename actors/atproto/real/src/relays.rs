@@ -28,7 +28,7 @@ use tokio::time::timeout;
 /// Questions that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 256;
 /// How long to wait for the relay's next event.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// What is said of accounts that the relay does not know. Nobody can tell why.
 const UNKNOWN: &str = "unknown";
 
@@ -82,16 +82,16 @@ host::gateway! {
     }
     reports {
         /// From the thread that reads the stream.
-        Stream(servers::Done) => servers::tell,
+        Stream(servers::Done) => servers::on_done,
         /// From the thread that asks the relay.
-        Done(Done) => tell,
+        Done(Done) => on_done,
     }
     // The role's readiness is about a relay of our own.
     at boot mark!("intake.following");
 }
 
 /// Passes on what the thread has done.
-fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
+fn on_done(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
     match done {
         Done::Answered(reply_to, answered) => ctx.send(reply_to, answered),
         Done::Hosts(reply_to, Answered { id, answer }) => {
@@ -102,24 +102,24 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-async fn follow(Config { address, reach, door }: Config, questions: Requests<Asked<Subscribe>>) {
+async fn follow(Config { address, reach, door: mailbox }: Config, requests: Requests<Asked<Subscribe>>) {
     let service = Service::parse(&address);
     let dialer = service.as_ref().map_err(String::clone).and_then(|service| service.dialer(reach));
     let only = service.ok().map(|service| service.address);
-    servers::follow(servers::Config { reach, may_be_relay: true, door }, dialer, only, questions).await;
+    servers::follow(servers::Config { reach, may_be_relay: true, door: mailbox }, dialer, only, requests).await;
 }
 
-async fn serve(Config { address, reach, door }: Config, mut questions: Requests<Question>) {
+async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: Requests<Question>) {
     // If these fail, the other thread says why.
     let Ok(service) = Service::parse(&address) else { return };
     let (Ok(dialer), address) = (service.dialer(reach), service.address) else { return };
     let Ok(relay) = Directory::new(&address, dialer.clone()) else { return };
-    tokio::spawn(probe(relay.clone(), "/xrpc/_health", door.health().clone()));
+    tokio::spawn(probe(relay.clone(), "/xrpc/_health", mailbox.health().clone()));
     let pools = Pools::default();
-    while let Some(question) = questions.recv().await {
+    while let Some(question) = requests.recv().await {
         let (Question::Ask(Asked { id, .. }) | Question::Hosts(Asked { id, .. })) = &question;
         let Some(place) = pools.enter("relay", OPEN_MAX, *id) else { continue };
-        let (relay, dialer, door, address) = (relay.clone(), dialer.clone(), door.clone(), address.clone());
+        let (relay, dialer, mailbox, address) = (relay.clone(), dialer.clone(), mailbox.clone(), address.clone());
         tokio::spawn(async move {
             let done = match question {
                 Question::Ask(Asked { id, reply_to, question }) => standing(&relay, &dialer, address, &question)
@@ -129,7 +129,7 @@ async fn serve(Config { address, reach, door }: Config, mut questions: Requests<
                     hosts(&relay, &question).await.map(|answer| Done::Hosts(reply_to, Answered { id, answer }))
                 }
             };
-            door.put(done.unwrap_or_else(Done::Failed));
+            mailbox.put(done.unwrap_or_else(Done::Failed));
             drop(place);
         });
     }
@@ -175,7 +175,7 @@ async fn standing(relay: &Directory, dialer: &Dialer, address: String, question:
         // It does not follow the server, so there is nothing to wait for on its stream.
         return Ok(Standing { server_seq, is_slowed: false, seq: 0, status });
     }
-    let next = timeout(PATIENCE, next_event(dialer, address)).await;
+    let next = timeout(TIMEOUT, next_event(dialer, address)).await;
     Ok(Standing {
         server_seq,
         is_slowed: host["status"] == "throttled",

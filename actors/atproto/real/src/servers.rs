@@ -8,7 +8,7 @@ use crate::batches::Batches;
 use crate::dial::{Dialer, Reach};
 use crate::downloads::Downloads;
 use crate::http::{Http, is_status};
-use crate::upstream::{Pauses, Server, Upstream, connect};
+use crate::upstream::{Backoff, Server, Upstream, connect};
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;
@@ -73,12 +73,12 @@ host::gateway! {
     }
     reports {
         /// From its own thread.
-        Done(Done) => tell,
+        Done(Done) => on_done,
     }
 }
 
 /// Passes on what the thread has done.
-pub(crate) fn tell<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>) -> Result<(), Halt> {
+pub(crate) fn on_done<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>) -> Result<(), Halt> {
     match done {
         Done::Answered(reply_to, answered) => ctx.send(reply_to, answered),
         Done::Connected(server) => ctx.mark(mark!("servers.connected", server = server)),
@@ -88,22 +88,22 @@ pub(crate) fn tell<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>) ->
     Ok(())
 }
 
-async fn serve(config: Config, questions: Requests<Asked<Subscribe>>) {
+async fn serve(config: Config, requests: Requests<Asked<Subscribe>>) {
     let dialer = Dialer::new(config.reach);
-    follow(config, dialer, None, questions).await;
+    follow(config, dialer, None, requests).await;
 }
 
 /// Serves each question from the server that it names, or all from `only`.
 pub(crate) async fn follow(
-    Config { may_be_relay, door, .. }: Config,
+    Config { may_be_relay, door: mailbox, .. }: Config,
     dialer: Result<Dialer, String>,
     only: Option<String>,
-    mut questions: Requests<Asked<Subscribe>>,
+    mut requests: Requests<Asked<Subscribe>>,
 ) {
     let dialer = match dialer {
         Ok(dialer) => dialer,
         Err(why) => {
-            door.put(Done::Failed(why));
+            mailbox.put(Done::Failed(why));
             return;
         }
     };
@@ -112,30 +112,30 @@ pub(crate) async fn follow(
     let mut readers = BTreeMap::new();
     let (http, pools) = (Http::new(dialer.clone()), Pools::default());
     let mut downloads = Downloads::default();
-    while let Some(mut asked) = questions.recv().await {
+    while let Some(mut asked) = requests.recv().await {
         if let Some(only) = &only {
             asked.question.server.clone_from(only);
         }
         if ChunkRequest::of(&asked.question).is_some() {
-            downloads.serve(asked, &http, &door);
+            downloads.serve(asked, &http, &mailbox);
             continue;
         }
         if let Some(request) = StatusRequest::of(&asked.question) {
             let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };
-            let (http, door) = (http.clone(), door.clone());
+            let (http, mailbox) = (http.clone(), mailbox.clone());
             tokio::spawn(async move {
-                status(&http, &asked, &door).await;
+                status(&http, &asked, &mailbox).await;
                 drop(place);
             });
             continue;
         }
         let place = readers.len();
         let reader = readers.entry((asked.question.server.clone(), asked.reply_to.process())).or_insert_with(|| {
-            let (sender, questions) = channel(4);
-            let (door, dialer, dials) = (door.clone(), dialer.clone(), Arc::clone(&dials));
+            let (sender, requests) = channel(4);
+            let (mailbox, dialer, dials) = (mailbox.clone(), dialer.clone(), Arc::clone(&dials));
             tokio::spawn(
-                Reader { door, may_be_relay, dialer, dials, upstream: None, pauses: Pauses::new(place) }
-                    .stay(questions),
+                Reader { mailbox, may_be_relay, dialer, dials, upstream: None, backoff: Backoff::new(place) }
+                    .stay_connected(requests),
             );
             sender
         });
@@ -144,7 +144,7 @@ pub(crate) async fn follow(
 }
 
 /// Asks a server whether an account is active. After a failure there is no reply, so the request is repeated.
-async fn status(http: &Http, asked: &Asked<Subscribe>, door: &Door) {
+async fn status(http: &Http, asked: &Asked<Subscribe>, mailbox: &Door) {
     let Some(request) = StatusRequest::of(&asked.question) else { return };
     let refusals = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED];
     let parse = |body: &[u8]| {
@@ -156,30 +156,30 @@ async fn status(http: &Http, asked: &Asked<Subscribe>, door: &Door) {
             Ok(json) => json,
             Err(why) if refusals.into_iter().any(|status| is_status(&why, status)) => None,
             Err(why) => {
-                door.put(Done::Lost(request.server.to_owned(), why));
+                mailbox.put(Done::Lost(request.server.to_owned(), why));
                 return;
             }
         };
     let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
     let answer = request.reply(json.is_some_and(|json| json["active"] == true), &time);
-    door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer }));
+    mailbox.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer }));
 }
 
 /// Somebody who follows a server.
 struct Reader {
-    door: Door,
+    mailbox: Door,
     may_be_relay: bool,
     dialer: Dialer,
     dials: Arc<Semaphore>,
     upstream: Option<Batches>,
-    pauses: Pauses,
+    backoff: Backoff,
 }
 
 impl Reader {
-    async fn stay(mut self, mut questions: Receiver<Asked<Subscribe>>) {
+    async fn stay_connected(mut self, mut requests: Receiver<Asked<Subscribe>>) {
         let mut next_dial = Instant::now();
         let mut has_resumed = false;
-        while let Some(mut asked) = questions.recv().await {
+        while let Some(mut asked) = requests.recv().await {
             let cursor = |asked: &Asked<Subscribe>| asked.question.cursor.unwrap_or(0);
             while !self.upstream.as_ref().is_some_and(|upstream| upstream.is_at(cursor(&asked))) {
                 self.upstream = None;
@@ -189,7 +189,7 @@ impl Reader {
                 self.upstream = self.dial(server).await.map(|upstream| Batches::new(upstream, after));
                 has_resumed = after > 0 && !self.may_be_relay;
                 // It has asked again meanwhile, perhaps with another cursor.
-                while let Ok(later) = questions.try_recv() {
+                while let Ok(later) = requests.try_recv() {
                     asked = later;
                 }
                 if self.upstream.is_none() {
@@ -197,19 +197,19 @@ impl Reader {
                 }
             }
             let Some(upstream) = &mut self.upstream else {
-                next_dial = Instant::now() + self.pauses.next(false);
+                next_dial = Instant::now() + self.backoff.next(false);
                 continue;
             };
             if let Some(mut batch) = upstream.next(cursor(&asked)).await {
                 if std::mem::take(&mut has_resumed) {
                     batch.messages.insert(0, parts::reconnected());
                 }
-                self.door.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: batch }));
+                self.mailbox.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: batch }));
             }
             if let Some(why) = upstream.end() {
-                self.door.put(Done::Lost(asked.question.server, why));
+                self.mailbox.put(Done::Lost(asked.question.server, why));
                 self.upstream = None;
-                next_dial = Instant::now() + self.pauses.next(true);
+                next_dial = Instant::now() + self.backoff.next(true);
             }
         }
     }
@@ -219,11 +219,11 @@ impl Reader {
         let is_wrong = dialled.as_ref().is_ok_and(|upstream| upstream.is_relay && !self.may_be_relay);
         match if is_wrong { Err("it is a relay".to_owned()) } else { dialled } {
             Ok(upstream) => {
-                self.door.put(Done::Connected(server.address));
+                self.mailbox.put(Done::Connected(server.address));
                 Some(upstream)
             }
             Err(why) => {
-                self.door.put(Done::Lost(server.address, why));
+                self.mailbox.put(Done::Lost(server.address, why));
                 None
             }
         }

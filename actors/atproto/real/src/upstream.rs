@@ -17,7 +17,7 @@ use tokio_websockets::{ClientBuilder, Limits, Message, Payload, WebSocketStream}
 /// Connections that are made at the same time, so that a mass disconnect does not end in another one.
 const DIALS: usize = 200;
 /// How long a server may take to become a WebSocket.
-const GREETING: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Relays have this in the name that they give themselves.
 pub(crate) const RELAY: &str = "atproto-relay";
 /// A server that is silent for so long is asked for a sign of life, and is lost after twice that time.
@@ -65,13 +65,13 @@ pub enum News {
 pub fn follow(servers: Vec<Server>, dialer: &Dialer, news: &Sender<News>) {
     let dials = Arc::new(Semaphore::new(DIALS));
     for (place, server) in servers.into_iter().enumerate() {
-        tokio::spawn(stay(place, server, dialer.clone(), news.clone(), Arc::clone(&dials)));
+        tokio::spawn(stay_connected(place, server, dialer.clone(), news.clone(), Arc::clone(&dials)));
     }
 }
 
 /// Keeps up the connection to a server.
-async fn stay(place: usize, mut server: Server, dialer: Dialer, news: Sender<News>, dials: Arc<Semaphore>) {
-    let mut pauses = Pauses::new(place);
+async fn stay_connected(place: usize, mut server: Server, dialer: Dialer, news: Sender<News>, dials: Arc<Semaphore>) {
+    let mut backoff = Backoff::new(place);
     loop {
         let before = server.cursor;
         let why = match connect(&server, &dialer, &dials).await {
@@ -89,7 +89,7 @@ async fn stay(place: usize, mut server: Server, dialer: Dialer, news: Sender<New
         if news.send(News::Closed(place, why)).await.is_err() {
             return;
         }
-        sleep(pauses.next(server.cursor != before)).await;
+        sleep(backoff.next(server.cursor != before)).await;
     }
 }
 
@@ -111,19 +111,19 @@ async fn read(place: usize, mut upstream: Upstream, cursor: &mut Option<u64>, ne
 }
 
 /// The pauses after failures get longer, and are back at the shortest one after a connection that was of use.
-pub(crate) struct Pauses {
+pub(crate) struct Backoff {
     began: Instant,
     place: u32,
     pause: Duration,
 }
 
-impl Pauses {
-    pub(crate) fn new(place: usize) -> Pauses {
-        Pauses { began: Instant::now(), place: place as u32, pause: PAUSES.0 }
+impl Backoff {
+    pub(crate) fn new(place: usize) -> Backoff {
+        Backoff { began: Instant::now(), place: place as u32, pause: PAUSES.0 }
     }
 
-    pub(crate) fn next(&mut self, was_of_use: bool) -> Duration {
-        self.pause = if was_of_use { PAUSES.0 } else { PAUSES.1.min(self.pause * 2) };
+    pub(crate) fn next(&mut self, made_progress: bool) -> Duration {
+        self.pause = if made_progress { PAUSES.0 } else { PAUSES.1.min(self.pause * 2) };
         // Between half and all of it: those who were lost together do not come back together.
         let random = (self.began.elapsed().subsec_nanos() / 64).wrapping_add(self.place.wrapping_mul(7_919)) % 500;
         self.pause * (500 + random) / 1_000
@@ -136,7 +136,7 @@ pub(crate) struct Upstream {
     /// The last sign of life.
     heard: Instant,
     /// Whether the server was asked for one.
-    is_asked: bool,
+    is_pinged: bool,
     /// Whether it is a relay, which passes on what others say.
     pub(crate) is_relay: bool,
     /// Whether the next frame is too long to read. Its number is unknown, so each new connection skips one more number.
@@ -149,23 +149,23 @@ pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore)
     let uri = stream(&server.address, server.cursor)?;
     let stream = dialer.dial(&Target::of(&uri)?).await?;
     let limits = Limits::default().max_payload_len(Some(READ_BYTES_MAX));
-    let greeter = ClientBuilder::from_uri(uri).limits(limits);
-    let greeted = timeout(GREETING, greeter.connect_on(stream))
+    let client = ClientBuilder::from_uri(uri).limits(limits);
+    let handshake = timeout(HANDSHAKE_TIMEOUT, client.connect_on(stream))
         .await
         .map_err(|_| "it does not answer as a WebSocket should".to_owned())?;
-    let (socket, response) = greeted.map_err(|error| error.to_string())?;
+    let (socket, response) = handshake.map_err(|error| error.to_string())?;
     let name = response.headers().get("server").and_then(|name| name.to_str().ok()).unwrap_or_default();
-    Ok(Upstream { socket, heard: Instant::now(), is_asked: false, is_relay: name.contains(RELAY), is_blocked: false })
+    Ok(Upstream { socket, heard: Instant::now(), is_pinged: false, is_relay: name.contains(RELAY), is_blocked: false })
 }
 
 impl Upstream {
     /// The next message. Can be given up at any time.
     pub(crate) async fn next(&mut self) -> Result<Payload, String> {
         loop {
-            let silence = if self.is_asked { 2 * SILENCE } else { SILENCE };
+            let silence = if self.is_pinged { 2 * SILENCE } else { SILENCE };
             match timeout_at((self.heard + silence).into(), self.socket.next()).await {
                 Ok(Some(Ok(message))) => {
-                    (self.heard, self.is_asked) = (Instant::now(), false);
+                    (self.heard, self.is_pinged) = (Instant::now(), false);
                     if message.is_binary() {
                         return Ok(message.into_payload());
                     }
@@ -175,9 +175,9 @@ impl Upstream {
                     return Err(error.to_string());
                 }
                 Ok(None) => return Err("the server has closed the connection".to_owned()),
-                Err(_) if self.is_asked => return Err(format!("silent for {} s", 2 * SILENCE.as_secs())),
+                Err(_) if self.is_pinged => return Err(format!("silent for {} s", 2 * SILENCE.as_secs())),
                 Err(_) => {
-                    self.is_asked = true;
+                    self.is_pinged = true;
                     self.socket.send(Message::ping("")).await.map_err(|error| error.to_string())?;
                 }
             }

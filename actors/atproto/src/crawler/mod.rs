@@ -25,7 +25,7 @@ const FIRST_RATE: u32 = 2;
 /// Further servers are ignored. The public directory names about 16,000.
 const SERVERS_MAX: usize = 200_000;
 /// Servers in one message to the mesh, at most.
-const TOLD_MAX: usize = 1_000;
+const ANNOUNCED_MAX: usize = 1_000;
 const RETRY: Retry = Retry { first: Duration::from_millis(200), longest: Duration::from_secs(5), deadline: None };
 
 component::config! {
@@ -76,7 +76,7 @@ pub struct Crawler {
     is_at_end: bool,
     servers: BTreeSet<String>,
     /// Servers that the mesh has not confirmed.
-    untold: BTreeSet<String>,
+    unannounced: BTreeSet<String>,
 }
 
 impl Service for Crawler {
@@ -94,7 +94,7 @@ impl Service for Crawler {
             again: BTreeMap::new(),
             is_at_end: false,
             servers: BTreeSet::new(),
-            untold: BTreeSet::new(),
+            unannounced: BTreeSet::new(),
         };
         ctx.set_timer(Timer::Ask, Duration::ZERO);
         ctx.set_timer_about(Timer::Tell, config.tell_every);
@@ -109,10 +109,10 @@ impl Service for Crawler {
                 self.schedule(ctx);
             }
             Heard::Noted(Answer { question, .. }) => {
-                question.servers.iter().for_each(|server| _ = self.untold.remove(server));
+                question.servers.iter().for_each(|server| _ = self.unannounced.remove(server));
             }
         }
-        self.tell(ctx);
+        self.announce(ctx);
         Ok(())
     }
 
@@ -123,8 +123,8 @@ impl Service for Crawler {
                 self.schedule(ctx);
             }
             Timer::Tell => {
-                self.untold.clone_from(&self.servers);
-                self.tell(ctx);
+                self.unannounced.clone_from(&self.servers);
+                self.announce(ctx);
                 ctx.set_timer_about(Timer::Tell, self.config.tell_every);
             }
         }
@@ -214,14 +214,14 @@ impl Crawler {
         let server = operation.profile().and_then(|profile| profile.document(did).server);
         let Some(server) = server.filter(|server| server.len() <= ADDRESS_BYTES_MAX) else { return };
         if self.servers.len() < SERVERS_MAX && self.servers.insert(server.to_string()) {
-            self.untold.insert(server.to_string());
+            self.unannounced.insert(server.to_string());
         }
     }
 
     /// Tells the mesh about servers, one message at a time.
-    fn tell(&self, ctx: &mut Ctx<'_, Self>) {
-        if !self.untold.is_empty() && ctx.open::<Crawl>() == 0 {
-            let servers = fitting(self.untold.iter().take(TOLD_MAX).cloned(), ctx.message_bytes_max());
+    fn announce(&self, ctx: &mut Ctx<'_, Self>) {
+        if !self.unannounced.is_empty() && ctx.open::<Crawl>() == 0 {
+            let servers = fitting(self.unannounced.iter().take(ANNOUNCED_MAX).cloned(), ctx.message_bytes_max());
             ctx.ask(self.config.mesh, Crawl { servers }, RETRY);
         }
     }

@@ -64,7 +64,7 @@ impl Service for Owner {
             }
         }
         self.0.tell(ctx);
-        self.0.shorten(ctx, |_| Ok(()))
+        self.0.cut_log(ctx, |_| Ok(()))
     }
 }
 

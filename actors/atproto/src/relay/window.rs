@@ -203,7 +203,7 @@ impl Window {
     }
 
     /// Replies to the consumers that wait.
-    pub(super) fn tell<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
+    pub(super) fn reply_to_waiting<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
         self.outlet.keep_alive(ctx);
     }
 
@@ -236,7 +236,7 @@ impl Window {
     }
 
     /// Removes the files that the window no longer needs. `checkpoint` first saves what else follows from them.
-    pub(super) fn shorten<S: Service>(
+    pub(super) fn cut_log<S: Service>(
         &mut self,
         ctx: &mut Ctx<'_, S>,
         checkpoint: impl FnOnce(&mut Ctx<'_, S>) -> Result<(), Halt>,

@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// Lines in one answer, at most, as in the public directory.
 const LINES_MAX: usize = 1_000;
 /// An answer ends with the line that exceeds this. A message holds twice as much.
-const ANSWER_BYTES: usize = 512 * 1024;
+const REPLY_BYTES: usize = 512 * 1024;
 /// Longer texts are refused before they are read. Valid operations are much shorter.
 const SUBMITTED_BYTES_MAX: usize = 64 * 1024;
 /// Requests are counted in windows of this length.
@@ -78,12 +78,12 @@ pub struct DirectoryV2 {
     started: Time,
     /// In which window each reader has asked last, and how often.
     readers: BTreeMap<ProcessId, (u64, u64)>,
-    trouble: Trouble,
+    faults: Faults,
 }
 
 /// What the workload `mishaps` has ordered.
 #[derive(Clone, Debug, Default)]
-struct Trouble {
+struct Faults {
     /// Until then, replies to lookups are kept back.
     slow_until: Time,
     late: Vec<(Call<Resolve>, Option<Blob>)>,
@@ -147,7 +147,7 @@ impl Service for DirectoryV2 {
             last: 0,
             started: ctx.now(),
             readers,
-            trouble: Trouble::default(),
+            faults: Faults::default(),
         };
         let mut last = None;
         for Accepted { did, operation, created_at } in entries {
@@ -178,18 +178,18 @@ impl Service for DirectoryV2 {
             }
             Input::Mishap(Ask { call, question }) => {
                 match question {
-                    Mishap::Slow(lasts) if self.trouble.late.is_empty() => {
-                        self.trouble.slow_until = ctx.now() + lasts;
+                    Mishap::Slow(lasts) if self.faults.late.is_empty() => {
+                        self.faults.slow_until = ctx.now() + lasts;
                         ctx.set_timer((), lasts);
                     }
-                    Mishap::Refusing(lasts) => self.trouble.refusing_until = ctx.now() + lasts,
-                    Mishap::ErrorPage(lasts) => self.trouble.failing_until = ctx.now() + lasts,
+                    Mishap::Refusing(lasts) => self.faults.refusing_until = ctx.now() + lasts,
+                    Mishap::ErrorPage(lasts) => self.faults.failing_until = ctx.now() + lasts,
                     _ => {}
                 }
                 call.answer(None, ctx);
             }
             Input::Export(Ask { call, question }) => {
-                let exported = if self.allows(call.from, ctx.now()) && ctx.now() >= self.trouble.refusing_until {
+                let exported = if self.allows(call.from, ctx.now()) && ctx.now() >= self.faults.refusing_until {
                     Exported::Lines(fitting(self.export(question), ctx.message_bytes_max()))
                 } else {
                     ctx.mark(mark!("directory.too_many"));
@@ -202,22 +202,22 @@ impl Service for DirectoryV2 {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.trouble.late.drain(..).for_each(|(call, operation)| call.answer(operation, ctx));
+        self.faults.late.drain(..).for_each(|(call, operation)| call.answer(operation, ctx));
         Ok(())
     }
 }
 
 impl DirectoryV2 {
     fn resolve(&mut self, call: Call<Resolve>, did: &str, ctx: &mut Ctx<'_, Self>) {
-        let is_refused = ctx.now() < self.trouble.refusing_until && did.bytes().last().is_some_and(|it| it % 2 == 0);
+        let is_refused = ctx.now() < self.faults.refusing_until && did.bytes().last().is_some_and(|it| it % 2 == 0);
         let operation = self.accounts.get(did).map(|account| account.last().clone());
         if is_refused || did.ends_with(UNRESOLVABLE) {
             ctx.mark(mark!("directory.ignored"));
-        } else if ctx.now() < self.trouble.failing_until {
+        } else if ctx.now() < self.faults.failing_until {
             let page = ERROR_PAGES[ctx.random_below(ERROR_PAGES.len() as u64) as usize];
             call.answer(Some(page.as_bytes().into()), ctx);
-        } else if ctx.now() < self.trouble.slow_until {
-            self.trouble.late.push((call, operation));
+        } else if ctx.now() < self.faults.slow_until {
+            self.faults.late.push((call, operation));
         } else {
             call.answer(operation, ctx);
         }
@@ -289,7 +289,7 @@ impl DirectoryV2 {
         let lines = self.lines[start..].iter().take((count as usize).min(LINES_MAX));
         let mut bytes = 0;
         let fits = |line: &&Blob| {
-            let has_room = bytes < ANSWER_BYTES;
+            let has_room = bytes < REPLY_BYTES;
             bytes += line.len();
             has_room
         };

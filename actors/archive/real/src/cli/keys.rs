@@ -76,9 +76,9 @@ impl ImportKeys {
             }
             _ => refused(error),
         })?;
-        let mut here = opening::disk(&dir).map_err(refused)?;
-        let (now, random, seed) = (here.wall(), here.random(), here.random());
-        let disk = &mut Disk::new(here.storage());
+        let mut host = opening::disk(&dir).map_err(refused)?;
+        let (now, random, seed) = (host.wall(), host.random(), host.random());
+        let disk = &mut Disk::new(host.storage());
         let import = Import::open(random, now, disk).map_err(refused)?;
         let table = IdentityFiles::open(&dir, FIRST_ACCOUNTS, seed).map_err(refused)?;
         let mut filling = Filling { import, table, now, counts: Counts::default() };
@@ -156,13 +156,13 @@ mod tests {
     #[test]
     fn a_whole_export_fills_the_table_that_nodes_use_and_a_partial_one_is_refused() {
         let node = std::env::temp_dir().join(format!("stormproof-import-keys-{}", std::process::id()));
-        let mut here = opening::disk(&node.join("disk")).unwrap();
+        let mut host = opening::disk(&node.join("disk")).unwrap();
         let command = ImportKeys { export: node.join("export"), node: node.clone(), json: false };
         assert!(command.run().unwrap_err().error.ends_with("is not the folder of a relay or mesh node"));
         fs::write(node.join("node.toml"), "node = \"relay-0\"\n").unwrap();
 
         // The node has begun the table, and is in the middle of growing it.
-        let (disk, mut keys) = (&mut Disk::new(here.storage()), Keys::default());
+        let (disk, mut keys) = (&mut Disk::new(host.storage()), Keys::default());
         let own_key = SigningKey::p256(&[3; 32]).unwrap().public();
         let own: Vec<String> = (0..24).map(|number| format!("did:web:a{number}.test")).collect();
         own.iter().for_each(|did| keys.put(did, &own_key.to_did_key(), Wall(i64::MAX), 7, disk).unwrap());

@@ -92,9 +92,9 @@ impl Archives {
         self.messages.insert(seq, Message { did, commit, is_account, records, gone: None });
     }
 
-    fn is_off(&self, did: &str, as_of: u64) -> bool {
+    fn is_inactive(&self, did: &str, as_of: u64) -> bool {
         let mut switched = self.accounts.get(did).into_iter().flat_map(|account| &account.switched);
-        switched.rfind(|(seq, _)| *seq <= as_of).is_some_and(|(_, is_off)| *is_off)
+        switched.rfind(|(seq, _)| *seq <= as_of).is_some_and(|(_, is_inactive)| *is_inactive)
     }
 
     /// What is visible of a message: its records with contents. `None` if nothing is.
@@ -102,8 +102,8 @@ impl Archives {
         let is_over = |since: Option<u64>| since.is_some_and(|since| since <= as_of);
         let mut current = message.records.iter().filter(|(.., since)| !is_over(*since)).peekable();
         let is_empty = !message.records.is_empty() && current.peek().is_none();
-        let is_off = !message.is_account && self.is_off(&message.did, as_of);
-        if is_empty || is_off || is_over(message.gone) {
+        let is_inactive = !message.is_account && self.is_inactive(&message.did, as_of);
+        if is_empty || is_inactive || is_over(message.gone) {
             return None;
         }
         Some(current.map(|(_, cid, _)| *cid).filter(|cid| *cid > 0).collect())
@@ -160,8 +160,8 @@ impl Archives {
     ) -> Result<(), Violation> {
         let all = self.messages.range(range.0..=range.1.max(range.0)).filter(|(seq, _)| **seq <= range.1);
         // Who asks for an account that is switched off gets nothing at all.
-        let is_off = did.is_some_and(|did| self.is_off(did, as_of));
-        let of = all.filter(|(_, message)| !is_off && did.is_none_or(|did| message.did == did));
+        let is_inactive = did.is_some_and(|did| self.is_inactive(did, as_of));
+        let of = all.filter(|(_, message)| !is_inactive && did.is_none_or(|did| message.did == did));
         let expected: BTreeSet<String> = of
             .filter_map(|(seq, message)| {
                 let cids = self.visible(message, as_of)?;

@@ -172,7 +172,7 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
     let (mut told, mut failed) = (Vec::new(), None);
     for name in ["mesh", "relay"] {
         let Some(client) = role(&cluster, name) else { continue };
-        match tell(&client, &servers).await {
+        match request_crawl(&client, &servers).await {
             Ok(()) => told.push(name),
             // A relay that somebody else runs is not told.
             Err(error) => failed = Some(error),
@@ -189,7 +189,7 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
 }
 
 /// Names servers, as many at a time as fit into a message.
-async fn tell(client: &Client, servers: &[String]) -> Result<(), AskError> {
+async fn request_crawl(client: &Client, servers: &[String]) -> Result<(), AskError> {
     for some in servers.chunks(1_000) {
         client.ask(Crawl { servers: some.to_vec() }, RETRY).await?;
     }

@@ -11,13 +11,12 @@
 //!
 //! It speaks HTTP alone. For TLS, put a proxy in front of it, as for other servers of the protocol.
 
-mod answers;
 mod consumer;
 mod feed;
+mod xrpc;
 
 use crate::dial::Dialer;
 use crate::upstream::RELAY;
-use answers::{Refusal, answer};
 use client::Client;
 use consumer::Consumer;
 use feed::SharedFeed;
@@ -32,17 +31,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
+use xrpc::{Refusal, answer};
 
 /// Connections at a time; more are closed.
 const CONNECTIONS: usize = 5_000;
 /// How long a client may take to send the head of a request.
-const HEAD_PATIENCE: Duration = Duration::from_secs(10);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest body of a request.
 const BODY_BYTES: usize = 64 * 1024;
 /// The wait after a failed accept, for example when too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Part of the answer to a WebSocket's greeting (RFC 6455).
-const GREETING: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+const WEBSOCKET_GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /// What a front needs.
 pub struct Config {
@@ -92,7 +92,7 @@ async fn connection(front: Arc<Front>, stream: TcpStream) {
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_PATIENCE)
+        .header_read_timeout(HEADER_TIMEOUT)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
     // A client that breaks off has no use for an error.
@@ -122,7 +122,7 @@ async fn respond(front: &Arc<Front>, request: Request<Incoming>) -> Response<Ful
 
 /// Turns the connection into a stream of events.
 fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Refusal> {
-    let query = answers::query(request.uri());
+    let query = xrpc::query(request.uri());
     let cursor = query.get("cursor").map(|cursor| cursor.parse::<u64>());
     let cursor = cursor.transpose().map_err(|_| Refusal::invalid("cursor is the number of an event"))?;
     let header = |name| request.headers().get(name).and_then(|value: &HeaderValue| value.to_str().ok());
@@ -130,7 +130,7 @@ fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<
     let Some(key) = header(header::SEC_WEBSOCKET_KEY).filter(|_| is_socket) else {
         return Err(Refusal::request(StatusCode::UPGRADE_REQUIRED, "this is a WebSocket: connect with wss:"));
     };
-    let accepted = sha1_smol::Sha1::from(format!("{key}{GREETING}")).digest().bytes();
+    let accepted = sha1_smol::Sha1::from(format!("{key}{WEBSOCKET_GUID}")).digest().bytes();
     let consumer =
         Consumer::new(Arc::clone(&front.feed), front.config.relay.clone(), front.config.archive.clone(), cursor);
     tokio::spawn(async move {

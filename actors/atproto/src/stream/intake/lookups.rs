@@ -178,7 +178,7 @@ impl Intake {
             let first = source.queue.iter().position(|event| event.did == did);
             source.prepared = source.prepared.min(first.unwrap_or(usize::MAX));
             if matches!(resolved, Resolved::GivenUp) {
-                source.lose(&format!("{did} cannot be resolved"), ctx);
+                source.report_loss(&format!("{did} cannot be resolved"), ctx);
                 source.held.close(did);
                 self.resync.mark_account(server, did, ctx.now());
             }

@@ -91,7 +91,7 @@ impl Intake {
                 if may_be_move || self.last_server(&event.did) == Some(&self.sources[server].address) {
                     self.resync.mark_account(server, &event.did, ctx.now());
                 }
-                self.switch(server as u32, &event.did, off.as_deref());
+                self.set_status(server as u32, &event.did, off.as_deref());
                 return Next::Drop;
             }
         }
@@ -117,24 +117,24 @@ impl Intake {
         if off.is_none() && self.announced(did).is_some() {
             self.resync.mark_account(server, did, now);
         }
-        self.switch(server as u32, did, off);
+        self.set_status(server as u32, did, off);
     }
 
     /// Whether this is the last server that the account is known to have had.
     pub(super) fn was_home(&self, server: usize, did: &str) -> bool {
         let named = self.identity(did).map(|(_, home)| &**home).filter(|home| !home.is_empty());
-        named.or(self.last_server(did)).is_some_and(|home| is_same(home, &self.sources[server].address))
+        named.or(self.last_server(did)).is_some_and(|home| is_same_server(home, &self.sources[server].address))
     }
 
     /// Whether the directory still names the server of the account's last event.
     fn has_stayed(&self, did: &str) -> bool {
-        matches!((self.identity(did), self.last_server(did)), (Some((_, home)), Some(last)) if is_same(home, last))
+        matches!((self.identity(did), self.last_server(did)), (Some((_, home)), Some(last)) if is_same_server(home, last))
     }
 
     fn examine<S: Owner>(&mut self, server: usize, event: &mut Event, signed: &Signed, ctx: &mut Ctx<'_, S>) -> Next {
-        let (last, is_off) = (self.head(&event.did), self.is_off(server as u32, &event.did));
+        let (last, is_inactive) = (self.head(&event.did), self.is_inactive(server as u32, &event.did));
         if signed.is_sync && last.is_some_and(|last| (signed.commit, signed.rev) == (last.commit, last.rev)) {
-            if event.is_replayed || is_off {
+            if event.is_replayed || is_inactive {
                 return Next::Drop;
             }
             // It was verified when it was passed on.
@@ -164,7 +164,7 @@ impl Intake {
         match self.check(server, event, &key, ctx) {
             None => Next::Check,
             Some(Verified::Valid(_)) if is_known => self.refuse(server, event, signed, "known", ctx),
-            Some(Verified::Valid(_)) if is_off => self.reactivate(server, event, signed, ctx),
+            Some(Verified::Valid(_)) if is_inactive => self.reactivate(server, event, signed, ctx),
             Some(Verified::Valid(_))
                 if self.config.planted.has(Defect::KnownByRecords) && self.seen_records.repeats(event) =>
             {
@@ -273,7 +273,7 @@ impl Intake {
             (Some((key, server)), _) | (None, Some(Resolved::Home { key, server })) => (&**key, &**server),
             _ => ("", ""),
         };
-        if !key.is_empty() && is_same(home, &self.sources[server].address) {
+        if !key.is_empty() && is_same_server(home, &self.sources[server].address) {
             Home::Here(key.to_owned())
         } else if event.resolved.is_none() {
             self.resolve(server, &event.did, ctx);
@@ -336,6 +336,6 @@ impl Intake {
     }
 }
 
-pub(super) fn is_same(address: &str, other: &str) -> bool {
+pub(super) fn is_same_server(address: &str, other: &str) -> bool {
     without_default_port(address) == without_default_port(other)
 }

@@ -190,7 +190,7 @@ impl Source {
             ctx.mark(mark!("intake.notice", name = notice.name.to_owned()));
             if notice.name == "OutdatedCursor" {
                 self.has_gap = true;
-                self.lose(notice.name, ctx);
+                self.report_loss(notice.name, ctx);
             } else if notice.name == SKIPPED {
                 self.skip(notice.message.unwrap_or_default(), ctx);
             }
@@ -227,7 +227,7 @@ impl Source {
         }
     }
 
-    pub(super) fn lose<S: Service>(&self, why: &str, ctx: &mut Ctx<'_, S>) {
+    pub(super) fn report_loss<S: Service>(&self, why: &str, ctx: &mut Ctx<'_, S>) {
         ctx.mark(mark!("intake.events_lost", server = self.address.clone(), why = why.to_owned()));
     }
 
@@ -252,7 +252,7 @@ impl Source {
 
     /// The server has gone back, so its whole stream is read again.
     pub(super) fn rewind<S: Service>(&mut self, why: &str, ctx: &mut Ctx<'_, S>) {
-        self.lose(why, ctx);
+        self.report_loss(why, ctx);
         self.has_gap = true;
         // Logs of 0.1.0 have no dates.
         let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };

@@ -61,7 +61,7 @@ impl Intake {
         let source = &mut self.sources[server as usize];
         (source.seq, source.cursor) = (seq, seq);
         if let What::Account(off) = what {
-            self.switch(server, did, off.as_deref());
+            self.set_status(server, did, off.as_deref());
         }
         self.note(server, did, what);
     }
@@ -96,7 +96,7 @@ impl Intake {
         }
     }
 
-    pub(super) fn switch(&mut self, server: u32, did: &str, off: Option<&str>) {
+    pub(super) fn set_status(&mut self, server: u32, did: &str, off: Option<&str>) {
         let account = self.accounts.change(did);
         let announced = account.announced().map(str::to_owned);
         account.set_status(&self.sources[server as usize].address, off);
@@ -113,7 +113,7 @@ impl Intake {
         self.accounts.get(did)?.server.as_deref()
     }
 
-    pub(super) fn is_off(&self, server: u32, did: &str) -> bool {
+    pub(super) fn is_inactive(&self, server: u32, did: &str) -> bool {
         self.accounts.get(did).is_some_and(|account| account.status(self.address(server)).is_some())
     }
 

@@ -8,7 +8,7 @@
 //! and the new server begins to serve it.
 
 pub mod account;
-mod mishaps;
+mod faults;
 mod plans;
 pub mod repository;
 mod xrpc;
@@ -125,7 +125,7 @@ pub struct ServerV2 {
     backup: Option<Outlet>,
     /// Accounts that were reactivated without an event. They stay active, so that a consumer can find that out at any time.
     revived: BTreeSet<String>,
-    aftermath: mishaps::Aftermath,
+    faults: faults::Faults,
 }
 
 impl Service for ServerV2 {
@@ -139,8 +139,8 @@ impl Service for ServerV2 {
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
         let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
         let (backoff, parts, revived) = (Backoff::default(), Vec::new(), BTreeSet::new());
-        let aftermath = mishaps::Aftermath::default();
-        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived, aftermath };
+        let faults = faults::Faults::default();
+        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived, faults };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -148,7 +148,7 @@ impl Service for ServerV2 {
             let new = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
             server.write(new, ctx)?;
         }
-        server.accounts.keys().cloned().collect::<Vec<_>>().iter().for_each(|did| server.carry_out(did, ctx));
+        server.accounts.keys().cloned().collect::<Vec<_>>().iter().for_each(|did| server.resume_plan(did, ctx));
         server.announce_itself(ctx);
         ctx.set_timer((), server.config.outlet.keep_alive);
         Ok(server)
@@ -166,7 +166,7 @@ impl Service for ServerV2 {
                 Some(request) => ask.call.answer(self.status(request, ctx), ctx),
                 None => self.serve(&ask, ctx),
             },
-            Input::Mishap(Ask { call, question }) => call.answer(self.suffer(question, ctx)?, ctx),
+            Input::Mishap(Ask { call, question }) => call.answer(self.inject(question, ctx)?, ctx),
             Input::Write(Ask { call, question }) => {
                 let done = self.change(question, ctx)?;
                 call.answer(done, ctx);
@@ -174,7 +174,7 @@ impl Service for ServerV2 {
             Input::Submitted(Answer { question, answer, .. }) => match answer {
                 Some(Ok(())) => self.settle(&question, ctx)?,
                 Some(Err(why)) => return Err(Halt::new(format!("the directory refuses a sound operation: {why}"))),
-                None => self.carry_out(&question.did, ctx),
+                None => self.resume_plan(&question.did, ctx),
             },
             Input::Adopt(Ask { call, question }) => {
                 self.adopt(&question.account, ctx)?;
@@ -185,7 +185,7 @@ impl Service for ServerV2 {
                 let account = account.unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
                 match answer {
                     Some(()) => self.submit(&account.did, ctx),
-                    None => self.carry_out(&account.did, ctx),
+                    None => self.resume_plan(&account.did, ctx),
                 }
             }
             Input::Activate(Ask { call, question: Activate { did, moves } }) => {
@@ -286,9 +286,9 @@ impl ServerV2 {
                 let message = std::mem::take(&mut self.parts);
                 self.sent(message.into(), is_true, ctx);
             }
-            Entry::Closed(connections) => self.aftermath.closed.extend(connections),
-            Entry::Expiring(events) => self.aftermath.expiring = events,
-            Entry::Omitting => self.aftermath.is_omitting = true,
+            Entry::Closed(connections) => self.faults.closed.extend(connections),
+            Entry::Expiring(events) => self.faults.expiring = events,
+            Entry::Omitting => self.faults.is_omitting = true,
             Entry::Purged(did) => self.purge(&did, ctx),
             Entry::Sent(message) => self.sent(message, true, ctx),
             Entry::Noise(message) => self.sent(message, false, ctx),
@@ -377,7 +377,7 @@ impl ServerV2 {
         };
         let plan = self.accounts[&did].plan(change, self.config.index);
         self.write(vec![Entry::Planned(did.clone(), plan)], ctx)?;
-        self.carry_out(&did, ctx);
+        self.resume_plan(&did, ctx);
         Ok(true)
     }
 

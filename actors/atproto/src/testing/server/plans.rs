@@ -11,7 +11,7 @@ use contract::{Blob, Halt, codec, mark};
 
 impl ServerV2 {
     /// Goes on with an account's plan, if it has one.
-    pub(super) fn carry_out(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn resume_plan(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(account) = self.accounts.get(did) else { return };
         match &account.plan {
             Some(account::Plan { change: Change::Server(to), cid, .. }) => {

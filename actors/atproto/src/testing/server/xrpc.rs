@@ -38,8 +38,8 @@ impl ServerV2 {
             ("listRepos?cursor", cursor) => self.list_repos(cursor),
             _ => Response::error("InvalidRequest"),
         };
-        if self.aftermath.bad_responses > 0 && ctx.now() < self.aftermath.bad_until {
-            self.aftermath.bad_responses -= 1;
+        if self.faults.bad_responses > 0 && ctx.now() < self.faults.bad_until {
+            self.faults.bad_responses -= 1;
             match ctx.random_below(6) {
                 0 => response = Response { status: 404, body: b"<html>Not Found</html>".to_vec() },
                 1 => response = Response::json(429, &json!({ "error": "RateLimitExceeded" })),

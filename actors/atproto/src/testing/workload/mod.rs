@@ -41,7 +41,7 @@ impl Client for Author {
         let to = self.config.servers[ctx.random_below(servers) as usize];
         let account = ctx.random_below(u64::from(u32::MAX)) as u32;
         let change = if ctx.random_below(100) < self.config.lives {
-            self.live(servers, ctx)
+            self.account_change(servers, ctx)
         } else {
             let count = 1 + ctx.random_below(self.config.batch);
             Change::Records((0..count).map(|_| self.record(ctx)).collect())
@@ -58,7 +58,7 @@ impl Author {
         (path, (ctx.random_below(4) > 0).then_some(text))
     }
 
-    fn live(&mut self, servers: u64, ctx: &mut Ctx<'_, Driver<Self>>) -> Change {
+    fn account_change(&mut self, servers: u64, ctx: &mut Ctx<'_, Driver<Self>>) -> Change {
         match ctx.random_below(20) {
             0..5 => Change::Key,
             5..9 => {

@@ -5,7 +5,7 @@ use crate::identity::syntax::{Did, Tid};
 use crate::message::{Resolve, Subscribe};
 use crate::repair::{Download, Export, FetchError, REPOSITORY_BYTES, url};
 use crate::stream::intake::event::STATUS_CHARS;
-use crate::stream::intake::rules::is_same;
+use crate::stream::intake::rules::is_same_server;
 use crate::stream::intake::{Arrival, Head, Intake, New, Owner, What};
 use crate::stream::status::DESYNCHRONIZED;
 use crate::wire::Frame;
@@ -211,7 +211,9 @@ impl Intake {
             _ => return Err(FetchError::Transient("the lookup has failed".to_owned())),
         };
         Ok(match home {
-            Some((_, home)) if !is_same(&home, address) => self.on_other_home(server, did, &home, &status, ctx.now()),
+            Some((_, home)) if !is_same_server(&home, address) => {
+                self.on_other_home(server, did, &home, &status, ctx.now())
+            }
             Some((key, _)) if status.reason.is_none() => {
                 let url = url(address, "getRepo", "did", did);
                 let download = Download::start(self.gateway(server), url, REPOSITORY_BYTES as usize, ctx);
@@ -224,7 +226,7 @@ impl Intake {
 
     fn on_other_home(&mut self, server: usize, did: &str, home: &str, status: &Status, now: Time) -> Outcome {
         let Some(last) = self.last_server(did) else { return Outcome::Done };
-        if is_same(last, home) {
+        if is_same_server(last, home) {
             // The directory may show a move late.
             return if status.reason.is_none() { self.doubt(server, did) } else { Outcome::Done };
         }

@@ -199,7 +199,7 @@ impl Intake {
         match what {
             What::Commit(new) if self.head(did).is_some_and(|head| head.rev >= new.head.rev) => return false,
             What::Account(status) => {
-                self.switch(*server, did, status.as_deref());
+                self.set_status(*server, did, status.as_deref());
                 if status.as_deref() == Some(DESYNCHRONIZED) {
                     self.resync.mark_account(*server as usize, did, ctx.now());
                 }

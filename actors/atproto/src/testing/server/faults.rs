@@ -26,7 +26,7 @@ const BAD_FOR: Duration = Duration::from_secs(10);
 
 /// What mishaps leave behind.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Aftermath {
+pub(super) struct Faults {
     /// Connections that have ended in a rollback.
     pub(super) closed: BTreeSet<u64>,
     /// Whether commits carry the records that they replace or delete.
@@ -42,7 +42,7 @@ pub(super) struct Aftermath {
 
 impl ServerV2 {
     /// Returns the account that it has chosen.
-    pub(super) fn suffer(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
+    pub(super) fn inject(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
         let account = ctx.random_below(self.accounts.len() as u64) as u32;
         let is_usable = |it: &&super::Account| it.status == Status::Active && it.plan.is_none();
         let Some(own) = self.accounts.values().nth(account as usize).filter(is_usable).map(|it| it.did.clone()) else {
@@ -87,12 +87,12 @@ impl ServerV2 {
                     self.post(account + nth, &[0], ctx)?;
                 }
             }
-            Mishap::Carry => self.aftermath.carries = true,
+            Mishap::Carry => self.faults.carries = true,
             Mishap::Gap => self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?,
             Mishap::BrokenChain => self.break_chain(&own, ctx)?,
             Mishap::BadResponses => {
-                self.aftermath.bad_responses = 1 + ctx.random_below(3);
-                self.aftermath.bad_until = ctx.now() + BAD_FOR;
+                self.faults.bad_responses = 1 + ctx.random_below(3);
+                self.faults.bad_until = ctx.now() + BAD_FOR;
             }
             _ => {}
         }
@@ -124,9 +124,9 @@ impl ServerV2 {
 
     /// Puts an event on the stream, unless a mishap loses it.
     pub(super) fn publish(&mut self, seq: u64, message: Blob, ctx: &mut Ctx<'_, Self>) {
-        let is_omitted = std::mem::take(&mut self.aftermath.is_omitting);
+        let is_omitted = std::mem::take(&mut self.faults.is_omitting);
         // An event that is not in the log must not count, or a restart would lose other events.
-        if !is_omitted && self.aftermath.expiring == 0 || self.backup.is_some() {
+        if !is_omitted && self.faults.expiring == 0 || self.backup.is_some() {
             return self.outlet.add(seq, message, &self.config.outlet);
         }
         let server = address(self.config.index);
@@ -134,7 +134,7 @@ impl ServerV2 {
             ctx.state(withdrawn(&server, &event, "lost"));
         }
         if !is_omitted {
-            self.aftermath.expiring -= 1;
+            self.faults.expiring -= 1;
             ctx.state(Fact::WentBack { server });
             self.outlet.add(seq, outlet::outdated(outlet::TOO_OLD), &self.config.outlet);
         }
@@ -161,7 +161,7 @@ impl ServerV2 {
     pub(super) fn serve(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, Self>) {
         if let Some(request) = ChunkRequest::of(&ask.question) {
             ask.call.answer(self.chunk(request, ctx).into(), ctx);
-        } else if self.aftermath.closed.contains(&ask.question.connection) {
+        } else if self.faults.closed.contains(&ask.question.connection) {
             let cursor = ask.question.cursor.map_or(0, parts::plain);
             ask.call.answer(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
         } else {
@@ -171,7 +171,7 @@ impl ServerV2 {
 
     /// Adds the records that a commit replaces or deletes, after [`Mishap::Carry`].
     pub(super) fn pad(&self, message: Vec<u8>) -> Blob {
-        if self.aftermath.carries
+        if self.faults.carries
             && let Ok(Frame::Commit(event)) = Frame::decode(&message)
             && let Ok(blocks) = Blocks::read(event.blocks)
         {

@@ -15,7 +15,7 @@ const TRIES: usize = 3;
 
 /// All segments of a store, oldest first.
 #[derive(Clone, Debug)]
-pub struct Shelf {
+pub struct Catalog {
     slots: Vec<Slot>,
     news: Vec<News>,
 }
@@ -55,7 +55,7 @@ impl Slot {
         Some(Loss { first_seq: self.id.first_seq, since, shards: self.segment.as_ref().map(|it| it.excluded.clone()) })
     }
 
-    fn set_aside(&mut self, shards: Option<BTreeSet<usize>>, why: SegmentError, since: u64) {
+    fn quarantine(&mut self, shards: Option<BTreeSet<usize>>, why: SegmentError, since: u64) {
         match (&mut self.segment, shards) {
             (Some(segment), Some(shards)) => segment.excluded.extend(shards),
             _ => self.segment = None,
@@ -65,25 +65,25 @@ impl Slot {
     }
 }
 
-impl Shelf {
+impl Catalog {
     /// Opens the segments. The message `end` comes after all of them.
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn open(folder: &Folder, ids: &[SegmentId], end: u64, disk: &mut Disk<'_>) -> Result<Shelf, SegmentError> {
+    pub fn open(folder: &Folder, ids: &[SegmentId], end: u64, disk: &mut Disk<'_>) -> Result<Catalog, SegmentError> {
         let ends = ids.iter().skip(1).map(|next| next.first_seq).chain([end]);
-        let mut shelf = Shelf { slots: Vec::new(), news: Vec::new() };
+        let mut catalog = Catalog { slots: Vec::new(), news: Vec::new() };
         for (id, next) in ids.iter().zip(ends) {
-            let segment = tried(|| Segment::open(folder, *id, disk))?.map_err(|why| shelf.lose(why, end));
+            let segment = retry_read(|| Segment::open(folder, *id, disk))?.map_err(|why| catalog.lose(why, end));
             let last = segment.as_ref().map_or(next.saturating_sub(1), |segment| segment.manifest().seqs.1);
-            shelf.slots.push(Slot {
+            catalog.slots.push(Slot {
                 id: *id,
                 seqs: (id.first_seq, last),
                 lost: segment.as_ref().err().cloned(),
                 segment: segment.ok(),
             });
         }
-        Ok(shelf)
+        Ok(catalog)
     }
 
     /// What has happened to them since the last call.
@@ -125,21 +125,21 @@ impl Shelf {
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn ask<T>(
+    pub fn read<T>(
         &mut self,
         index: usize,
         now: u64,
         disk: &mut Disk<'_>,
         mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
     ) -> Result<Option<T>, SegmentError> {
-        let found = self.ask_intact(index, now, disk, |segment, disk| {
+        let found = self.read_intact(index, now, disk, |segment, disk| {
             segment.excluded.is_empty().then(|| read(segment, disk)).transpose()
         });
         Ok(found?.flatten())
     }
 
-    /// Like [`Shelf::ask`], but needs only the shard of that account.
-    pub fn ask_about<T>(
+    /// Like [`Catalog::read`], but needs only the shard of that account.
+    pub fn read_shard_of<T>(
         &mut self,
         index: usize,
         did: &str,
@@ -147,14 +147,14 @@ impl Shelf {
         disk: &mut Disk<'_>,
         mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
     ) -> Result<Option<T>, SegmentError> {
-        let found = self.ask_intact(index, now, disk, |segment, disk| {
+        let found = self.read_intact(index, now, disk, |segment, disk| {
             (!segment.excludes(did)).then(|| read(segment, disk)).transpose()
         });
         Ok(found?.flatten())
     }
 
-    /// Like [`Shelf::ask`], for a read that skips excluded shards. Repeats it after excluding another one.
-    pub fn ask_intact<T>(
+    /// Like [`Catalog::read`], for a read that skips excluded shards. Repeats it after excluding another one.
+    pub fn read_intact<T>(
         &mut self,
         index: usize,
         now: u64,
@@ -163,13 +163,13 @@ impl Shelf {
     ) -> Result<Option<T>, SegmentError> {
         let slot = &mut self.slots[index];
         while let Some(segment) = &mut slot.segment {
-            let why = match tried(|| read(segment, disk))? {
+            let why = match retry_read(|| read(segment, disk))? {
                 Ok(found) => return Ok(Some(found)),
                 Err(why) => why,
             };
             let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
             self.news.push(News::Lost(why.clone()));
-            slot.set_aside(shard.map(|shard| BTreeSet::from([shard])), why, now);
+            slot.quarantine(shard.map(|shard| BTreeSet::from([shard])), why, now);
         }
         Ok(None)
     }
@@ -208,9 +208,9 @@ impl Shelf {
     }
 
     /// Sets aside what lacks deletions.
-    pub fn set_aside(&mut self, Loss { first_seq, since, shards }: Loss) {
+    pub fn quarantine(&mut self, Loss { first_seq, since, shards }: Loss) {
         if let Some(index) = self.find(first_seq) {
-            self.slots[index].set_aside(
+            self.slots[index].quarantine(
                 shards,
                 SegmentError::Damaged(format!("the segment of message {first_seq}")),
                 since,
@@ -222,7 +222,7 @@ impl Shelf {
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn take_back(
+    pub fn reinstate(
         &mut self,
         folder: &Folder,
         index: usize,
@@ -230,7 +230,7 @@ impl Shelf {
     ) -> Result<Option<Loss>, SegmentError> {
         let slot = &mut self.slots[index];
         let Some(lost) = &mut slot.lost else { return Ok(None) };
-        let read = tried(|| {
+        let read = retry_read(|| {
             let mut segment = Segment::open(folder, slot.id, disk)?;
             segment.verify(disk).map(|()| segment)
         });
@@ -251,7 +251,9 @@ impl Shelf {
 
 /// Reads something, and again if it is not as it was written. The inner error says that it is lost, the outer one that the
 /// disk refuses.
-pub fn tried<T>(mut read: impl FnMut() -> Result<T, SegmentError>) -> Result<Result<T, SegmentError>, SegmentError> {
+pub fn retry_read<T>(
+    mut read: impl FnMut() -> Result<T, SegmentError>,
+) -> Result<Result<T, SegmentError>, SegmentError> {
     let mut last = read();
     for _ in 1..TRIES {
         if last.is_ok() {
