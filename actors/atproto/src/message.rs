@@ -141,7 +141,7 @@ component::question!(Crawl => () = "atproto.crawl/1");
 impl Crawl {
     /// The addresses in the form in which accounts state them: `wss:` becomes `https:`. Overlong ones are left out.
     pub fn addresses(&self) -> impl Iterator<Item = String> {
-        let servers = self.servers.iter().filter(|server| server.len() <= crate::stream::intake::ADDRESS_BYTES_MAX);
+        let servers = self.servers.iter().filter(|server| server.len() <= document::ADDRESS_BYTES_MAX);
         servers.map(|server| document::address(server)).map(|address| match address.split_once("://") {
             Some(("ws", host)) => format!("http://{host}"),
             Some(("wss", host)) => format!("https://{host}"),

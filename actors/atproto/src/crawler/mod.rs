@@ -10,8 +10,8 @@
 pub mod pace;
 
 use crate::identity::directory::Entry;
+use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::{Crawl, Export, Exported};
-use crate::stream::intake::ADDRESS_BYTES_MAX;
 use crate::stream::parts::fitting;
 use component::{Answer, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;

@@ -15,6 +15,8 @@ pub(super) const HANDLE_SCHEME: &str = "at://";
 
 /// Longer documents are refused before they are read.
 pub const DOCUMENT_BYTES_MAX: usize = 64 * 1024;
+/// Longer addresses are not followed. A host name has at most 253 characters.
+pub(crate) const ADDRESS_BYTES_MAX: usize = 300;
 
 /// Why a document was refused as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]

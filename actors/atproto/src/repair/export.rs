@@ -3,7 +3,7 @@
 use super::FetchError;
 use crate::identity::key::PublicKey;
 use crate::identity::syntax::Tid;
-use crate::stream::intake::FUTURE_MICROSECONDS;
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::wire::frame::SYNC_BLOCKS_BYTES_MAX;
 use crate::wire::mst::entries;
 use crate::wire::{Blocks, Cid, Commit};

@@ -23,6 +23,9 @@ pub mod worker;
 use crate::fact::id;
 use crate::wire::Cid;
 
+/// Revisions are dates. Later ones than this would keep an account from writing until then.
+pub(crate) const FUTURE_MICROSECONDS: u64 = 300_000_000;
+
 /// Which of `count` gateways serves the server at `address`. A simulated server is its own gateway.
 pub fn gateway_index(address: &str, count: usize) -> usize {
     let number = address.strip_prefix("https://pds-").and_then(|rest| rest.strip_suffix(".test")?.parse().ok());

@@ -3,9 +3,9 @@
 use super::signed::Signed;
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::Verified;
+use crate::stream::store::progress::Stamp;
 use crate::wire::{Cid, Frame};
 use contract::Blob;
-use serde::{Deserialize, Serialize};
 use std::mem::{Discriminant, discriminant};
 
 /// Longer reasons are cut, because they are stored with the account. The protocol's have at most 14 characters.
@@ -43,13 +43,6 @@ pub(super) struct Fingerprint {
     did: String,
     kind: Discriminant<Kind>,
     commit: Option<Cid>,
-}
-
-/// Orders a server's events even if it has used numbers twice.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Stamp {
-    pub(super) time: i64,
-    pub(super) seq: u64,
 }
 
 #[derive(Clone, Debug)]

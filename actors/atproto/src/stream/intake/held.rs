@@ -3,8 +3,8 @@
 //! Their events stay in memory up to a budget. The rest, and all of them after a restart, are read from the server again once
 //! the lookup succeeds. So only the number of each account's first waiting event must be durable.
 
-use super::event::{Event, Stamp};
-use serde::{Deserialize, Serialize};
+use super::event::Event;
+use crate::stream::store::progress::{Stamp, Start, Stored};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Bytes of the durable form of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
@@ -40,14 +40,6 @@ struct Lane {
     done: Stamp,
 }
 
-/// The durable form of a lane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Start {
-    /// `None` if the account is no longer held.
-    first: Option<u64>,
-    done: Stamp,
-}
-
 impl Lane {
     fn start(&self) -> Start {
         Start { first: self.first(), done: self.done }
@@ -56,14 +48,6 @@ impl Lane {
     fn first(&self) -> Option<u64> {
         self.events.front().map(|event| event.position).or(self.missing)
     }
-}
-
-/// The durable form of held accounts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Stored {
-    /// Whether accounts that are not listed stay as they are.
-    is_partial: bool,
-    starts: BTreeMap<String, Start>,
 }
 
 impl Held {

@@ -4,7 +4,8 @@
 //! reply counts however long it takes.
 
 use super::event::{Resolved, Status};
-use super::{ADDRESS_BYTES_MAX, Intake, Owner};
+use super::{Intake, Owner};
+use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::{Batch, Resolve};
 use crate::planted::{Defect, trust};
 use crate::stream::status::StatusRequest;

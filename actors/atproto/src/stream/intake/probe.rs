@@ -3,11 +3,12 @@
 //! A new connection starts one event early. That event, the *anchor*, must be the one that was read under its number before.
 //! If it is missing, earlier events decide: none may be newer than all that were read, and the stream may not end among them.
 
-use super::FUTURE_MICROSECONDS;
-use super::event::{Event, Stamp};
+use super::event::Event;
 use super::source::Source;
 use crate::message::Batch;
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::parts::RECONNECTED;
+use crate::stream::store::progress::Stamp;
 use crate::wire::Frame;
 use component::{Ctx, Service};
 use contract::Blob;

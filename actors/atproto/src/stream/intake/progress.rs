@@ -1,25 +1,7 @@
 //! Where the intake resumes a server's stream after a restart.
 
 use super::Intake;
-use super::event::Stamp;
-use super::held::Stored;
-use serde::{Deserialize, Serialize};
-
-/// How far a server's stream is processed. It has a few bytes, and at most 200 KiB while accounts are held.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
-    seq: u64,
-    latest: Stamp,
-    rewound: Rewound,
-    held: Stored,
-}
-
-/// How far a server had got before it went back.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Rewound {
-    pub(super) seq: u64,
-    pub(super) latest: Stamp,
-}
+use crate::stream::store::progress::{Progress, Stored};
 
 impl Intake {
     /// How far a server is processed. Store it only when all arrivals are durable.

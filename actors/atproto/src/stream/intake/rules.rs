@@ -2,11 +2,12 @@
 
 use super::event::{Check, Event, Kind, Resolved, Status};
 use super::signed::Signed;
-use super::{Arrival, Checking, FUTURE_MICROSECONDS, Head, Intake, New, Owner, What};
+use super::{Arrival, Checking, Head, Intake, New, Owner, What};
 use crate::fact::{Fact, id};
 use crate::identity::document::without_default_port;
 use crate::message::{Verified, Verify};
 use crate::planted::{Defect, trust};
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::wire::Frame;
 use crate::wire::frame::IdentityEvent;
 use component::Ctx;

@@ -1,15 +1,15 @@
 //! Reads a server's stream into a bounded queue.
 
-use super::event::{Event, Fingerprint, Kind, Stamp};
+use super::event::{Event, Fingerprint, Kind};
 use super::held::Held;
 use super::probe::{CLAMPED, Continuity};
-use super::progress::Rewound;
-use super::{FUTURE_MICROSECONDS, Intake, Owner};
+use super::{Intake, Owner};
 use crate::message::{Batch, Subscribe};
 use crate::planted::trust;
-use crate::stream::gateway_index;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
+use crate::stream::store::progress::{Rewound, Stamp};
+use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
 use component::{Answer, Ctx, Service, To, once};

@@ -2,27 +2,14 @@
 //!
 //! [`Recalled`] serves owners that keep all accounts in their own log, as the relay and the mesh of 0.1.0 did.
 
-use super::{Intake, Source, What};
-use crate::identity::syntax::Tid;
+use super::{Head, Intake, Source, What};
 use crate::message::{Host, Hosts, Repo};
-use crate::wire::Cid;
 use contract::Time;
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 
 /// Servers in one answer.
 const PAGE: usize = 1_000;
-
-/// The last commit of an account that was passed on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
-    /// Its revision.
-    pub rev: Tid,
-    /// Its identifier.
-    pub commit: Cid,
-    /// The root of the tree.
-    pub data: Cid,
-}
 
 /// A part of what is known, as it stands in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]

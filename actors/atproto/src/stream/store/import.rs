@@ -2,8 +2,8 @@
 
 use super::Store;
 use super::keys::Keys;
+use super::progress::Head;
 use super::records::{Account, DAY_NANOS, Record, Server, Trust};
-use crate::stream::intake::Head;
 use contract::{Disk, Halt, Wall};
 use std::collections::BTreeMap;
 

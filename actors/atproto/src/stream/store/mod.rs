@@ -6,6 +6,7 @@
 
 mod import;
 pub mod keys;
+pub(crate) mod progress;
 pub(crate) mod records;
 mod run;
 mod spans;

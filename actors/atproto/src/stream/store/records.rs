@@ -1,9 +1,10 @@
 //! The rows of the store. A key is a tag, followed by a DID or a server's address.
 
+use super::progress::{Head, Progress};
 use super::spans::Spans;
 use super::{Row, Store, keys};
+use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::Repo;
-use crate::stream::intake::{ADDRESS_BYTES_MAX, Head, Progress};
 use contract::{Disk, Halt, Wall, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -5,9 +5,10 @@
 
 mod check;
 
-use super::{Arrival, FUTURE_MICROSECONDS, Intake, Owner, What};
+use super::{Arrival, Intake, Owner, What};
 use crate::planted::trust;
 use crate::repair::Schedule;
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::status::DESYNCHRONIZED;
 use crate::stream::store::Row;
 use crate::stream::store::records::{Marked, Record};
