@@ -5,11 +5,12 @@
 use crate::admission::Pools;
 use crate::dial::Reach;
 use crate::directory::Directory;
-use crate::http::is_status;
+use crate::http::HttpError;
 use crate::service::{Service, probe};
+use anyhow::{Error, ensure};
 use atproto::message::{Export, Exported, Operations, Resolve};
 use atproto::stream::parts::fitting;
-use component::{Answered, Asked, Question};
+use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Blob, Context, Duration, Halt, Time, mark, message};
 use host::Door;
@@ -105,10 +106,10 @@ fn on_done(gateway: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) ->
 }
 
 async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: Requests<Waiting>) {
-    let directory = match Service::parse(&address).and_then(|it| Directory::new(&it.address, it.dialer(reach)?)) {
-        Ok(directory) => directory,
+    let directory = match Service::open(&address, reach) {
+        Ok(client) => client.http,
         Err(why) => {
-            mailbox.put(Done::Wrong(why));
+            mailbox.put(Done::Wrong(format!("{why:#}")));
             return;
         }
     };
@@ -130,41 +131,38 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
         let (directory, mailbox, turns) = (directory.clone(), mailbox.clone(), Arc::clone(turns));
         tokio::spawn(async move {
             let _turn = turns.acquire().await;
-            mailbox.put(answer(&directory, waiting, bytes_max).await.unwrap_or_else(Done::Failed));
+            let done = answer(&directory, waiting, bytes_max).await;
+            mailbox.put(done.unwrap_or_else(|error| Done::Failed(format!("{error:#}"))));
             drop(place);
         });
     }
 }
 
-async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> Result<Done, String> {
-    fn answered<Q: Question>(id: u64, answer: Q::Answer) -> Answered<Q> {
-        Answered { id, answer }
-    }
+async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> anyhow::Result<Done> {
     Ok(match waiting {
         Waiting::Resolve(Asked { id, reply_to, question }) => {
-            let document = directory.document(&question.did).await?;
+            let document = directory.document(&question.did).await.map_err(Error::msg)?;
             // A relay of an earlier release would take it for proof that there is no such account.
-            if document.as_ref().is_some_and(|reply| !question.is_answered_by(reply)) {
-                return Err(format!(
-                    "{}: the reply is not its DID document; check the directory's address and proxy",
-                    question.did
-                ));
-            }
-            Done::Resolved(reply_to, answered(id, document.map(|json| Blob::from(json.to_vec()))))
+            ensure!(
+                document.as_ref().is_none_or(|reply| question.is_answered_by(reply)),
+                "{}: the reply is not its DID document; check the directory's address and proxy",
+                question.did
+            );
+            Done::Resolved(reply_to, Answered { id, answer: document.map(|json| Blob::from(json.to_vec())) })
         }
         // Other accounts have no history.
         Waiting::Operations(Asked { id, reply_to, question }) => {
             let path = question.did.starts_with("did:plc:").then(|| format!("/{}/log", question.did));
-            let json = if let Some(path) = path { directory.at(&path).await? } else { None };
+            let json = if let Some(path) = path { directory.get(&path).await? } else { None };
             let operations: Vec<&RawValue> = match &json {
-                Some(json) => serde_json::from_slice(json).map_err(|error| error.to_string())?,
+                Some(json) => serde_json::from_slice(json)?,
                 None => Vec::new(),
             };
             let operations = operations.iter().map(|operation| Blob::from(operation.get().as_bytes().to_vec()));
-            Done::Operations(reply_to, answered(id, question.reply(operations.collect(), bytes_max)))
+            Done::Operations(reply_to, Answered { id, answer: question.reply(operations.collect(), bytes_max) })
         }
         Waiting::Export(Asked { id, reply_to, question: Export { after, count } }) => {
-            let answer = match directory.at(&format!("/export?after={after}&count={count}")).await {
+            let answer = match directory.get(&format!("/export?after={after}&count={count}")).await {
                 Ok(lines) => {
                     let lines = lines.unwrap_or_default();
                     let lines = lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
@@ -172,10 +170,10 @@ async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> Re
                     let lines = lines.map(|line| Blob::from(&line[..line.len().min(bytes_max / 2)]));
                     Exported::Lines(fitting(lines, bytes_max))
                 }
-                Err(why) if is_status(&why, StatusCode::TOO_MANY_REQUESTS) => Exported::TooMany,
-                Err(why) => return Err(why),
+                Err(HttpError::Status { status: StatusCode::TOO_MANY_REQUESTS, .. }) => Exported::TooMany,
+                Err(error) => return Err(error.into()),
             };
-            Done::Exported(reply_to, answered(id, answer))
+            Done::Exported(reply_to, Answered { id, answer })
         }
     })
 }

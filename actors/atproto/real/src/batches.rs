@@ -67,9 +67,11 @@ impl Batches {
         while let Some(read) = next {
             let payload = match read {
                 Ok(payload) => payload,
-                Err(why) => {
-                    self.unsent.extend(self.upstream.is_blocked.then(|| (cursor + 1, skipped(&why))));
-                    self.ended = Some(why);
+                Err(error) => {
+                    if error.is_frame_too_long() {
+                        self.unsent.push((cursor + 1, skipped(&error.to_string())));
+                    }
+                    self.ended = Some(error.to_string());
                     return;
                 }
             };

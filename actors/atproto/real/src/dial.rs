@@ -3,6 +3,7 @@
 //! Addresses come from strangers: accounts name their servers themselves. So by default, connections lead only to public addresses,
 //! and never into the network in which this program runs.
 
+use anyhow::{Error, anyhow, ensure};
 use host::gateway::access::Tls;
 use hyper::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
@@ -109,30 +110,29 @@ impl Dialer {
     /// Why that is not possible, or not allowed.
     pub async fn dial(&self, target: &Target) -> Result<Stream, String> {
         let dialled = timeout(TIMEOUT, self.connect(target)).await;
-        let dialled = dialled.unwrap_or_else(|_| Err(format!("no connection within {} s", TIMEOUT.as_secs())));
-        dialled.map_err(|why| format!("{}:{}: {why}", target.host, target.port))
+        let dialled = dialled.unwrap_or_else(|_| Err(anyhow!("no connection within {} s", TIMEOUT.as_secs())));
+        dialled.map_err(|why| format!("{}:{}: {why:#}", target.host, target.port))
     }
 
-    async fn connect(&self, target: &Target) -> Result<Stream, String> {
+    async fn connect(&self, target: &Target) -> anyhow::Result<Stream> {
         let Target { host, port, is_secure } = target;
         let (reach, tls) = match self.private.as_ref().filter(|private| private.target == *target) {
-            Some(private) => (Reach::Everywhere, TlsConnector::from(Arc::new(private.tls.config()?))),
+            Some(private) => {
+                (Reach::Everywhere, TlsConnector::from(Arc::new(private.tls.config().map_err(Error::msg)?)))
+            }
             None => (self.reach, self.tls.clone()),
         };
-        let said = |error: io::Error| error.to_string();
-        let found = tokio::net::lookup_host((&**host, *port)).await.map_err(said)?;
+        let found = tokio::net::lookup_host((&**host, *port)).await?;
         // The name is looked up once: a second answer could be another one.
         let allowed: Vec<SocketAddr> = found.filter(|at| reach == Reach::Everywhere || is_public(at.ip())).collect();
-        if allowed.is_empty() {
-            return Err("it has no public address".to_owned());
-        }
-        let stream = TcpStream::connect(&*allowed).await.map_err(said)?;
-        stream.set_nodelay(true).map_err(said)?;
+        ensure!(!allowed.is_empty(), "it has no public address");
+        let stream = TcpStream::connect(&*allowed).await?;
+        stream.set_nodelay(true)?;
         if !is_secure {
             return Ok(Either::Left(stream));
         }
-        let name = ServerName::try_from(host.clone()).map_err(|error| error.to_string())?;
-        Ok(Either::Right(Box::new(tls.connect(name, stream).await.map_err(said)?)))
+        let name = ServerName::try_from(host.clone())?;
+        Ok(Either::Right(Box::new(tls.connect(name, stream).await?)))
     }
 }
 

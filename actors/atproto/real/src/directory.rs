@@ -3,7 +3,7 @@
 //! `did:plc:` accounts are in a directory that everybody uses. `did:web:` accounts state themselves on their own server.
 
 use crate::dial::{Dialer, Target};
-use crate::http::Http;
+use crate::http::{Http, HttpError};
 use atproto::identity::document::{DOCUMENT_BYTES_MAX, Document};
 use hyper::body::Bytes;
 use hyper::{StatusCode, Uri};
@@ -63,12 +63,13 @@ impl Directory {
     /// # Errors
     /// Same as [`Self::home`].
     pub async fn document(&self, did: &str) -> Result<Option<Bytes>, String> {
-        match did.strip_prefix("did:web:") {
+        let document = match did.strip_prefix("did:web:") {
             // A path or a port is not allowed in this protocol.
             Some(host) if host.contains([':', '/', '%', '@', '?', '#']) => Ok(None),
             Some(host) => self.http.get(&format!("https://{host}/.well-known/did.json"), DOCUMENT_BYTES_MAX).await,
             None => self.http.get_with(&format!("{}/{did}", self.address), DOCUMENT_BYTES_MAX, denies_account).await,
-        }
+        };
+        document.map_err(|error| error.to_string())
     }
 
     /// What is at a path of the directory; `None` if there is nothing.
@@ -76,7 +77,18 @@ impl Directory {
     /// # Errors
     /// Same as [`Self::home`].
     pub async fn at(&self, path: &str) -> Result<Option<Bytes>, String> {
+        self.get(path).await.map_err(|error| error.to_string())
+    }
+
+    /// [`Self::at`] with a typed error.
+    pub(crate) async fn get(&self, path: &str) -> Result<Option<Bytes>, HttpError> {
         self.http.get(&format!("{}{path}", self.address), BYTES).await
+    }
+
+    /// The JSON at a path; null if there is nothing.
+    pub(crate) async fn json(&self, path: &str) -> anyhow::Result<serde_json::Value> {
+        let Some(body) = self.get(path).await? else { return Ok(serde_json::Value::Null) };
+        Ok(serde_json::from_slice(&body)?)
     }
 }
 

@@ -58,7 +58,7 @@ async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: Door
             continue;
         }
         let began = Instant::now();
-        let chunk = download.chunk(request, &http).await.unwrap_or_else(Chunk::Failed);
+        let chunk = download.chunk(request, &http).await.unwrap_or_else(|error| Chunk::Failed(format!("{error:#}")));
         let has_more = matches!(chunk, Chunk::Body { status: 200, is_last: false, .. });
         let reply = last.insert(Answered { id: asked.id, answer: chunk.into() });
         mailbox.put(Done::Answered(asked.reply_to, reply.clone()));
@@ -78,10 +78,8 @@ struct Download {
 }
 
 impl Download {
-    async fn chunk(&mut self, request: ChunkRequest<'_>, http: &Http) -> Result<Chunk, String> {
-        if request.offset > self.offset + self.buffer.len() {
-            return Err("the download was interrupted".to_owned());
-        }
+    async fn chunk(&mut self, request: ChunkRequest<'_>, http: &Http) -> anyhow::Result<Chunk> {
+        anyhow::ensure!(request.offset <= self.offset + self.buffer.len(), "the download was interrupted");
         self.buffer.drain(..request.offset - self.offset);
         self.offset = request.offset;
         let response = match &mut self.response {
@@ -91,8 +89,7 @@ impl Download {
         let (deadline, mut is_last) = (Instant::now() + FILL, false);
         while !is_last && self.buffer.len() < request.bytes_max {
             match timeout_at(deadline, response.frame()).await {
-                Ok(Some(Ok(frame))) => self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default()),
-                Ok(Some(Err(error))) => return Err(error.to_string()),
+                Ok(Some(frame)) => self.buffer.extend_from_slice(&frame?.into_data().unwrap_or_default()),
                 Ok(None) => is_last = true,
                 Err(_) => break,
             }
@@ -111,7 +108,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     /// Downloads ten bytes in chunks of three, from a server that redirects once and announces `length`.
-    async fn download(length: usize) -> Result<Vec<u8>, String> {
+    async fn download(length: usize) -> anyhow::Result<Vec<u8>> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = format!("#get/1 3 http://{}/", listener.local_addr().unwrap());
         tokio::spawn(async move {

@@ -26,16 +26,19 @@ pub fn servers(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> 
 
 /// The blueprint that replaces the relay.
 pub fn relay(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    let service = Service::parse(url)?;
+    let service = Service::parse(url).map_err(|error| format!("{error:#}"))?;
     // It connects to nothing else, so a private relay needs none of the system's authorities.
-    let reach = if service.is_private() { Reach::Everywhere } else { reach(url) };
+    let reach = if service.tls.is_some() { Reach::Everywhere } else { reach(url) };
     service.announce(mailbox.health());
     Ok(relays::blueprint(relays::Config { address: url.to_owned(), reach, door: mailbox.clone() }))
 }
 
 /// Checks the URL of a directory or a relay, and the files that its options name.
 pub fn verify(url: &str) -> Result<(), String> {
-    Service::parse(url)?.verify()
+    if let Some(tls) = Service::parse(url).map_err(|error| format!("{error:#}"))?.tls {
+        tls.config()?;
+    }
+    Ok(())
 }
 
 /// An address without TLS is one for tests, and may lead into this network.
@@ -45,6 +48,6 @@ fn reach(url: &str) -> Reach {
 
 /// The blueprint that replaces the directory. Accounts name the places of their documents, so they may not lead into this network.
 pub fn directory(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    Service::parse(url)?.announce(mailbox.health());
+    Service::parse(url).map_err(|error| format!("{error:#}"))?.announce(mailbox.health());
     Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: mailbox.clone() }))
 }

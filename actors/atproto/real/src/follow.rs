@@ -21,8 +21,9 @@ const LANES: usize = 64;
 const QUEUE: usize = 256;
 /// Accounts that a task remembers. Then it begins anew, and asks the directory again.
 const ACCOUNTS: usize = 50_000;
-/// How often the directory is asked about an account, and the pause between two questions.
-const QUESTIONS: (usize, Duration) = (4, Duration::from_millis(500));
+/// How often a lookup is tried, and the pause between two attempts.
+const LOOKUP_ATTEMPTS: usize = 4;
+const LOOKUP_PAUSE: Duration = Duration::from_millis(500);
 
 /// What is told of an event, in the order in which events are done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,9 +174,8 @@ async fn verify_event(frame: &Frame<'_>, message: &[u8], known: &mut Known, dire
     for is_fresh in [known.home.is_none(), true] {
         if is_fresh {
             known.home = match look_up(directory, did).await {
-                Ok(Some(home)) => Some(home),
-                Ok(None) => return Verdict::Refused("the directory has no such account".to_owned()),
-                Err(why) => return Verdict::Undecided(why),
+                Ok(home) => Some(home),
+                Err(verdict) => return verdict,
             };
         }
         let Some((key, _)) = &known.home else { unreachable!("it was looked up") };
@@ -199,16 +199,18 @@ async fn verify_event(frame: &Frame<'_>, message: &[u8], known: &mut Known, dire
     unreachable!("the second key is a fresh one")
 }
 
-async fn look_up(directory: &Directory, did: &str) -> Result<Option<Home>, String> {
-    let mut asked = directory.home(did).await;
-    for _ in 1..QUESTIONS.0 {
-        if asked.is_ok() {
-            break;
+/// The account's key and server, or else the verdict on its event.
+async fn look_up(directory: &Directory, did: &str) -> Result<Home, Verdict> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        match directory.home(did).await {
+            Ok(Some(home)) => return Ok(home),
+            Ok(None) => return Err(Verdict::Refused("the directory has no such account".to_owned())),
+            Err(why) if attempts == LOOKUP_ATTEMPTS => return Err(Verdict::Undecided(why)),
+            Err(_) => sleep(LOOKUP_PAUSE).await,
         }
-        sleep(QUESTIONS.1).await;
-        asked = directory.home(did).await;
     }
-    asked
 }
 
 /// Up to which event everything of a server is done, although later ones may be done first.

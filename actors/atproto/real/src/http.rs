@@ -26,9 +26,20 @@ pub(crate) struct Http {
     waits: Waits,
 }
 
-/// Whether an error of [`Http::get`] stands for this status.
-pub(crate) fn is_status(error: &str, status: StatusCode) -> bool {
-    error.ends_with(&format!(": {status}"))
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HttpError {
+    /// The server has replied with an error, or its `Retry-After` has not passed yet.
+    #[error("{url}: {status}")]
+    Status { url: String, status: StatusCode },
+    /// There is no complete reply.
+    #[error("{url}: {cause}")]
+    Transport { url: String, cause: String },
+}
+
+impl HttpError {
+    fn transport(url: &str, cause: impl std::fmt::Display) -> HttpError {
+        HttpError::Transport { url: url.to_owned(), cause: cause.to_string() }
+    }
 }
 
 impl Http {
@@ -38,7 +49,7 @@ impl Http {
     }
 
     /// `None` if there is nothing at `url`. A body of more than `bytes_max` is an error.
-    pub(crate) async fn get(&self, url: &str, bytes_max: usize) -> Result<Option<Bytes>, String> {
+    pub(crate) async fn get(&self, url: &str, bytes_max: usize) -> Result<Option<Bytes>, HttpError> {
         self.get_with(url, bytes_max, |_, _| true).await
     }
 
@@ -48,27 +59,27 @@ impl Http {
         url: &str,
         bytes_max: usize,
         is_proof: fn(StatusCode, &[u8]) -> bool,
-    ) -> Result<Option<Bytes>, String> {
-        let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
+    ) -> Result<Option<Bytes>, HttpError> {
         let reply = self.open(url, TIMEOUT).await?;
         let get = async {
             let status = reply.status();
-            let body = Limited::new(reply.into_body(), bytes_max).collect().await;
+            let body = Limited::new(reply.into_body(), bytes_max).collect().await.map(Collected::to_bytes);
             match status {
-                StatusCode::OK => Ok(Some(body.map_err(|error| failed(&error))?.to_bytes())),
-                // Some say that there is no such account with the first one.
-                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => {
-                    let body = body.map(Collected::to_bytes).unwrap_or_default();
-                    if is_proof(status, &body) { Ok(None) } else { Err(failed(&status)) }
+                StatusCode::OK => Ok(Some(body.map_err(|error| HttpError::transport(url, error))?)),
+                // Some servers report an unknown account with 400.
+                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE
+                    if is_proof(status, body.as_deref().unwrap_or_default()) =>
+                {
+                    Ok(None)
                 }
-                status => Err(failed(&status)),
+                status => Err(HttpError::Status { url: url.to_owned(), status }),
             }
         };
-        timeout(TIMEOUT, get).await.map_err(|_| failed(&"no answer"))?
+        timeout(TIMEOUT, get).await.map_err(|_| HttpError::transport(url, "no answer"))?
     }
 
     /// Follows redirects, and returns the response before its body is read. The dialer checks each address.
-    pub(crate) async fn download(&self, url: &str) -> Result<Response<Incoming>, String> {
+    pub(crate) async fn download(&self, url: &str) -> Result<Response<Incoming>, HttpError> {
         let mut url = url.to_owned();
         for _ in 0..=REDIRECTS_MAX {
             let reply = self.open(&url, EXPORT_TIMEOUT).await?;
@@ -77,12 +88,11 @@ impl Http {
             let origin_len = url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at);
             url.replace_range(if location.starts_with('/') { origin_len.. } else { 0.. }, location);
         }
-        Err(format!("{url}: too many redirects"))
+        Err(HttpError::transport(&url, "too many redirects"))
     }
 
-    async fn open(&self, url: &str, limit: Duration) -> Result<Response<Incoming>, String> {
-        let failed = |error: &dyn std::fmt::Display| format!("{url}: {error}");
-        let uri: Uri = url.parse().map_err(|error| failed(&error))?;
+    async fn open(&self, url: &str, limit: Duration) -> Result<Response<Incoming>, HttpError> {
+        let uri: Uri = url.parse().map_err(|error| HttpError::transport(url, error))?;
         // The crawler finds the export's limit by exceeding it, which must not stop lookups.
         let is_export = uri.path() == "/export";
         let host =
@@ -90,12 +100,12 @@ impl Http {
         let began = Instant::now();
         while let Some(wait) = self.waits.left(&host, Instant::now()) {
             if is_export || began.elapsed() + wait > TIMEOUT {
-                return Err(failed(&StatusCode::TOO_MANY_REQUESTS));
+                return Err(HttpError::Status { url: url.to_owned(), status: StatusCode::TOO_MANY_REQUESTS });
             }
             sleep(wait).await;
         }
-        let reply = timeout(limit, self.client.get(uri)).await.map_err(|_| failed(&"no answer"))?;
-        let reply = reply.map_err(|error| failed(&cause(&error)))?;
+        let reply = timeout(limit, self.client.get(uri)).await.map_err(|_| HttpError::transport(url, "no answer"))?;
+        let reply = reply.map_err(|error| HttpError::transport(url, cause(&error)))?;
         let status = reply.status();
         let named = reply.headers().get(RETRY_AFTER).and_then(|header| retry_after(header.to_str().ok()?, wall()));
         let wait = match status {

@@ -5,11 +5,12 @@
 //! what comes next.
 
 use crate::admission::Pools;
-use crate::dial::{Dialer, Reach};
+use crate::dial::Reach;
 use crate::directory::Directory;
 use crate::servers;
-use crate::service::{Service, probe};
-use crate::upstream::{Server, connect};
+use crate::service::{Client, Service, probe};
+use crate::upstream::{Server, UpstreamError, connect};
+use anyhow::anyhow;
 use atproto::message::{Ask, Host, Hosts, Standing, Subscribe};
 use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
@@ -103,44 +104,47 @@ fn on_done(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Resul
 }
 
 async fn follow(Config { address, reach, door: mailbox }: Config, requests: Requests<Asked<Subscribe>>) {
-    let service = Service::parse(&address);
-    let dialer = service.as_ref().map_err(String::clone).and_then(|service| service.dialer(reach));
-    let only = service.ok().map(|service| service.address);
-    servers::follow(servers::Config { reach, may_be_relay: true, door: mailbox }, dialer, only, requests).await;
+    match Service::open(&address, reach) {
+        Ok(Client { address, dialer, .. }) => {
+            let config = servers::Config { reach, may_be_relay: true, door: mailbox };
+            servers::follow(config, dialer, Some(address), requests).await;
+        }
+        Err(error) => _ = mailbox.put(servers::Done::Failed(format!("{error:#}"))),
+    }
 }
 
 async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: Requests<Question>) {
-    // If these fail, the other thread says why.
-    let Ok(service) = Service::parse(&address) else { return };
-    let (Ok(dialer), address) = (service.dialer(reach), service.address) else { return };
-    let Ok(relay) = Directory::new(&address, dialer.clone()) else { return };
-    tokio::spawn(probe(relay.clone(), "/xrpc/_health", mailbox.health().clone()));
+    // If this fails, the other thread reports it.
+    let Ok(relay) = Service::open(&address, reach) else { return };
+    tokio::spawn(probe(relay.http.clone(), "/xrpc/_health", mailbox.health().clone()));
     let pools = Pools::default();
     while let Some(question) = requests.recv().await {
         let (Question::Ask(Asked { id, .. }) | Question::Hosts(Asked { id, .. })) = &question;
         let Some(place) = pools.enter("relay", OPEN_MAX, *id) else { continue };
-        let (relay, dialer, mailbox, address) = (relay.clone(), dialer.clone(), mailbox.clone(), address.clone());
+        let relay = relay.clone();
+        let mailbox = mailbox.clone();
         tokio::spawn(async move {
             let done = match question {
-                Question::Ask(Asked { id, reply_to, question }) => standing(&relay, &dialer, address, &question)
-                    .await
-                    .map(|answer| Done::Answered(reply_to, Answered { id, answer })),
+                Question::Ask(Asked { id, reply_to, question }) => {
+                    standing(&relay, &question).await.map(|answer| Done::Answered(reply_to, Answered { id, answer }))
+                }
                 Question::Hosts(Asked { id, reply_to, question }) => {
-                    hosts(&relay, &question).await.map(|answer| Done::Hosts(reply_to, Answered { id, answer }))
+                    hosts(&relay.http, &question).await.map(|answer| Done::Hosts(reply_to, Answered { id, answer }))
                 }
             };
-            mailbox.put(done.unwrap_or_else(Done::Failed));
+            mailbox.put(done.unwrap_or_else(|error| Done::Failed(format!("{error:#}"))));
             drop(place);
         });
     }
 }
 
 /// The servers that the relay follows. There is one page: other relays number their pages in their own ways.
-async fn hosts(relay: &Directory, Hosts { from, .. }: &Hosts) -> Result<Vec<Host>, String> {
-    let page = if from.is_empty() { relay.at("/xrpc/com.atproto.sync.listHosts?limit=999").await? } else { None };
-    let page =
-        page.map(|json| serde_json::from_slice::<Value>(&json)).transpose().map_err(|error| error.to_string())?;
-    let hosts = page.as_ref().and_then(|page| page["hosts"].as_array()).into_iter().flatten();
+async fn hosts(relay: &Directory, Hosts { from, .. }: &Hosts) -> anyhow::Result<Vec<Host>> {
+    if !from.is_empty() {
+        return Ok(Vec::new());
+    }
+    let page = relay.json("/xrpc/com.atproto.sync.listHosts?limit=999").await?;
+    let hosts = page["hosts"].as_array().into_iter().flatten();
     let host = |host: &Value| {
         let name = host["hostname"].as_str()?;
         Some(Host {
@@ -156,37 +160,26 @@ async fn hosts(relay: &Directory, Hosts { from, .. }: &Hosts) -> Result<Vec<Host
     Ok(hosts.filter_map(host).collect())
 }
 
-async fn standing(relay: &Directory, dialer: &Dialer, address: String, question: &Ask) -> Result<Standing, String> {
+async fn standing(relay: &Client, question: &Ask) -> anyhow::Result<Standing> {
     let name = question.server.split_once("://").map_or(&*question.server, |(_, name)| name);
     // A fragment names a commit, about which the protocol cannot ask.
     let did = question.did.split_once('#').map_or(&*question.did, |(did, _)| did);
-    let host = relay.at(&format!("/xrpc/com.atproto.sync.getHostStatus?hostname={name}")).await?;
-    let repo = relay.at(&format!("/xrpc/com.atproto.sync.getRepoStatus?did={did}")).await?;
-    let read = |json: Option<hyper::body::Bytes>| json.map(|json| serde_json::from_slice::<Value>(&json)).transpose();
-    let (host, repo) = (read(host).map_err(|error| error.to_string())?, read(repo).map_err(|error| error.to_string())?);
-    let status = match repo {
-        None => Some(UNKNOWN.to_owned()),
-        Some(repo) if repo["active"] == true => None,
-        Some(repo) => Some(repo["status"].as_str().unwrap_or(UNKNOWN).to_owned()),
-    };
-    let host = host.unwrap_or_default();
+    let host = relay.http.json(&format!("/xrpc/com.atproto.sync.getHostStatus?hostname={name}")).await?;
+    let repo = relay.http.json(&format!("/xrpc/com.atproto.sync.getRepoStatus?did={did}")).await?;
+    let status = (repo["active"] != true).then(|| repo["status"].as_str().unwrap_or(UNKNOWN).to_owned());
     let server_seq = host["seq"].as_u64().unwrap_or(0);
     if server_seq == 0 {
         // It does not follow the server, so there is nothing to wait for on its stream.
         return Ok(Standing { server_seq, is_slowed: false, seq: 0, status });
     }
-    let next = timeout(TIMEOUT, next_event(dialer, address)).await;
-    Ok(Standing {
-        server_seq,
-        is_slowed: host["status"] == "throttled",
-        seq: next.map_err(|_| "the relay is silent".to_owned())??,
-        status,
-    })
+    let seq = timeout(TIMEOUT, next_event(relay)).await.map_err(|_| anyhow!("the relay is silent"))??;
+    Ok(Standing { server_seq, is_slowed: host["status"] == "throttled", seq, status })
 }
 
 /// The number of an event that comes from now on.
-async fn next_event(dialer: &Dialer, address: String) -> Result<u64, String> {
-    let mut stream = connect(&Server { address, cursor: None }, dialer, &Semaphore::new(1)).await?;
+async fn next_event(relay: &Client) -> Result<u64, UpstreamError> {
+    let server = Server { address: relay.address.clone(), cursor: None };
+    let mut stream = connect(&server, &relay.dialer, &Semaphore::new(1)).await?;
     loop {
         if let Some(seq) = Frame::decode(&stream.next().await?).ok().and_then(|frame| frame.seq()) {
             return Ok(seq);

@@ -7,7 +7,7 @@ use crate::admission::{Pools, wall};
 use crate::batches::Batches;
 use crate::dial::{Dialer, Reach};
 use crate::downloads::Downloads;
-use crate::http::{Http, is_status};
+use crate::http::{Http, HttpError};
 use crate::upstream::{Backoff, Server, Upstream, connect};
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
@@ -89,24 +89,19 @@ pub(crate) fn on_done<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>)
 }
 
 async fn serve(config: Config, requests: Requests<Asked<Subscribe>>) {
-    let dialer = Dialer::new(config.reach);
-    follow(config, dialer, None, requests).await;
+    match Dialer::new(config.reach) {
+        Ok(dialer) => follow(config, dialer, None, requests).await,
+        Err(why) => _ = config.door.put(Done::Failed(why)),
+    }
 }
 
 /// Serves each question from the server that it names, or all from `only`.
 pub(crate) async fn follow(
     Config { may_be_relay, door: mailbox, .. }: Config,
-    dialer: Result<Dialer, String>,
+    dialer: Dialer,
     only: Option<String>,
     mut requests: Requests<Asked<Subscribe>>,
 ) {
-    let dialer = match dialer {
-        Ok(dialer) => dialer,
-        Err(why) => {
-            mailbox.put(Done::Failed(why));
-            return;
-        }
-    };
     let dials = Arc::new(Semaphore::new(DIALS));
     // Two readers, such as a relay and the mesh, each have a connection of their own.
     let mut readers = BTreeMap::new();
@@ -124,7 +119,9 @@ pub(crate) async fn follow(
             let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };
             let (http, mailbox) = (http.clone(), mailbox.clone());
             tokio::spawn(async move {
-                status(&http, &asked, &mailbox).await;
+                if let Some(done) = status(&http, &asked).await {
+                    mailbox.put(done);
+                }
                 drop(place);
             });
             continue;
@@ -144,25 +141,21 @@ pub(crate) async fn follow(
 }
 
 /// Asks a server whether an account is active. After a failure there is no reply, so the request is repeated.
-async fn status(http: &Http, asked: &Asked<Subscribe>, mailbox: &Door) {
-    let Some(request) = StatusRequest::of(&asked.question) else { return };
+async fn status(http: &Http, asked: &Asked<Subscribe>) -> Option<Done> {
+    let request = StatusRequest::of(&asked.question)?;
     let refusals = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED];
-    let parse = |body: &[u8]| {
-        serde_json::from_slice::<serde_json::Value>(body)
-            .map_err(|_| "its reply to getRepoStatus is not JSON".to_owned())
+    let lost = |why| Some(Done::Lost(request.server.to_owned(), why));
+    let is_active = match http.get(&request.url(), STATUS_BYTES).await {
+        Ok(Some(body)) => match serde_json::from_slice::<serde_json::Value>(&body) {
+            Ok(json) => json["active"] == true,
+            Err(_) => return lost("its reply to getRepoStatus is not JSON".to_owned()),
+        },
+        Ok(None) => false,
+        Err(HttpError::Status { status, .. }) if refusals.contains(&status) => false,
+        Err(error) => return lost(error.to_string()),
     };
-    let json =
-        match http.get(&request.url(), STATUS_BYTES).await.and_then(|body| body.as_deref().map(parse).transpose()) {
-            Ok(json) => json,
-            Err(why) if refusals.into_iter().any(|status| is_status(&why, status)) => None,
-            Err(why) => {
-                mailbox.put(Done::Lost(request.server.to_owned(), why));
-                return;
-            }
-        };
     let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
-    let answer = request.reply(json.is_some_and(|json| json["active"] == true), &time);
-    mailbox.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer }));
+    Some(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: request.reply(is_active, &time) }))
 }
 
 /// Somebody who follows a server.
@@ -215,17 +208,15 @@ impl Reader {
     }
 
     async fn dial(&self, server: Server) -> Option<Upstream> {
-        let dialled = connect(&server, &self.dialer, &self.dials).await;
-        let is_wrong = dialled.as_ref().is_ok_and(|upstream| upstream.is_relay && !self.may_be_relay);
-        match if is_wrong { Err("it is a relay".to_owned()) } else { dialled } {
+        let why = match connect(&server, &self.dialer, &self.dials).await {
+            Ok(upstream) if upstream.is_relay && !self.may_be_relay => "it is a relay".to_owned(),
             Ok(upstream) => {
                 self.mailbox.put(Done::Connected(server.address));
-                Some(upstream)
+                return Some(upstream);
             }
-            Err(why) => {
-                self.mailbox.put(Done::Lost(server.address, why));
-                None
-            }
-        }
+            Err(error) => error.to_string(),
+        };
+        self.mailbox.put(Done::Lost(server.address, why));
+        None
     }
 }

@@ -5,7 +5,8 @@
 
 use crate::dial::{Dialer, Reach, Target};
 use crate::directory::Directory;
-use crate::http::is_status;
+use crate::http::HttpError;
+use anyhow::{Context, Error, ensure};
 use host::gateway::Health;
 use host::gateway::access::{Access, Tls};
 use hyper::StatusCode;
@@ -20,26 +21,34 @@ const PROBE_EVERY: Duration = Duration::from_secs(5);
 pub(crate) struct Service {
     /// The URL without its login and options.
     pub address: String,
-    tls: Option<Tls>,
+    /// Options for TLS also allow the service a private address.
+    pub tls: Option<Tls>,
     has_login: bool,
+}
+
+/// The ways to reach a service.
+#[derive(Clone)]
+pub(crate) struct Client {
+    pub address: String,
+    pub dialer: Dialer,
+    pub http: Directory,
 }
 
 impl Service {
     /// Reads no file.
-    pub(crate) fn parse(url: &str) -> Result<Service, String> {
-        let (address, Access { tls, .. }) = Access::split(url, &[])?;
+    pub(crate) fn parse(url: &str) -> anyhow::Result<Service> {
+        let (address, Access { tls, .. }) = Access::split(url, &[]).map_err(Error::msg)?;
         let has_options = address.len() < url.len();
         // 0.1.0 accepted a login and never sent it, so its cluster files may have one.
-        let (scheme, rest) = address.split_once("://").ok_or("write https://HOST or http://HOST:PORT")?;
+        let (scheme, rest) = address.split_once("://").context("write https://HOST or http://HOST:PORT")?;
         let (login, host) = rest.rsplit_once('@').unwrap_or(("", rest));
-        if login.contains(['/', '?', '#']) {
-            return Err(NO_LOGIN.to_owned());
-        }
+        ensure!(!login.contains(['/', '?', '#']), NO_LOGIN);
         let address = format!("{scheme}://{host}");
-        if has_options && tls.is_some() != address.starts_with("https:") {
-            return Err("the scheme decides on TLS: write https://HOST?ca=PATH, or http://HOST:PORT alone".to_owned());
-        }
-        Ok(Service { address: Directory::read(&address)?, tls, has_login: !login.is_empty() })
+        ensure!(
+            !has_options || tls.is_some() == address.starts_with("https:"),
+            "the scheme decides on TLS: write https://HOST?ca=PATH, or http://HOST:PORT alone"
+        );
+        Ok(Service { address: Directory::read(&address).map_err(Error::msg)?, tls, has_login: !login.is_empty() })
     }
 
     /// The gateway is not ready before its first probe.
@@ -50,37 +59,31 @@ impl Service {
         }
     }
 
-    /// Reads the files of its options.
-    pub(crate) fn verify(&self) -> Result<(), String> {
-        self.tls.as_ref().map(Tls::config).transpose().map(drop)
-    }
-
-    /// Whether it has options for TLS, which also allow it a private address.
-    pub(crate) fn is_private(&self) -> bool {
-        self.tls.is_some()
-    }
-
-    /// `reach` is for all other machines.
-    pub(crate) fn dialer(&self, reach: Reach) -> Result<Dialer, String> {
-        let dialer = Dialer::new(reach)?;
-        let Some(tls) = &self.tls else { return Ok(dialer) };
-        let target = Target::of(&self.address.parse().map_err(|error| format!("{}: {error}", self.address))?)?;
-        Ok(dialer.with_private(target, tls.clone()))
+    /// A client of the service at `url`. `reach` is for all other machines.
+    pub(crate) fn open(url: &str, reach: Reach) -> anyhow::Result<Client> {
+        let Service { address, tls, .. } = Service::parse(url)?;
+        let mut dialer = Dialer::new(reach).map_err(Error::msg)?;
+        if let Some(tls) = tls {
+            dialer = dialer.with_private(Target::of(&address.parse()?).map_err(Error::msg)?, tls);
+        }
+        let http = Directory::new(&address, dialer.clone()).map_err(Error::msg)?;
+        Ok(Client { address, dialer, http })
     }
 }
 
 /// Asks the service for `path` again and again. One that lacks the path, or limits our rate, is up.
 pub(crate) async fn probe(service: Directory, path: &str, health: Health) {
     loop {
-        match service.at(path).await {
-            Err(why) if !is_status(&why, StatusCode::TOO_MANY_REQUESTS) => {
-                let remedy = match why.to_ascii_lowercase().contains("certificate") {
+        match service.get(path).await {
+            Ok(_) | Err(HttpError::Status { status: StatusCode::TOO_MANY_REQUESTS, .. }) => health.passed(CHECK),
+            Err(why) => {
+                // `Dialer::dial` passes on the errors of rustls only as text.
+                let remedy = match why.to_string().to_ascii_lowercase().contains("certificate") {
                     true => "check the options `ca`, `cert` and `key` of its URL",
                     false => "check the service, and its URL under [engines]",
                 };
                 health.failed(CHECK, format!("{why}; {remedy}"));
             }
-            _ => health.passed(CHECK),
         }
         tokio::time::sleep(PROBE_EVERY).await;
     }

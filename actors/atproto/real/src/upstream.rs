@@ -84,7 +84,7 @@ async fn stay_connected(place: usize, mut server: Server, dialer: Dialer, news: 
                     None => return,
                 }
             }
-            Err(why) => why,
+            Err(error) => error.to_string(),
         };
         if news.send(News::Closed(place, why)).await.is_err() {
             return;
@@ -103,8 +103,8 @@ async fn read(place: usize, mut upstream: Upstream, cursor: &mut Option<u64>, ne
                 news.send(News::Message(place, Instant::now(), payload)).await.ok()?;
             }
             Err(why) => {
-                *cursor = cursor.map(|cursor| cursor + u64::from(upstream.is_blocked));
-                return Some(why);
+                *cursor = cursor.map(|cursor| cursor + u64::from(why.is_frame_too_long()));
+                return Some(why.to_string());
             }
         }
     }
@@ -130,6 +130,28 @@ impl Backoff {
     }
 }
 
+/// Why a connection to a server has ended, or could not be made.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UpstreamError {
+    #[error("{0}")]
+    Dial(String),
+    #[error("it does not answer as a WebSocket should")]
+    HandshakeTimeout,
+    #[error("{0}")]
+    Socket(tokio_websockets::Error),
+    #[error("the server has closed the connection")]
+    Closed,
+    #[error("silent for {} s", 2 * SILENCE.as_secs())]
+    Silent,
+}
+
+impl UpstreamError {
+    /// Whether the next frame is too long to read. Its number is unknown, so each new connection skips one more number.
+    pub(crate) fn is_frame_too_long(&self) -> bool {
+        matches!(self, UpstreamError::Socket(tokio_websockets::Error::PayloadTooLong { .. }))
+    }
+}
+
 /// A connection to a server.
 pub(crate) struct Upstream {
     socket: WebSocketStream<Stream>,
@@ -139,28 +161,26 @@ pub(crate) struct Upstream {
     is_pinged: bool,
     /// Whether it is a relay, which passes on what others say.
     pub(crate) is_relay: bool,
-    /// Whether the next frame is too long to read. Its number is unknown, so each new connection skips one more number.
-    pub(crate) is_blocked: bool,
 }
 
-pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore) -> Result<Upstream, String> {
-    // It is never closed.
-    let _place = dials.acquire().await.map_err(|error| error.to_string())?;
-    let uri = stream(&server.address, server.cursor)?;
-    let stream = dialer.dial(&Target::of(&uri)?).await?;
+pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore) -> Result<Upstream, UpstreamError> {
+    // The semaphore is never closed, so this holds a permit.
+    let _permit = dials.acquire().await;
+    let uri = stream(&server.address, server.cursor).map_err(UpstreamError::Dial)?;
+    let target = Target::of(&uri).map_err(UpstreamError::Dial)?;
+    let stream = dialer.dial(&target).await.map_err(UpstreamError::Dial)?;
     let limits = Limits::default().max_payload_len(Some(READ_BYTES_MAX));
     let client = ClientBuilder::from_uri(uri).limits(limits);
-    let handshake = timeout(HANDSHAKE_TIMEOUT, client.connect_on(stream))
-        .await
-        .map_err(|_| "it does not answer as a WebSocket should".to_owned())?;
-    let (socket, response) = handshake.map_err(|error| error.to_string())?;
+    let handshake =
+        timeout(HANDSHAKE_TIMEOUT, client.connect_on(stream)).await.map_err(|_| UpstreamError::HandshakeTimeout)?;
+    let (socket, response) = handshake.map_err(UpstreamError::Socket)?;
     let name = response.headers().get("server").and_then(|name| name.to_str().ok()).unwrap_or_default();
-    Ok(Upstream { socket, heard: Instant::now(), is_pinged: false, is_relay: name.contains(RELAY), is_blocked: false })
+    Ok(Upstream { socket, heard: Instant::now(), is_pinged: false, is_relay: name.contains(RELAY) })
 }
 
 impl Upstream {
     /// The next message. Can be given up at any time.
-    pub(crate) async fn next(&mut self) -> Result<Payload, String> {
+    pub(crate) async fn next(&mut self) -> Result<Payload, UpstreamError> {
         loop {
             let silence = if self.is_pinged { 2 * SILENCE } else { SILENCE };
             match timeout_at((self.heard + silence).into(), self.socket.next()).await {
@@ -170,15 +190,12 @@ impl Upstream {
                         return Ok(message.into_payload());
                     }
                 }
-                Ok(Some(Err(error))) => {
-                    self.is_blocked |= matches!(error, tokio_websockets::Error::PayloadTooLong { .. });
-                    return Err(error.to_string());
-                }
-                Ok(None) => return Err("the server has closed the connection".to_owned()),
-                Err(_) if self.is_pinged => return Err(format!("silent for {} s", 2 * SILENCE.as_secs())),
+                Ok(Some(Err(error))) => return Err(UpstreamError::Socket(error)),
+                Ok(None) => return Err(UpstreamError::Closed),
+                Err(_) if self.is_pinged => return Err(UpstreamError::Silent),
                 Err(_) => {
                     self.is_pinged = true;
-                    self.socket.send(Message::ping("")).await.map_err(|error| error.to_string())?;
+                    self.socket.send(Message::ping("")).await.map_err(UpstreamError::Socket)?;
                 }
             }
         }

@@ -243,15 +243,16 @@ async fn request_crawl(config: &Config, hostname: &str) -> Answer {
     }
     let server = format!("https://{hostname}");
     let described = is_server(&config.dialer, &server).await;
-    described.map_err(|why| Refusal::invalid(format!("{hostname} does not answer as a server should: {why}")))?;
+    described
+        .map_err(|why| Refusal::invalid(format!("{hostname} does not reply as a personal data server: {why:#}")))?;
     crawl(&config.relay, server).await
 }
 
-async fn is_server(dialer: &Dialer, server: &str) -> Result<(), String> {
-    let description = Directory::new(server, dialer.clone())?.at("/xrpc/com.atproto.server.describeServer").await?;
-    let description = description.map(|json| serde_json::from_slice::<Value>(&json)).transpose();
-    let description = description.map_err(|error| error.to_string())?.unwrap_or_default();
-    description["did"].as_str().map(drop).ok_or_else(|| "it has no name of its own".to_owned())
+async fn is_server(dialer: &Dialer, server: &str) -> anyhow::Result<()> {
+    let server = Directory::new(server, dialer.clone()).map_err(anyhow::Error::msg)?;
+    let description = server.json("/xrpc/com.atproto.server.describeServer").await?;
+    anyhow::ensure!(description["did"].is_string(), "its reply to describeServer has no `did`");
+    Ok(())
 }
 
 async fn crawl(relay: &Client, server: String) -> Answer {
