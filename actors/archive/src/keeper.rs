@@ -23,7 +23,7 @@ component::config! {
     /// Configuration of a keeper.
     pub struct Config {
         relay: To<Subscribe> = at("relay", "relay"),
-        patience: Duration = millis(5_000, 4_000..=60_000, "silence after which a consumer connects again"),
+        patience: Duration = millis(5_000, 4_000..=60_000, "timeout after which the archive reconnects to a silent relay"),
         store: Arc<store::Config> = part(),
         planted: Planted = planted(),
     }

@@ -18,7 +18,7 @@ pub const METRICS: &[Role] = &[Role {
             "accounts that were brought to the state of their repositories",
             &["archive.repaired"],
         ),
-        count("archive_repairs_failed", "attempts at that which have failed", &["archive.repair_failed"]),
+        count("archive_repairs_failed", "failed attempts to repair an account", &["archive.repair_failed"]),
         count("archive_reads_delayed", "reads that waited for the archive to catch up", &["archive.behind"]),
         count(
             "archive_events_skipped",

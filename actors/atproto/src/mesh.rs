@@ -26,7 +26,7 @@ component::config! {
     pub struct Config {
         intake: Arc<intake::Config> = part(),
         guard: Arc<guard::Config> = part(),
-        sightings: usize = count(100_000, 10..=10_000_000, "commits that the mesh keeps for those who compare them"),
+        sightings: usize = count(100_000, 10..=10_000_000, "commits that the mesh keeps for the audit"),
     }
 }
 

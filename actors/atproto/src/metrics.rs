@@ -15,8 +15,8 @@ pub const METRICS: &[Role] = &[
             )
             .needed(),
             count("relay_commits", "commits that were passed on", &["relay.sent"]),
-            count("relay_barred", "commits that were not, because of the relay's policy", &["relay.barred"]),
-            count("relay_refused", "commits that were not right, or known already", &["intake.refused"]),
+            count("relay_barred", "commits that were withheld because of the relay's policy", &["relay.barred"]),
+            count("relay_refused", "commits that were refused as invalid or duplicate", &["intake.refused"]),
             count("relay_paused", "times that a server had to wait because it sent too much", &["relay.paused"]),
             count("relay_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),
             count(
@@ -46,7 +46,7 @@ pub const METRICS: &[Role] = &[
             )
             .needed(),
             count("mesh_commits", "commits that were seen on their server's own stream", &["mesh.seen"]),
-            count("mesh_refused", "commits that were not right, or known already", &["intake.refused"]),
+            count("mesh_refused", "commits that were refused as invalid or duplicate", &["intake.refused"]),
             count("mesh_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),
             count("mesh_held", "times that an account was overtaken during a lookup", &["intake.held"]),
             count("mesh_silent", "times that a server did not answer", &["intake.silent"]),

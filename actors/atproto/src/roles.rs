@@ -30,9 +30,9 @@ component::roles! {
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
     system "audit": "finds out what the relay hides" only 1 node, { "audit" => Audit }
-    client "author": "people who write, change their accounts, and move" { "author" => Driver<Author> }
+    client "author": "users who write records, change their accounts, and move to other servers" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
-    client "mishaps": "large commits, bursts, a slow directory, servers that go back" { "mishaps" => Mishaps }
+    client "mishaps": "large commits, bursts, a slow directory, servers that roll back" { "mishaps" => Mishaps }
     client "comparison": "writes one record, and switches the oracle `repositories` on" { "comparison" => Comparison }
     system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

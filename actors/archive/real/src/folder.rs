@@ -52,13 +52,13 @@ impl Error {
             Error::None(_) => "Name its folder with --dir, or make one: stormproof archive ingest FILE",
             Error::Busy(_) => "Wait until it is done, or stop it.",
             Error::Input(..) => {
-                "Everything before this point is in the archive. Mend the input and repeat the command."
+                "Everything before this point is in the archive. Correct the input and repeat the command."
             }
             Error::Store(error) if error.is_incomplete_copy() => {
                 "Without the whole log, deleted records would be visible. Copy the folder again, with all *.log-* files."
             }
             Error::Store(StoreError::Segment(SegmentError::Damaged(_) | SegmentError::Missing(_))) => {
-                "Restore the file from a copy of the archive. No other file is concerned."
+                "Restore the file from a copy of the archive. No other file is affected."
             }
             Error::Store(_) => "Free space or check the disk, then repeat the command. Nothing is lost.",
         }

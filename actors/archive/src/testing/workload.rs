@@ -17,7 +17,7 @@ component::config! {
     /// Configuration of a reader.
     pub struct Config {
         archive: To<Read> = at("archive", "archive"),
-        rate: Duration = rate(10, 1..=100_000, "questions a second of each reader"),
+        rate: Duration = rate(10, 1..=100_000, "requests a second of each reader"),
         page: u32 = count(20, 1..=1_000, "messages that a reader asks for at a time"),
         requests: u32 = share(),
         client: u32 = index(),
@@ -64,7 +64,7 @@ component::config! {
     pub struct PagingConfig {
         pages: To<Fetch> = at("archive", "archive"),
         reader: Arc<Config> = part(),
-        proofs: u64 = count(0, 0..=100, "percentage of questions that ask for the proof of a message that was seen to lack records"),
+        proofs: u64 = count(0, 0..=100, "percentage of requests that ask for the proof of a message that was seen to lack records"),
     }
 }
 

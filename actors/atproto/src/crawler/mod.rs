@@ -33,11 +33,11 @@ component::config! {
     pub struct Config {
         directory: To<Export> = at("directory", "directory"),
         mesh: To<Crawl> = here("mesh"),
-        page: u32 = count(1_000, 1..=1_000, "operations in an answer of the directory, at most"),
-        window: usize = count(64, 1..=1_024, "questions to the directory without an answer, at most"),
-        answer_within: Duration = millis(5_000, 100..=60_000, "wait for the directory before it is asked again"),
-        news_every: Duration = millis(1_000, 10..=600_000, "time between two questions for new operations"),
-        tell_every: Duration = millis(30_000, 100..=3_600_000, "time until the mesh hears of all servers again"),
+        page: u32 = count(1_000, 1..=1_000, "most operations in a page of the directory's export"),
+        window: usize = count(64, 1..=1_024, "most open requests to the directory"),
+        answer_within: Duration = millis(5_000, 100..=60_000, "timeout of a request to the directory"),
+        news_every: Duration = millis(1_000, 10..=600_000, "time between two polls for new operations"),
+        tell_every: Duration = millis(30_000, 100..=3_600_000, "time between two announcements of all servers to the mesh"),
     }
 }
 

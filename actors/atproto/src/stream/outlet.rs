@@ -47,7 +47,7 @@ component::config! {
     /// Configuration of an outlet.
     pub struct Config {
         /// Consumers wait for at least 4 s.
-        keep_alive: Duration = millis(1_000, 50..=3_000, "time between two signs of life for consumers"),
+        keep_alive: Duration = millis(1_000, 50..=3_000, "time between two keep-alive replies to consumers"),
         window: usize = count(10_000, 1..=1_000_000, "events that a server or relay keeps for consumers"),
         buffer: u64 = count(500, 1..=1_000_000, "events by which a consumer may fall behind once it was up to date"),
     }

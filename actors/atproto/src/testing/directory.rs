@@ -33,9 +33,9 @@ const ERROR_PAGES: [&str; 4] =
 component::config! {
     /// Configuration of a directory.
     pub struct Config {
-        limit: Duration = rate(100, 1..=10_000, "questions for the export that each reader may ask a second"),
+        limit: Duration = rate(100, 1..=10_000, "requests a second that each reader of the export may send"),
         limit_after: Duration = millis(3_600_000, 0..=86_400_000, "time from the start until `limit_later` applies"),
-        limit_later: Duration = rate(100, 1..=10_000, "the same as `limit`, from then on"),
+        limit_later: Duration = rate(100, 1..=10_000, "replaces `limit` after `limit_after`"),
     }
 }
 

@@ -34,7 +34,7 @@ has, by their `seq`, are left out; so an interrupted call can be repeated.")]
     /// Prints the current version of a record.
     #[command(after_help = "Examples:
   stormproof archive get did:plc:ewvi7nxzyoun6zhxrhs64oiz app.bsky.actor.profile/self
-Deleted records are not found, nor are those of accounts that are switched off.")]
+Deleted records are not found, nor are those of inactive accounts.")]
     Get(Get),
     /// Prints messages, one per line, without what is deleted.
     #[command(after_help = "Examples:
@@ -50,10 +50,10 @@ Deleted records are not found, nor are those of accounts that are switched off."
 The command prints the segment's root. Whoever knows the root can verify the proof without the archive:
 the example verify-proof in actors/archive needs nothing but BLAKE3.")]
     Prove(Prove),
-    /// Shows how much there is, how well it is compressed, and how much of it is deleted.
+    /// Shows the archive's size, its compression, and how many records are deleted.
     #[command(after_help = "Examples:\n  stormproof archive stats\n  stormproof archive stats --json")]
     Stats(Common),
-    /// Removes what is deleted from the disk as well.
+    /// Erases deleted records from the disk.
     #[command(after_help = "Examples:
   stormproof archive compact
   stormproof archive compact --share 10
@@ -81,11 +81,11 @@ struct Common {
 struct Ingest {
     /// Files with messages; without one, the standard input.
     files: Vec<PathBuf>,
-    /// The input's `seq` begins anew: it is from another relay, or the relay has lost its numbers. Commits that the
+    /// The input's `seq` starts over: it is from another relay, or the relay has lost its numbers. Commits that the
     /// archive has are still left out.
     #[arg(long)]
     anew: bool,
-    /// Compresses what is left in the end, instead of waiting for more messages.
+    /// Seals the remaining messages into a segment, instead of waiting for more messages.
     #[arg(long)]
     seal: bool,
     #[command(flatten)]
@@ -224,7 +224,7 @@ fn ingest(args: &Ingest) -> Result<Outcome, Error> {
     text.push_str(&show::warnings(&folder));
     if let Some(why) = folder.damage() {
         text.push_str(&format!(
-            "\nwarning: {why}. Restore the file from a copy; what is deleted meanwhile is hidden then."
+            "\nwarning: {why}. Restore the file from a copy; deletions since the damage are then applied to it."
         ));
     }
     let damaged = folder.damage().map(ToString::to_string);
@@ -242,7 +242,7 @@ fn verify(common: &Common) -> Result<Outcome, Error> {
     progress.show("deletions");
     folder.verify_deletions()?;
     drop(progress);
-    Outcome::of(format!("{count} segments are as they were written"), json!({ "segments": count }))
+    Outcome::of(format!("{count} segments are intact"), json!({ "segments": count }))
 }
 
 /// Refuses a file for the proof that cannot be written, or that may be part of the archive.
@@ -278,7 +278,7 @@ fn compact(args: &Compact) -> Result<Outcome, Error> {
     let before = folder.disk_bytes();
     let written = folder.compact(args.share)?;
     let freed = before.saturating_sub(folder.disk_bytes());
-    let mut text = format!("wrote {written} segments anew, which freed {freed} bytes");
+    let mut text = format!("compacted {written} segments, which freed {freed} bytes");
     let damaged = folder.damage().map(ToString::to_string);
     if let Some(why) = &damaged {
         text.push_str(&format!("\nwarning: {why}, so its segment keeps deleted records. Restore the file and repeat."));

@@ -26,13 +26,13 @@ pub(super) struct FollowArgs {
     /// The directory that knows the keys of accounts.
     #[arg(long, value_name = "ADDRESS", default_value = "https://plc.directory")]
     directory: String,
-    /// The event after which to begin, where no other is known; 0 for all that a server still has. Otherwise only new ones come.
+    /// Starts after this sequence number if --cursors has none; 0 for all that a server still has. By default, only new events are read.
     #[arg(long, value_name = "EVENT")]
     from: Option<u64>,
     /// The file that remembers how far each server was read.
     #[arg(long, value_name = "FILE")]
     cursors: Option<PathBuf>,
-    /// Ends after so many seconds.
+    /// Stops after this many seconds.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u64>,
     /// Prints each event as a line of JSON.
@@ -166,7 +166,10 @@ fn summary(args: &FollowArgs, tallies: &[Tally]) -> ExitCode {
 fn read(path: &Path) -> Result<Map<String, Value>, Failure> {
     match input::read(path) {
         Ok(text) => serde_json::from_str(&text).map_err(|why| {
-            failure(&format!("{}: {why}", path.display()), "correct the file, or remove it to begin anew")
+            failure(
+                &format!("{}: {why}", path.display()),
+                "correct the file, or remove it to start without saved cursors",
+            )
         }),
         Err(why) if why.is_missing() => Ok(Map::new()),
         Err(why) => Err(failure(&why, "name a file that can be read")),
@@ -181,5 +184,5 @@ fn save(args: &FollowArgs, tallies: &[Tally]) -> Result<(), Failure> {
         args.servers.iter().zip(tallies).filter_map(|(server, it)| Some((server.clone(), json!(it.progress.cursor?)))),
     );
     output::replace(path, Value::Object(known).to_string().as_bytes())
-        .map_err(|why| failure(&format!("{}: {why}", path.display()), "make room, or name another file"))
+        .map_err(|why| failure(&format!("{}: {why}", path.display()), "free disk space, or name another file"))
 }

@@ -29,7 +29,7 @@ const EXIT_CODES: &str =
     "A cluster file starts the relay, the mesh and the audit: `stormproof cluster up atproto.toml`.
 
 Exit codes:
-  0 done, and everything was right · 1 something was refused, or is hidden or unread · 2 usage · 3 no server could be reached
+  0 done, and all events were valid · 1 an event was refused, hidden or unread · 2 usage · 3 no server could be reached
   7 standard output could not be written";
 /// How long processes of the cluster are asked.
 const RETRY: Retry = Retry {
@@ -40,7 +40,7 @@ const RETRY: Retry = Retry {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Shows the relay of a cluster to the world: its stream as a WebSocket, and the protocol's HTTP requests.
+    /// Serves a cluster's relay: its stream as a WebSocket, and the protocol's HTTP methods.
     #[command(after_help = "Examples:
   stormproof atproto relay --cluster atproto.toml
   stormproof atproto relay --cluster atproto.toml --listen 0.0.0.0:2470
@@ -55,7 +55,7 @@ It speaks HTTP; for TLS, put a proxy such as Caddy or nginx in front of it.")]
     /// Shows live what the relay and the mesh do, and what the audit finds.
     #[command(after_help = "Example:\n  stormproof atproto monitor --cluster atproto.toml")]
     Monitor(Common),
-    /// Writes a page for people about what the relay leaves out, and why.
+    /// Writes an HTML report of the commits that the relay leaves out, and why.
     #[command(after_help = "Examples:
   stormproof atproto audit --cluster atproto.toml --out audit.html
   stormproof atproto audit --cluster atproto.toml --json")]
@@ -65,7 +65,7 @@ It speaks HTTP; for TLS, put a proxy such as Caddy or nginx in front of it.")]
   stormproof atproto follow wss://pds.example.com
   stormproof atproto follow ws://127.0.0.1:2583 --directory http://127.0.0.1:2582 --from 0
   stormproof atproto follow wss://a.example wss://b.example --cursors cursors.json --json
-`--cursors` remembers how far each server was read, and goes on there the next time.")]
+`--cursors` remembers how far each server was read, and resumes there the next time.")]
     Follow(follow::FollowArgs),
 }
 
@@ -83,7 +83,7 @@ struct RelayArgs {
 
 #[derive(Args)]
 struct CrawlArgs {
-    /// Their addresses, as accounts state them.
+    /// The servers' addresses, as in DID documents.
     #[arg(required = true, value_name = "SERVER", value_parser = server)]
     servers: Vec<String>,
     #[command(flatten)]
@@ -149,7 +149,7 @@ async fn relay(args: &RelayArgs) -> Result<ExitCode, Failure> {
     let dialer = Dialer::new(Reach::Public).map_err(|why| failure(USAGE, why, ""))?;
     let listener = tokio::net::TcpListener::bind(args.listen).await;
     let listener = listener.map_err(|error| {
-        failure(USAGE, format!("{}: {error}", args.listen), "take another address: --listen IP:PORT")
+        failure(USAGE, format!("{}: {error}", args.listen), "choose another address: --listen IP:PORT")
     })?;
     eprintln!("http://{}/ shows the relay; Ctrl-C ends", args.listen);
     tokio::select! {

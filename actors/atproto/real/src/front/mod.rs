@@ -124,7 +124,7 @@ async fn respond(front: &Arc<Front>, request: Request<Incoming>) -> Response<Ful
 fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Refusal> {
     let query = xrpc::query(request.uri());
     let cursor = query.get("cursor").map(|cursor| cursor.parse::<u64>());
-    let cursor = cursor.transpose().map_err(|_| Refusal::invalid("cursor is the number of an event"))?;
+    let cursor = cursor.transpose().map_err(|_| Refusal::invalid("cursor must be a sequence number"))?;
     let header = |name| request.headers().get(name).and_then(|value: &HeaderValue| value.to_str().ok());
     let is_socket = header(header::UPGRADE).is_some_and(|name| name.eq_ignore_ascii_case("websocket"));
     let Some(key) = header(header::SEC_WEBSOCKET_KEY).filter(|_| is_socket) else {
@@ -144,6 +144,7 @@ fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<
     headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
     headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
     let accepted = HeaderValue::from_str(&data_encoding::BASE64.encode(&accepted));
-    headers.insert(header::SEC_WEBSOCKET_ACCEPT, accepted.map_err(|_| Refusal::invalid("a wrong key"))?);
+    headers
+        .insert(header::SEC_WEBSOCKET_ACCEPT, accepted.map_err(|_| Refusal::invalid("Sec-WebSocket-Key is invalid"))?);
     Ok(response)
 }

@@ -78,7 +78,7 @@ pub(super) fn query(uri: &Uri) -> BTreeMap<String, String> {
 fn page(query: &BTreeMap<String, String>, usual: u32) -> Result<(String, u32), Refusal> {
     let limit = query.get("limit").map_or(Ok(usual), |limit| limit.parse());
     let limit = limit.ok().filter(|limit| (1..=1_000).contains(limit));
-    let limit = limit.ok_or_else(|| Refusal::invalid("limit is a number from 1 to 1000"))?;
+    let limit = limit.ok_or_else(|| Refusal::invalid("limit must be a number from 1 to 1000"))?;
     Ok((query.get("cursor").cloned().unwrap_or_default(), limit))
 }
 
@@ -105,10 +105,12 @@ pub(super) async fn answer(config: &Config, head: &Parts, body: &[u8]) -> Answer
         }
         (true, _) if path == "/xrpc/_health" => Ok(json_response(&json!({ "version": env!("CARGO_PKG_VERSION") }))),
         (true, _) if path == "/" => Ok(Response::new(Full::from(HOME))),
-        (_, Some(_)) => {
-            Err(Refusal::new(StatusCode::NOT_IMPLEMENTED, "MethodNotImplemented", "a relay does not answer this"))
-        }
-        _ => Err(Refusal::new(StatusCode::NOT_FOUND, "NotFound", "see / for what there is")),
+        (_, Some(_)) => Err(Refusal::new(
+            StatusCode::NOT_IMPLEMENTED,
+            "MethodNotImplemented",
+            "a relay does not implement this method",
+        )),
+        _ => Err(Refusal::new(StatusCode::NOT_FOUND, "NotFound", "no such path; GET / lists the main ones")),
     }
 }
 
@@ -221,7 +223,10 @@ fn redirect(repo: &Repo, uri: &Uri) -> Answer {
     let location = HeaderValue::from_str(&format!("{}{path}", repo.server));
     let mut response = Response::new(Full::default());
     *response.status_mut() = StatusCode::FOUND;
-    response.headers_mut().insert(header::LOCATION, location.map_err(|_| Refusal::invalid("a wrong address"))?);
+    response.headers_mut().insert(
+        header::LOCATION,
+        location.map_err(|_| Refusal::invalid("the address of the account's server is invalid"))?,
+    );
     Ok(response)
 }
 

@@ -137,7 +137,7 @@ impl Streams {
 impl Judge for Streams {
     type Fact = Fact;
     const NAME: &'static str = "streams";
-    const ABOUT: &'static str = "every right commit reaches the mesh, once and in order, and no forged one";
+    const ABOUT: &'static str = "every valid commit reaches the mesh, once and in order, and no forged one does";
     const INVARIANTS: &'static [&'static str] = &["M1", "M2", "M4", "K1", "K2", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

@@ -15,7 +15,7 @@ component::config! {
         servers: Vec<To<Mishap>> = at("pds", "server"),
         directory: To<Mishap> = at("directory", "directory"),
         requests: u32 = share(),
-        rate: Duration = rate(10, 1..=100_000, "mishaps a second"),
+        rate: Duration = rate(10, 1..=100_000, "injected faults a second"),
         large: u64 = count(0, 0..=100, "weight of large commits"),
         large_bytes: u64 = bytes(1_980_000, 2..=1_980_000, "most bytes of records in a large commit"),
         burst: u64 = count(0, 0..=100, "weight of bursts of commits"),
