@@ -63,7 +63,7 @@ impl Service for Owner {
                 self.0.append(&[(event, Progress::default())], ctx)?;
             }
         }
-        self.0.tell(ctx);
+        self.0.reply_to_waiting(ctx);
         self.0.cut_log(ctx, |_| Ok(()))
     }
 }
