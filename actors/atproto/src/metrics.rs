@@ -1,19 +1,17 @@
 //! The metrics of a running relay, the mesh and the audit.
 
-use component::metrics::{Role, count, switch};
+use component::metrics::{Metric, Role, count, switch};
+
+const fn following(name: &'static str) -> Metric {
+    switch(name, "whether it reads any server's stream", &["intake.following"], &["intake.servers_lost"]).needed()
+}
 
 /// The metrics, by role.
 pub const METRICS: &[Role] = &[
     Role {
         role: "relay",
         metrics: &[
-            switch(
-                "relay_following",
-                "whether it reads any server's stream",
-                &["intake.following"],
-                &["intake.servers_lost"],
-            )
-            .needed(),
+            following("relay_following"),
             count("relay_commits", "commits that were passed on", &["relay.sent"]),
             count("relay_barred", "commits that were withheld because of the relay's policy", &["relay.barred"]),
             count("relay_refused", "commits that were refused as invalid or duplicate", &["intake.refused"]),
@@ -38,13 +36,7 @@ pub const METRICS: &[Role] = &[
     Role {
         role: "mesh",
         metrics: &[
-            switch(
-                "mesh_following",
-                "whether it reads any server's stream",
-                &["intake.following"],
-                &["intake.servers_lost"],
-            )
-            .needed(),
+            following("mesh_following"),
             count("mesh_commits", "commits that were seen on their server's own stream", &["mesh.seen"]),
             count("mesh_refused", "commits that were refused as invalid or duplicate", &["intake.refused"]),
             count("mesh_gaps", "times that a server no longer had the next events", &["intake.events_lost"]),

@@ -36,14 +36,13 @@ fn messages_are_archived_before_the_relay_sends_more() {
     let (first, second) = (frame(7), frame(9));
     let (begun, rest) = second.split_at(20);
     let parts = vec![rest.to_vec(), [&first, begun].concat()];
-    let dir = std::env::temp_dir().join(format!("stormproof-ingest-{}", std::process::id()));
+    let dir = tempfile::tempdir().unwrap();
     let archived = Cell::new(0);
-    let mut folder = Folder::create(&dir).unwrap();
+    let mut folder = Folder::create(dir.path()).unwrap();
     let mut relay = Relay { parts, complete: 0, archived: &archived };
     folder.ingest("a relay", &mut relay, &mut |added| archived.set(archived.get() + added)).unwrap();
     let stats = folder.stats().unwrap();
     assert_eq!((stats.waiting, stats.cursor), (2, 9));
-    std::fs::remove_dir_all(&dir).unwrap();
 }
 
 #[test]
@@ -51,18 +50,17 @@ fn readers_work_beside_the_writer_and_follow_its_compactions() {
     let (did, time, handle) = ("did:web:example.com", "2026-01-01T00:00:00Z", "a".repeat(FRAME_BYTES_MAX));
     let identity = |seq, handle| Frame::Identity(IdentityEvent { seq, did, time, handle }).encode();
     let deletion = Frame::Account(AccountEvent { seq: 3, did, time, active: false, status: Some("deleted") }).encode();
-    let dir = std::env::temp_dir().join(format!("stormproof-readers-{}", std::process::id()));
-    let mut writer = Folder::create(&dir).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let mut writer = Folder::create(dir.path()).unwrap();
     writer.ingest("a file", &mut &[identity(1, Some(&handle)), identity(2, None)].concat()[..], &mut drop).unwrap();
-    assert_eq!((writer.skipped(), Folder::read_only(&dir).unwrap().stats().unwrap().waiting), (1, 1));
+    assert_eq!((writer.skipped(), Folder::read_only(dir.path()).unwrap().stats().unwrap().waiting), (1, 1));
     writer.seal().unwrap();
 
-    let mut reader = Folder::read_only(&dir).unwrap();
+    let mut reader = Folder::read_only(dir.path()).unwrap();
     assert!(reader.compact(0).is_err());
     writer.ingest("a file", &mut &deletion[..], &mut drop).unwrap();
     assert_ne!(writer.segments(), reader.segments());
     reader.verify(0).unwrap();
     assert_eq!(reader.prove(1).unwrap(), None);
     reader.verify_deletions().unwrap();
-    std::fs::remove_dir_all(&dir).unwrap();
 }

@@ -12,28 +12,10 @@ use archive::planted::Planted;
 use archive::tombstones::Epochs;
 use archives::{IdentityFiles, SharedEpochs};
 use contract::Wall;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::{env, fs, io, process, thread};
+use std::{fs, io, thread};
 
 const NOW: Wall = Wall(0);
-
-/// A folder that is removed at the end.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(test: &str) -> Folder {
-        let folder = env::temp_dir().join(format!("stormproof-archives-{test}-{}", process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        Folder(folder)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
 
 fn name(number: u32) -> Name {
     Name::of(&format!("did:web:{number}.test").parse().unwrap())
@@ -49,8 +31,8 @@ fn identity(version: u32) -> Identity {
 /// read.
 #[test]
 fn readers_always_find_a_whole_identity_that_is_never_older_than_one_before() {
-    let folder = Folder::new("readers");
-    let mut identities = IdentityFiles::open(&folder.0, 100, 7).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let mut identities = IdentityFiles::open(folder.path(), 100, 7).unwrap();
     (0..50).for_each(|who| identities.put(name(who), &identity(1), NOW).unwrap());
     let (stop, reads) = (AtomicBool::new(false), AtomicU32::new(0));
     thread::scope(|scope| {
@@ -87,17 +69,17 @@ fn readers_always_find_a_whole_identity_that_is_never_older_than_one_before() {
 
 #[test]
 fn identities_are_there_after_a_restart_and_outgrown_files_are_not() {
-    let folder = Folder::new("restart");
-    let mut identities = IdentityFiles::open(&folder.0, 10, 7).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let mut identities = IdentityFiles::open(folder.path(), 10, 7).unwrap();
     (0..1_000).for_each(|who| identities.put(name(who), &identity(who + 1), NOW).unwrap());
-    let busy = IdentityFiles::open(&folder.0, 10, 7);
+    let busy = IdentityFiles::open(folder.path(), 10, 7);
     assert_eq!(busy.unwrap_err().kind(), io::ErrorKind::WouldBlock, "one process has it at a time");
     drop(identities);
-    let mut identities = IdentityFiles::open(&folder.0, 10, 7).unwrap();
+    let mut identities = IdentityFiles::open(folder.path(), 10, 7).unwrap();
     assert!((0..1_000).all(|who| identities.get(name(who), NOW) == Some(identity(who + 1))));
     (0..1_000).for_each(|who| identities.put(name(who), &identity(who + 2), NOW).unwrap());
     identities.flush().unwrap();
-    assert_eq!(fs::read_dir(&folder.0).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use super::{News, PAGE, Store, StoreError};
 use crate::rules::{self, Effect, Head};
-use crate::segment::{Message, Subject};
+use crate::segment::{Found, Message, SegmentError, Subject};
 use crate::tombstones::WORDS_MAX;
 use atproto::wire::Frame;
 use contract::Disk;
@@ -104,10 +104,7 @@ impl Store {
             return Ok(Some(head));
         }
         for index in (0..self.catalog.len()).rev() {
-            let found = self
-                .catalog
-                .read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| segment.account(did, disk));
-            let Some(found) = found? else { return Ok(None) };
+            let Some(found) = self.sealed_messages(index, did, disk)? else { return Ok(None) };
             let earlier = found.iter().rev().filter(|found| found.message.seq < before);
             let head = earlier.into_iter().find_map(|it| rules::head(&Frame::decode(&it.message.bytes).ok()?));
             if head.is_some() {
@@ -117,7 +114,17 @@ impl Store {
         Ok(None)
     }
 
-    /// Takes back a segment that was set aside, if it can be read again.
+    /// An account's messages in a segment; `None` if its shard is quarantined.
+    pub(super) fn sealed_messages(
+        &mut self,
+        index: usize,
+        did: &str,
+        disk: &mut Disk<'_>,
+    ) -> Result<Option<Vec<Found>>, SegmentError> {
+        self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| segment.account(did, disk))
+    }
+
+    /// Reinstates a segment that was set aside, if it can be read again.
     pub(super) fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         let Some(loss) = self.catalog.reinstate(&self.folder, index, disk)? else { return Ok(()) };
         // It may be damaged once more while it is read.

@@ -62,9 +62,7 @@ impl Store {
     pub(crate) fn holdings(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<Holdings, StoreError> {
         let mut holdings = Holdings::default();
         for index in 0..self.catalog.len() {
-            let found = self
-                .catalog
-                .read_shard_of(index, did, self.metadata.next_seq, disk, |it, disk| it.account(did, disk))?;
+            let found = self.sealed_messages(index, did, disk)?;
             holdings.is_partial |= found.is_none();
             for found in found.into_iter().flatten() {
                 holdings.add(&found.message.bytes, |nth| self.tombstones.is_hidden(found.record + nth as u64));

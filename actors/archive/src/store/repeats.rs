@@ -22,9 +22,7 @@ impl Store {
             return Ok(verdict);
         }
         for index in (0..self.catalog.len()).rev() {
-            let found = self
-                .catalog
-                .read_shard_of(index, did, self.metadata.next_seq, disk, |it, disk| it.account(did, disk))?;
+            let found = self.sealed_messages(index, did, disk)?;
             if let Some(verdict) =
                 found.iter().flatten().rev().find_map(|found| compare(&frame, &found.message, &mut is_old))
             {

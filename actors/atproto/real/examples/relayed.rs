@@ -9,10 +9,11 @@
     reason = "it measures the real world"
 )]
 
+mod support;
+
 use atproto::identity::syntax::Tid;
 use atproto::message::Crawl;
 use atproto::testing::server::account::Account;
-use atproto::testing::server::repository::Envelope;
 use atproto::wire::Frame;
 use client::{Client, Cluster};
 use contract::calls::Retry;
@@ -25,15 +26,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use support::usage::{memory_kib, processor_seconds};
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
 
-/// Nothing of what is expected here fails on a machine that can run this.
-const SURPRISE: &str = "a measurement ends at the first surprise";
-/// The ports of all servers and of the directory.
-const PORTS: (u16, u16) = (9_320, 9_321);
+const SERVERS_PORT: u16 = 9_320;
+const DIRECTORY_PORT: u16 = 9_321;
 const ACCOUNTS: usize = 1_000;
 const RATES: [u64; 2] = [600, 2_000];
 /// Time until everything is connected and looked up.
@@ -42,7 +41,7 @@ const WARM: Duration = Duration::from_secs(5);
 fn main() {
     let args: Vec<String> = std::env::args().collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|it| it.parse().ok()).unwrap_or(default);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect(SURPRISE);
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     if args.get(1).is_some_and(|it| it == "serve") {
         runtime.block_on(serve(number(2, 10_000) as usize, number(3, 600), number(4, 30)));
     } else {
@@ -64,29 +63,19 @@ fn home(account: usize, servers: usize) -> usize {
 async fn serve(servers: usize, rate: u64, seconds: u64) {
     let (mut accounts, documents) = accounts(servers);
     let frames = commits(&mut accounts, (rate * (seconds + 2 * WARM.as_secs())) as usize);
-    let directory = TcpListener::bind(("127.0.0.1", PORTS.1)).await.expect(SURPRISE);
-    let documents = Arc::new(documents);
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = directory.accept().await.expect(SURPRISE);
-            tokio::spawn(answer(stream, Arc::clone(&documents)));
-        }
-    });
-    let listener = TcpListener::bind(("0.0.0.0", PORTS.0)).await.expect(SURPRISE);
+    support::directory(DIRECTORY_PORT, documents).await;
     let sockets = Arc::new(Mutex::new(BTreeMap::<Ipv4Addr, (u64, WebSocketStream<TcpStream>)>::new()));
     let opened = Arc::clone(&sockets);
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = listener.accept().await.expect(SURPRISE);
-            let opened = Arc::clone(&opened);
-            tokio::spawn(async move {
-                let std::net::SocketAddr::V4(at) = stream.local_addr().expect(SURPRISE) else { return };
-                if let Ok((_, socket)) = ServerBuilder::new().accept(stream).await {
-                    opened.lock().await.insert(*at.ip(), (0, socket));
-                }
-            });
+    support::listen("0.0.0.0", SERVERS_PORT, move |stream| {
+        let opened = Arc::clone(&opened);
+        async move {
+            let std::net::SocketAddr::V4(at) = stream.local_addr().unwrap() else { return };
+            if let Ok((_, socket)) = ServerBuilder::new().accept(stream).await {
+                opened.lock().await.insert(*at.ip(), (0, socket));
+            }
         }
-    });
+    })
+    .await;
     while sockets.lock().await.len() < servers {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -110,21 +99,7 @@ async fn serve(servers: usize, rate: u64, seconds: u64) {
 }
 
 fn micros() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect(SURPRISE).as_micros() as u64
-}
-
-/// The directory, for as many questions as the connection brings.
-async fn answer(mut stream: TcpStream, documents: Arc<BTreeMap<String, String>>) {
-    let mut request = [0; 1_024];
-    while let Ok(read @ 1..) = stream.read(&mut request).await {
-        let request = String::from_utf8_lossy(&request[..read]).into_owned();
-        let did = request.split(' ').nth(1).and_then(|path| path.strip_prefix('/')).unwrap_or_default();
-        let body = documents.get(did).map_or("{}", |it| it);
-        let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        if stream.write_all(answer.as_bytes()).await.is_err() {
-            return;
-        }
-    }
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_micros() as u64
 }
 
 /// The accounts with their servers, and their documents.
@@ -134,8 +109,8 @@ fn accounts(servers: usize) -> (Vec<(usize, Account)>, BTreeMap<String, String>)
         let secrets = [1, 2]
             .map(|kind: u8| std::array::from_fn(|at| 1 + (number >> (at % 2 * 7)) as u8 % 120 + kind * (at as u8 % 9)));
         let mut account =
-            Account::new(secrets, format!("a{number}.test"), 0, Tid::new(1_780_000_000_000_000, 0).expect(SURPRISE));
-        let server = format!("http://{}:{}", address(home(number, servers)), PORTS.0);
+            Account::new(secrets, format!("a{number}.test"), 0, Tid::new(1_780_000_000_000_000, 0).unwrap());
+        let server = format!("http://{}:{}", address(home(number, servers)), SERVERS_PORT);
         documents.insert(account.did.clone(), account.document(&server).to_json());
         accounts.push((home(number, servers), account));
     }
@@ -148,37 +123,18 @@ fn commits(accounts: &mut [(usize, Account)], count: usize) -> Vec<(usize, Vec<u
     let mut commits = Vec::new();
     for number in 0..count {
         let (server, account) = &mut accounts[number.wrapping_mul(7_919) % ACCOUNTS];
-        // About as long as a real one, which has 5 KB.
-        let record = Some(vec![0x58, 200].into_iter().chain([number as u8; 200]).collect());
-        let writes = BTreeMap::from([(format!("app.bsky.feed.post/{}", number / ACCOUNTS % 20), record)]);
-        let rev = Tid::new(1_780_000_000_000_001 + number as u64, 0).expect(SURPRISE);
-        let (key, did) = (account.signer().0, account.did.clone());
-        let envelope = Envelope { seq: 1, did: &did, time: "" };
-        let (frame, _) = account.repository.prepare(&writes, rev, &key, envelope).expect(SURPRISE);
-        if let Ok(Frame::Commit(event)) = Frame::decode(&frame) {
-            account.repository.take(&event);
-        }
-        commits.push((*server, frame));
+        let rev = Tid::new(1_780_000_000_000_001 + number as u64, 0).unwrap();
+        commits.push((*server, support::post(account, number / ACCOUNTS % 20, number as u8, rev)));
     }
     commits
 }
 
 /// The program `stormproof` that was built beside this one.
 fn stormproof(args: &[&str]) -> Command {
-    let here = std::env::current_exe().expect(SURPRISE);
-    let mut command = Command::new(here.ancestors().nth(2).expect(SURPRISE).join("stormproof"));
+    let here = std::env::current_exe().unwrap();
+    let mut command = Command::new(here.ancestors().nth(2).unwrap().join("stormproof"));
     command.args(args).stdin(Stdio::null());
     command
-}
-
-/// Memory in MiB, and processor time in seconds.
-fn used(process: u32) -> (f64, f64) {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect(SURPRISE);
-    let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect(SURPRISE);
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).expect(SURPRISE);
-    let fields: Vec<&str> = stat.rsplit(')').next().expect(SURPRISE).split_whitespace().collect();
-    let ticks: f64 = fields[11..13].iter().map(|it| it.parse::<f64>().expect(SURPRISE)).sum();
-    (memory.split_whitespace().next().expect(SURPRISE).parse::<f64>().expect(SURPRISE) / 1_024.0, ticks / 100.0)
 }
 
 /// A cluster with a relay, and the front that shows it.
@@ -195,11 +151,11 @@ impl Relay {
             "name = \"load\"\ndata = \"data\"\n[nodes]\ndirectory-0 = \"127.0.0.1:7820\"\npds-0 = \"127.0.0.1:7821\"\n\
             relay-0 = \"127.0.0.1:7822\"\n[engines]\ndirectory = \"http://127.0.0.1:{}\"\npds = \"sockets://everywhere\"\n\
             [settings.relay]\nserver_accounts = 1000\nper_second = 10000\nper_hour = 100000000\nper_day = 1000000000\n",
-            PORTS.1
+            DIRECTORY_PORT
         );
-        std::fs::write(&file, text).expect(SURPRISE);
+        std::fs::write(&file, text).unwrap();
         let path = file.display().to_string();
-        let up = stormproof(&["cluster", "up", &path]).output().expect(SURPRISE);
+        let up = stormproof(&["cluster", "up", &path]).output().unwrap();
         let said = String::from_utf8_lossy(&up.stdout).into_owned() + &String::from_utf8_lossy(&up.stderr);
         let processes = said.lines().filter_map(|line| {
             let (node, _) = line.split_once(" is ready")?;
@@ -207,9 +163,8 @@ impl Relay {
         });
         let mut processes: BTreeMap<String, u32> = processes.collect();
         assert!(processes.len() == 3, "{said}");
-        let front = stormproof(&["atproto", "relay", "--cluster", &path, "--listen", "127.0.0.1:7823"])
-            .spawn()
-            .expect(SURPRISE);
+        let front =
+            stormproof(&["atproto", "relay", "--cluster", &path, "--listen", "127.0.0.1:7823"]).spawn().unwrap();
         processes.insert("front".to_owned(), front.id());
         Relay { file, processes, front }
     }
@@ -229,41 +184,38 @@ async fn measure(servers: usize, seconds: u64) {
         "events/s", "p50 ms", "p99 ms", "max ms", "missing"
     );
     for rate in RATES {
-        let folder = std::env::temp_dir().join(format!("stormproof-relayed-{}-{rate}", std::process::id()));
-        std::fs::create_dir_all(&folder).expect(SURPRISE);
-        let program = std::env::current_exe().expect(SURPRISE);
+        let folder = tempfile::tempdir().unwrap();
+        let program = std::env::current_exe().unwrap();
         let arguments = ["serve".to_owned(), servers.to_string(), rate.to_string(), seconds.to_string()];
-        let mut player = Command::new(program).args(arguments).stdin(Stdio::null()).spawn().expect(SURPRISE);
-        let relay = Relay::start(&folder);
-        let cluster = Cluster::read(&relay.file).expect(SURPRISE).role("relay").expect(SURPRISE);
-        let all: Vec<String> = (0..servers).map(|server| format!("http://{}:{}", address(server), PORTS.0)).collect();
+        let mut player = Command::new(program).args(arguments).stdin(Stdio::null()).spawn().unwrap();
+        let relay = Relay::start(folder.path());
+        let cluster = Cluster::read(&relay.file).unwrap().role("relay").unwrap();
+        let all: Vec<String> =
+            (0..servers).map(|server| format!("http://{}:{}", address(server), SERVERS_PORT)).collect();
         let retry = Retry {
             first: Duration::from_secs(5),
             longest: Duration::from_secs(5),
             deadline: Some(Duration::from_secs(60)),
         };
         let client = Client::new(&cluster);
-        while TcpStream::connect(("127.0.0.1", PORTS.0)).await.is_err() {
+        while TcpStream::connect(("127.0.0.1", SERVERS_PORT)).await.is_err() {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         for some in all.chunks(1_000) {
-            client.ask(Crawl { servers: some.to_vec() }, retry).await.expect(SURPRISE);
+            client.ask(Crawl { servers: some.to_vec() }, retry).await.unwrap();
         }
         let (news, mut heard) = mpsc::channel(10_000);
         let front = Server { address: "ws://127.0.0.1:7823".to_owned(), cursor: Some(0) };
-        follow(vec![front], &Dialer::new(Reach::Everywhere).expect(SURPRISE), &news);
+        follow(vec![front], &Dialer::new(Reach::Everywhere).unwrap(), &news);
         run(&mut heard, &relay, seconds).await;
-        player.kill().expect(SURPRISE);
-        player.wait().expect(SURPRISE);
-        drop(relay);
-        std::fs::remove_dir_all(folder).expect(SURPRISE);
+        player.kill().unwrap();
+        player.wait().unwrap();
     }
 }
 
 async fn run(heard: &mut mpsc::Receiver<News>, relay: &Relay, seconds: u64) {
     // The first event comes when all servers are connected.
-    let first = async { while !matches!(heard.recv().await, Some(News::Message(..))) {} };
-    first.await;
+    while !matches!(heard.recv().await, Some(News::Message(..))) {}
     let began = Instant::now();
     let (mut times, mut events, mut before) = (Vec::new(), BTreeMap::<u64, u64>::new(), None);
     let ends = WARM + Duration::from_secs(seconds);
@@ -276,26 +228,29 @@ async fn run(heard: &mut mpsc::Receiver<News>, relay: &Relay, seconds: u64) {
         if before.is_none() {
             before = Some((
                 Instant::now(),
-                relay.processes.iter().map(|(name, id)| (name.clone(), used(*id).1)).collect::<BTreeMap<_, _>>(),
+                relay
+                    .processes
+                    .iter()
+                    .map(|(name, id)| (name.clone(), processor_seconds(*id)))
+                    .collect::<BTreeMap<_, _>>(),
             ));
         }
         let Ok(Frame::Commit(event)) = Frame::decode(&payload) else { continue };
-        times.push(now.saturating_sub(event.time.parse().expect(SURPRISE)));
+        times.push(now.saturating_sub(event.time.parse().unwrap()));
         // Revisions were given out one by one.
-        let rev = Tid::parse(event.rev).expect(SURPRISE).microseconds();
+        let rev = Tid::parse(event.rev).unwrap().microseconds();
         events.insert(rev, event.seq);
     }
-    let (since, cpu) = before.expect(SURPRISE);
+    let (since, cpu) = before.unwrap();
     let lasted = since.elapsed().as_secs_f64();
     let processes = relay.processes.iter().map(|(name, id)| {
-        let (memory, end) = used(*id);
-        format!("{name} {memory:.0} {:.0} %", 100.0 * (end - cpu[name]) / lasted)
+        let memory = memory_kib(*id, "VmRSS:") / 1_024.0;
+        format!("{name} {memory:.0} {:.0} %", 100.0 * (processor_seconds(*id) - cpu[name]) / lasted)
     });
     let processes: Vec<String> = processes.collect();
     // Those at the edges may be on their way.
     let edge = events.len() as u64 / 20;
-    let (first, last) =
-        (events.first_key_value().expect(SURPRISE).0 + edge, events.last_key_value().expect(SURPRISE).0 - edge);
+    let (first, last) = (events.first_key_value().unwrap().0 + edge, events.last_key_value().unwrap().0 - edge);
     let missing = (first..last).filter(|rev| !events.contains_key(rev)).count();
     times.sort_unstable();
     let at = |part: f64| times[((times.len() - 1) as f64 * part) as usize] as f64 / 1e3;

@@ -9,9 +9,10 @@
     reason = "it measures the real world"
 )]
 
+mod support;
+
 use atproto::identity::syntax::Tid;
 use atproto::testing::server::account::Account;
-use atproto::testing::server::repository::Envelope;
 use atproto::wire::Frame;
 use firehose::dial::{Dialer, Reach};
 use firehose::directory::Directory;
@@ -23,23 +24,22 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use support::usage::{memory_kib, processor_seconds};
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
 
-/// Nothing of what is expected here fails on a machine that can run this.
-const SURPRISE: &str = "a measurement ends at the first surprise";
-/// The ports of the servers and of the directory.
-const PORTS: (u16, u16) = (9_310, 9_311);
-/// Accounts, and commits of each that are sent over and over.
-const ACCOUNTS: (u8, u8) = (100, 10);
+const SERVERS_PORT: u16 = 9_310;
+const DIRECTORY_PORT: u16 = 9_311;
+const ACCOUNTS: u8 = 100;
+/// Commits of each account. They are sent over and over.
+const COMMITS: u8 = 10;
 const RATES: [u64; 2] = [600, 2_000];
 
 fn main() {
     let args: Vec<String> = std::env::args().collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|it| it.parse().ok()).unwrap_or(default);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect(SURPRISE);
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     if args.get(1).is_some_and(|it| it == "serve") {
         runtime.block_on(serve(number(2, 600)));
     } else {
@@ -50,34 +50,18 @@ fn main() {
 /// Plays the servers: sends so many events a second, most of them over a few connections.
 async fn serve(rate: u64) {
     let (frames, documents) = commits();
-    let directory = TcpListener::bind(("127.0.0.1", PORTS.1)).await.expect(SURPRISE);
-    tokio::spawn(async move {
-        loop {
-            let (mut stream, _) = directory.accept().await.expect(SURPRISE);
-            let mut request = [0; 1_024];
-            let read = stream.read(&mut request).await.unwrap_or(0);
-            let request = String::from_utf8_lossy(&request[..read]).into_owned();
-            let did = request.split(' ').nth(1).and_then(|path| path.strip_prefix('/')).unwrap_or_default();
-            let body = documents.get(did).map_or("{}", |it| it);
-            let answer =
-                format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}", body.len());
-            let _ = stream.write_all(answer.as_bytes()).await;
-        }
-    });
-    let listener = TcpListener::bind(("127.0.0.1", PORTS.0)).await.expect(SURPRISE);
+    support::directory(DIRECTORY_PORT, documents).await;
     let sockets = Arc::new(Mutex::new(Vec::<(u64, WebSocketStream<TcpStream>)>::new()));
     let opened = Arc::clone(&sockets);
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = listener.accept().await.expect(SURPRISE);
-            let opened = Arc::clone(&opened);
-            tokio::spawn(async move {
-                if let Ok((_, socket)) = ServerBuilder::new().accept(stream).await {
-                    opened.lock().await.push((0, socket));
-                }
-            });
+    support::listen("127.0.0.1", SERVERS_PORT, move |stream| {
+        let opened = Arc::clone(&opened);
+        async move {
+            if let Ok((_, socket)) = ServerBuilder::new().accept(stream).await {
+                opened.lock().await.push((0, socket));
+            }
         }
-    });
+    })
+    .await;
     let (began, mut sent) = (Instant::now(), 0_u64);
     loop {
         tokio::time::sleep(Duration::from_millis(2)).await;
@@ -107,56 +91,38 @@ fn commits() -> (Vec<Vec<u8>>, BTreeMap<String, String>) {
     let mut clock = 1_780_000_000_000_000;
     let mut rev = || {
         clock += 1;
-        Tid::new(clock, 0).expect(SURPRISE)
+        Tid::new(clock, 0).unwrap()
     };
-    for number in 0..ACCOUNTS.0 {
+    for number in 0..ACCOUNTS {
         let secrets = [1, 2].map(|kind| std::array::from_fn(|at| 1 + number.wrapping_add(kind * at as u8 % 97)));
         let mut account = Account::new(secrets, format!("a{number}.test"), 0, rev());
-        let (key, _) = account.signer();
-        let did = account.did.clone();
-        documents.insert(did.clone(), account.document("https://pds.test").to_json());
-        for record in 0..ACCOUNTS.1 {
-            // About as long as a real one, which has 5 KB.
-            let writes = BTreeMap::from([(
-                format!("app.bsky.feed.post/{record}"),
-                Some(vec![0x58, 200].into_iter().chain([record; 200]).collect()),
-            )]);
-            let envelope = Envelope { seq: 1, did: &did, time: "2026-12-24T00:00:00Z" };
-            let (frame, _) = account.repository.prepare(&writes, rev(), &key, envelope).expect(SURPRISE);
-            if let Ok(Frame::Commit(event)) = Frame::decode(&frame) {
-                account.repository.take(&event);
-            }
-            frames.push(frame);
+        documents.insert(account.did.clone(), account.document("https://pds.test").to_json());
+        for record in 0..COMMITS {
+            frames.push(support::post(&mut account, record.into(), record, rev()));
         }
     }
     (frames, documents)
 }
 
 fn play(rate: u64) -> Child {
-    let program = std::env::current_exe().expect(SURPRISE);
-    Command::new(program).args(["serve", &rate.to_string()]).stdin(Stdio::null()).spawn().expect(SURPRISE)
+    let program = std::env::current_exe().unwrap();
+    Command::new(program).args(["serve", &rate.to_string()]).stdin(Stdio::null()).spawn().unwrap()
 }
 
-/// Resident memory in KiB, and processor time in seconds.
-fn used() -> (u64, f64) {
-    let status = std::fs::read_to_string("/proc/self/status").expect(SURPRISE);
-    let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect(SURPRISE);
-    let stat = std::fs::read_to_string("/proc/self/stat").expect(SURPRISE);
-    let fields: Vec<&str> = stat.rsplit(')').next().expect(SURPRISE).split_whitespace().collect();
-    let ticks: f64 = fields[11..13].iter().map(|it| it.parse::<f64>().expect(SURPRISE)).sum();
-    (memory.split_whitespace().next().expect(SURPRISE).parse().expect(SURPRISE), ticks / 100.0)
+fn resident_kib() -> f64 {
+    memory_kib(std::process::id(), "VmRSS:")
 }
 
 async fn measure(count: usize, lasts: Duration) {
-    let empty = used().0;
+    let empty = resident_kib();
     let mut servers = play(RATES[0]);
     let ((news, waiting), (reports, mut told)) = (mpsc::channel(1_000), mpsc::channel(1_000));
     tokio::time::sleep(Duration::from_secs(2)).await;
     let began = Instant::now();
-    let address = format!("ws://127.0.0.1:{}", PORTS.0);
-    let dialer = Dialer::new(Reach::Everywhere).expect(SURPRISE);
+    let address = format!("ws://127.0.0.1:{}", SERVERS_PORT);
+    let dialer = Dialer::new(Reach::Everywhere).unwrap();
     follow(vec![Server { address, cursor: None }; count], &dialer, &news);
-    let directory = Directory::new(&format!("http://127.0.0.1:{}", PORTS.1), dialer).expect(SURPRISE);
+    let directory = Directory::new(&format!("http://127.0.0.1:{}", DIRECTORY_PORT), dialer).unwrap();
     tokio::spawn(verify(waiting, directory, reports));
     let mut open = 0;
     while open < count {
@@ -169,12 +135,13 @@ async fn measure(count: usize, lasts: Duration) {
     );
     for (at, rate) in RATES.into_iter().enumerate() {
         if at > 0 {
-            servers.kill().expect(SURPRISE);
-            servers.wait().expect(SURPRISE);
+            servers.kill().unwrap();
+            servers.wait().unwrap();
             servers = play(rate);
             open = wait_for_all(&mut told, count).await;
         }
-        let ((_, cpu), began) = (used(), Instant::now());
+        let cpu = processor_seconds(std::process::id());
+        let began = Instant::now();
         let (mut times, mut wrong) = (Vec::new(), 0);
         while let Ok(Some(report)) = tokio::time::timeout(lasts.saturating_sub(began.elapsed()), told.recv()).await {
             if let Report::Event(Told { verdict, took, .. }) = report {
@@ -182,21 +149,23 @@ async fn measure(count: usize, lasts: Duration) {
                 wrong += usize::from(!matches!(verdict, Verdict::Right { .. }));
             }
         }
-        let ((memory, end), seconds) = (used(), began.elapsed().as_secs_f64());
+        let memory = resident_kib();
+        let end = processor_seconds(std::process::id());
+        let seconds = began.elapsed().as_secs_f64();
         times.sort_unstable();
         let at = |part: f64| times.get((times.len() as f64 * part) as usize).map_or(0.0, |it| it.as_secs_f64() * 1e3);
         println!(
             "{:>9.0} {:>9.0} {:>12.1} {:>9.0} % {:>9.2} {:>9.2} {wrong:>7}",
             times.len() as f64 / seconds,
-            memory as f64 / 1_024.0,
-            (memory - empty) as f64 / open as f64,
+            memory / 1_024.0,
+            (memory - empty) / open as f64,
             100.0 * (end - cpu) / seconds,
             at(0.5),
             at(0.99)
         );
     }
-    servers.kill().expect(SURPRISE);
-    servers.wait().expect(SURPRISE);
+    servers.kill().unwrap();
+    servers.wait().unwrap();
     drop(told);
     drop(news);
     plain(count).await;
@@ -207,7 +176,7 @@ async fn wait_for_all(told: &mut mpsc::Receiver<Report>, count: usize) -> usize 
     let (began, mut open) = (Instant::now(), count);
     let mut lost = 0;
     while lost < count || open < count {
-        match told.recv().await.expect(SURPRISE) {
+        match told.recv().await.unwrap() {
             Report::Closed(..) if open > 0 && lost < count => (open, lost) = (open - 1, lost + 1),
             Report::Open(_) => open += 1,
             _ => {}
@@ -220,16 +189,16 @@ async fn wait_for_all(told: &mut mpsc::Receiver<Report>, count: usize) -> usize 
 /// A task with a tokio-tungstenite connection for each server.
 async fn plain(count: usize) {
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let (empty, mut servers) = (used().0, play(RATES[0]));
+    let (empty, mut servers) = (resident_kib(), play(RATES[0]));
     tokio::time::sleep(Duration::from_secs(2)).await;
     let (open, dials) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(200)));
     for _ in 0..count {
         let (open, dials) = (Arc::clone(&open), Arc::clone(&dials));
         tokio::spawn(async move {
-            let place = dials.acquire().await.expect(SURPRISE);
-            let stream = TcpStream::connect(("127.0.0.1", PORTS.0)).await.expect(SURPRISE);
+            let place = dials.acquire().await.unwrap();
+            let stream = TcpStream::connect(("127.0.0.1", SERVERS_PORT)).await.unwrap();
             let (mut socket, _) =
-                tokio_tungstenite::client_async(format!("ws://127.0.0.1:{}/", PORTS.0), stream).await.expect(SURPRISE);
+                tokio_tungstenite::client_async(format!("ws://127.0.0.1:{}/", SERVERS_PORT), stream).await.unwrap();
             drop(place);
             open.fetch_add(1, Ordering::Relaxed);
             while let Some(Ok(_)) = socket.next().await {}
@@ -238,12 +207,12 @@ async fn plain(count: usize) {
     while open.load(Ordering::Relaxed) < count {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let memory = used().0;
+    let memory = resident_kib();
     println!(
         "plain tokio-tungstenite: {:.0} MiB, {:.1} KiB a socket",
-        memory as f64 / 1_024.0,
-        memory.saturating_sub(empty) as f64 / count as f64
+        memory / 1_024.0,
+        (memory - empty).max(0.0) / count as f64
     );
-    servers.kill().expect(SURPRISE);
-    servers.wait().expect(SURPRISE);
+    servers.kill().unwrap();
+    servers.wait().unwrap();
 }

@@ -8,7 +8,7 @@ use crate::batches::Batches;
 use crate::dial::{Dialer, Reach};
 use crate::downloads::Downloads;
 use crate::http::{Http, HttpError};
-use crate::upstream::{Backoff, Server, Upstream, connect};
+use crate::upstream::{Backoff, DIALS, Server, Upstream, connect};
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;
@@ -29,8 +29,6 @@ use tokio::time::{Instant, sleep_until};
 
 /// Questions that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 100_000;
-/// Connections that are made at the same time.
-const DIALS: usize = 200;
 /// Requests for the status of accounts that run at the same time, for each server.
 const STATUSES: usize = 4;
 /// The longest reply to one.

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout, timeout_at};
 use tokio_websockets::{ClientBuilder, Limits, Message, Payload, WebSocketStream};
 
 /// Connections that are made at the same time, so that a mass disconnect does not end in another one.
-const DIALS: usize = 200;
+pub(crate) const DIALS: usize = 200;
 /// How long a server may take to become a WebSocket.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Relays have this in the name that they give themselves.

@@ -3,7 +3,7 @@
 use super::FetchError;
 use crate::identity::key::PublicKey;
 use crate::identity::syntax::Tid;
-use crate::stream::FUTURE_MICROSECONDS;
+use crate::stream::is_in_future;
 use crate::wire::frame::SYNC_BLOCKS_BYTES_MAX;
 use crate::wire::mst::entries;
 use crate::wire::{Blocks, Cid, Commit};
@@ -41,7 +41,7 @@ impl<'a> Export<'a> {
 
     /// Checks that this `did:key` has signed it, and that its revision would not block later commits.
     pub fn verify(&self, key: &str, now: Wall) -> Result<(), FetchError> {
-        if self.rev.microseconds() > u64::try_from(now.0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS {
+        if is_in_future(self.rev, now) {
             return Err(invalid("its revision is in the future"));
         }
         self.commit.verify(&PublicKey::from_did_key(key).map_err(invalid)?).map_err(invalid)

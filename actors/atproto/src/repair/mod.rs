@@ -8,20 +8,15 @@ pub use download::{Chunk, ChunkRequest, Download, FetchError};
 pub use export::Export;
 pub use schedule::Schedule;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b':').remove(b'.').remove(b'-').remove(b'_');
 /// The largest repository that is fetched by default.
 pub const REPOSITORY_BYTES: u64 = 512 << 20;
 
 /// The URL of a method of `com.atproto.sync` with one parameter.
 pub fn url(server: &str, method: &str, name: &str, value: &str) -> String {
-    let mut url = format!("{server}/xrpc/com.atproto.sync.{method}?{name}=");
-    for byte in value.bytes() {
-        if byte.is_ascii_alphanumeric() || b":.-_".contains(&byte) {
-            url.push(char::from(byte));
-        } else {
-            url += &format!("%{byte:02X}");
-        }
-    }
-    url
+    format!("{server}/xrpc/com.atproto.sync.{method}?{name}={}", utf8_percent_encode(value, ESCAPED))
 }
 
 #[cfg(test)]

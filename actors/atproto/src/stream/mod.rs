@@ -21,10 +21,17 @@ pub(crate) mod watchdog;
 pub mod worker;
 
 use crate::fact::id;
+use crate::identity::syntax::Tid;
 use crate::wire::Cid;
+use contract::Wall;
 
 /// Revisions are dates. Later ones than this would keep an account from writing until then.
 pub(crate) const FUTURE_MICROSECONDS: u64 = 300_000_000;
+
+/// Whether a revision is too far ahead of the clock to be accepted.
+pub(crate) fn is_in_future(rev: Tid, now: Wall) -> bool {
+    rev.microseconds() > u64::try_from(now.0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS
+}
 
 /// Which of `count` gateways serves the server at `address`. A simulated server is its own gateway.
 pub fn gateway_index(address: &str, count: usize) -> usize {

@@ -155,9 +155,10 @@ mod tests {
 
     #[test]
     fn a_whole_export_fills_the_table_that_nodes_use_and_a_partial_one_is_refused() {
-        let node = std::env::temp_dir().join(format!("stormproof-import-keys-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let node = scratch.path();
         let mut host = opening::disk(&node.join("disk")).unwrap();
-        let command = ImportKeys { export: node.join("export"), node: node.clone(), json: false };
+        let command = ImportKeys { export: node.join("export"), node: node.to_owned(), json: false };
         assert!(command.run().unwrap_err().error.ends_with("is not the folder of a relay or mesh node"));
         fs::write(node.join("node.toml"), "node = \"relay-0\"\n").unwrap();
 
@@ -185,6 +186,5 @@ mod tests {
         for did in own {
             assert_eq!(mapped.get(Name::of(&did.parse().unwrap()), Wall(0)).unwrap().key, Some(Key::from(&own_key)));
         }
-        fs::remove_dir_all(node).unwrap();
     }
 }

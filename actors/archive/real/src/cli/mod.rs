@@ -172,14 +172,8 @@ pub fn main(args: &[OsString]) -> ExitCode {
             }
             finish(ExitCode::from(if found { 0 } else { 1 }), common.json)
         }
-        Err(error) => {
-            if common.json {
-                eprintln!("{}", json!({ "error": error.to_string(), "remedy": error.remedy() }));
-            } else {
-                eprintln!("error: {error}\n  {}", error.remedy());
-            }
-            ExitCode::from(error.code())
-        }
+        Err(error) => Failure { code: error.code(), error: error.to_string(), remedy: error.remedy().to_owned() }
+            .report(common.json),
     }
 }
 
@@ -264,7 +258,7 @@ fn prove(args: &Prove) -> Result<Outcome, Error> {
         return Ok(Outcome(text, json!({ "root": null }), false));
     };
     let Proven { root, proof } = proven;
-    let root: String = root.iter().map(|byte| format!("{byte:02x}")).collect();
+    let root = data_encoding::HEXLOWER.encode(&root);
     output::replace(&args.out, &proof.to_bytes())
         .map_err(|error| Error::Input(args.out.display().to_string(), error.to_string()))?;
     Outcome::of(

@@ -1,6 +1,6 @@
 //! The processes under test.
 
-use crate::SURPRISE;
+use crate::usage::{memory_kib, processor_seconds};
 use client::{Client, Cluster};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -17,7 +17,7 @@ pub const ALL: [&str; 5] = ["directory-0", GATEWAY, RELAY, ARCHIVE, FRONT];
 /// Dropping it kills the processes and deletes their data.
 pub struct Nodes {
     program: PathBuf,
-    folder: PathBuf,
+    folder: tempfile::TempDir,
     pub front: String,
     running: BTreeMap<&'static str, Child>,
     /// The most anonymous memory that each process was seen with, in MiB. Unlike the page cache, it cannot be reclaimed.
@@ -26,15 +26,12 @@ pub struct Nodes {
 
 impl Nodes {
     pub fn new(program: &Path, directory: &str, workers: usize) -> Nodes {
-        let folder = std::env::temp_dir().join(format!("stormproof-scale-{}", std::process::id()));
-        fs::create_dir(&folder).expect(SURPRISE);
+        let folder = tempfile::tempdir().unwrap();
         // Below the ephemeral ports, so that no connection takes one while its node is down.
         let addresses = (7_830..8_000).map(|port| format!("127.0.0.1:{port}"));
         let mut free = addresses.filter(|address| TcpListener::bind(address).is_ok());
-        let lines = ALL
-            .iter()
-            .filter(|name| **name != FRONT)
-            .map(|name| format!("{name} = {:?}", free.next().expect(SURPRISE)));
+        let lines =
+            ALL.iter().filter(|name| **name != FRONT).map(|name| format!("{name} = {:?}", free.next().unwrap()));
         let nodes = lines.collect::<Vec<_>>().join("\n");
         let text = format!(
             "name = \"scale\"\ndata = \"data\"\n[nodes]\n{nodes}\n\
@@ -42,17 +39,17 @@ impl Nodes {
             [settings.relay]\nworkers = {workers}\nserver_accounts = 100000000\n\
             per_second = 1000000\nper_hour = 1000000000\nper_day = 1000000000\n"
         );
-        fs::write(folder.join("cluster.toml"), text).expect(SURPRISE);
-        let front = free.next().expect(SURPRISE);
+        fs::write(folder.path().join("cluster.toml"), text).unwrap();
+        let front = free.next().unwrap();
         Nodes { program: program.to_owned(), folder, front, running: BTreeMap::new(), heap: BTreeMap::new() }
     }
 
     pub fn client(&self, role: &str) -> Client {
-        Client::new(&Cluster::read(self.folder.join("cluster.toml")).expect(SURPRISE).role(role).expect(SURPRISE))
+        Client::new(&Cluster::read(self.folder.path().join("cluster.toml")).unwrap().role(role).unwrap())
     }
 
     pub fn disk(&self, name: &str) -> PathBuf {
-        self.folder.join("data").join(name).join("disk")
+        self.folder.path().join("data").join(name).join("disk")
     }
 
     pub fn start(&mut self, name: &'static str) {
@@ -61,13 +58,13 @@ impl Nodes {
             FRONT => command.args(["atproto", "relay", "--listen", &self.front, "--cluster"]),
             _ => command.args(["node", "--node", name, "--config"]),
         };
-        let log = File::options().create(true).append(true).open(self.folder.join(name)).expect(SURPRISE);
+        let log = File::options().create(true).append(true).open(self.folder.path().join(name)).unwrap();
         command
-            .arg(self.folder.join("cluster.toml"))
+            .arg(self.folder.path().join("cluster.toml"))
             .stdin(Stdio::null())
-            .stdout(log.try_clone().expect(SURPRISE))
+            .stdout(log.try_clone().unwrap())
             .stderr(log);
-        self.running.insert(name, command.spawn().expect(SURPRISE));
+        self.running.insert(name, command.spawn().unwrap());
     }
 
     /// Sends SIGKILL.
@@ -79,11 +76,8 @@ impl Nodes {
 
     pub fn sample_heap(&mut self) {
         for (name, child) in &self.running {
-            let status = fs::read_to_string(format!("/proc/{}/status", child.id())).expect(SURPRISE);
-            let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.split_whitespace().next());
-            let kib: f64 = kib.unwrap_or_else(|| panic!("{name} has exited")).parse().expect(SURPRISE);
             let peak = self.heap.entry(name).or_default();
-            *peak = peak.max(kib / 1_024.0);
+            *peak = peak.max(memory_kib(child.id(), "RssAnon:") / 1_024.0);
         }
     }
 
@@ -97,16 +91,9 @@ impl Drop for Nodes {
         for name in ALL {
             self.kill(name);
             if std::thread::panicking() {
-                let log = fs::read_to_string(self.folder.join(name)).unwrap_or_default();
+                let log = fs::read_to_string(self.folder.path().join(name)).unwrap_or_default();
                 log.lines().skip(log.lines().count().saturating_sub(10)).for_each(|line| eprintln!("{name}: {line}"));
             }
         }
-        let _ = fs::remove_dir_all(&self.folder);
     }
-}
-
-pub fn processor_seconds(process: u32) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect(SURPRISE);
-    let user_and_system = stat.rsplit(')').next().expect(SURPRISE).split_whitespace().skip(11).take(2);
-    user_and_system.map(|ticks| ticks.parse::<f64>().expect(SURPRISE) / 100.0).sum()
 }

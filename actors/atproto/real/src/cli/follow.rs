@@ -1,5 +1,6 @@
 //! `stormproof atproto follow`.
 
+use super::failure;
 use crate::dial::{Dialer, Reach};
 use crate::directory::Directory;
 use crate::follow::{Progress, Report, Told, Verdict, verify};
@@ -52,15 +53,14 @@ struct Tally {
     progress: Progress,
 }
 
-fn failure(why: &dyn std::fmt::Display, remedy: &str) -> Failure {
-    Failure { code: USAGE, error: why.to_string(), remedy: remedy.to_owned() }
-}
-
 pub(super) async fn run(args: &FollowArgs) -> Result<ExitCode, Failure> {
     // Whoever gives an address here may reach it.
-    let dialer = Dialer::new(Reach::Everywhere).map_err(|why| failure(&why, "see --help"))?;
-    let directory = Directory::new(&args.directory, dialer.clone()).map_err(|why| failure(&why, "see --help"))?;
-    args.servers.iter().try_for_each(|it| stream(it, None).map(drop)).map_err(|why| failure(&why, "see --help"))?;
+    let dialer = Dialer::new(Reach::Everywhere).map_err(|why| failure(USAGE, why, "see --help"))?;
+    let directory = Directory::new(&args.directory, dialer.clone()).map_err(|why| failure(USAGE, why, "see --help"))?;
+    args.servers
+        .iter()
+        .try_for_each(|it| stream(it, None).map(drop))
+        .map_err(|why| failure(USAGE, why, "see --help"))?;
     let known = args.cursors.as_deref().map(read).transpose()?.unwrap_or_default();
     let cursor = |address: &String| known.get(address).and_then(Value::as_u64).or(args.from);
     let servers: Vec<Server> =
@@ -167,12 +167,13 @@ fn read(path: &Path) -> Result<Map<String, Value>, Failure> {
     match input::read(path) {
         Ok(text) => serde_json::from_str(&text).map_err(|why| {
             failure(
-                &format!("{}: {why}", path.display()),
+                USAGE,
+                format!("{}: {why}", path.display()),
                 "correct the file, or remove it to start without saved cursors",
             )
         }),
         Err(why) if why.is_missing() => Ok(Map::new()),
-        Err(why) => Err(failure(&why, "name a file that can be read")),
+        Err(why) => Err(failure(USAGE, why, "name a file that can be read")),
     }
 }
 
@@ -184,5 +185,5 @@ fn save(args: &FollowArgs, tallies: &[Tally]) -> Result<(), Failure> {
         args.servers.iter().zip(tallies).filter_map(|(server, it)| Some((server.clone(), json!(it.progress.cursor?)))),
     );
     output::replace(path, Value::Object(known).to_string().as_bytes())
-        .map_err(|why| failure(&format!("{}: {why}", path.display()), "free disk space, or name another file"))
+        .map_err(|why| failure(USAGE, format!("{}: {why}", path.display()), "free disk space, or name another file"))
 }

@@ -5,19 +5,17 @@ mod monitor;
 mod page;
 
 use crate::dial::{Dialer, Reach};
-use crate::front;
+use crate::front::{self, xrpc::RETRY};
 use atproto::message::Crawl;
 use clap::{Args, Subcommand};
 use client::cli::{Common, Failure, USAGE, parse};
 use client::{AskError, Client, Cluster};
-use contract::calls::Retry;
 use serde_json::json;
 use std::ffi::OsString;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "atproto";
@@ -31,12 +29,6 @@ const EXIT_CODES: &str =
 Exit codes:
   0 done, and all events were valid · 1 an event was refused, hidden or unread · 2 usage · 3 no server could be reached
   7 standard output could not be written";
-/// How long processes of the cluster are asked.
-const RETRY: Retry = Retry {
-    first: Duration::from_millis(500),
-    longest: Duration::from_secs(1),
-    deadline: Some(Duration::from_secs(5)),
-};
 
 #[derive(Subcommand)]
 enum Command {
@@ -124,10 +116,7 @@ fn on_all_cores(command: impl Future<Output = Result<ExitCode, Failure>>) -> Exi
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let failed = |error: std::io::Error| failure(USAGE, error, "close other programs");
     let ended = runtime.map_err(failed).and_then(|it| it.block_on(command));
-    ended.unwrap_or_else(|Failure { code, error, remedy }| {
-        eprintln!("error: {error}\n  {remedy}");
-        ExitCode::from(code)
-    })
+    ended.unwrap_or_else(|failure| failure.report(false))
 }
 
 fn failure(code: u8, why: impl std::fmt::Display, remedy: &str) -> Failure {

@@ -20,7 +20,7 @@ pub(super) async fn watch(common: &Common) -> Result<ExitCode, Failure> {
     let mut before = None;
     redraw(common, async || {
         let state = State::ask(&cluster).await;
-        state.is_there()?;
+        state.require_reply()?;
         let drawn = (state.draw(before.as_ref()), state.json());
         before = Some(state);
         Ok(drawn)
@@ -40,13 +40,10 @@ async fn hosts(client: Client) -> Result<Vec<Host>, AskError> {
     let (mut hosts, mut from) = (Vec::<Host>::new(), String::new());
     loop {
         let page = client.ask(Hosts { from, count: PAGE }, RETRY).await?;
-        let is_last = page.is_empty();
+        let Some(last) = page.last() else { return Ok(hosts) };
+        // The least address after this one.
+        from = format!("{}\0", last.address);
         hosts.extend(page);
-        match hosts.last() {
-            // The next address is greater than this one.
-            Some(last) if !is_last => from = format!("{}\0", last.address),
-            _ => return Ok(hosts),
-        }
     }
 }
 
@@ -66,18 +63,12 @@ impl State {
     }
 
     /// An error if nobody has answered.
-    fn is_there(&self) -> Result<(), Failure> {
-        let errors = [
-            self.relay.as_ref().and_then(|it| it.as_ref().err()),
-            self.mesh.as_ref().and_then(|it| it.as_ref().err()),
-            self.found.as_ref().and_then(|it| it.as_ref().err()),
-        ];
-        let has_answer =
-            [self.relay.is_some(), self.mesh.is_some(), self.found.is_some()].into_iter().filter(|it| *it).count()
-                > errors.iter().flatten().count();
-        match errors.into_iter().flatten().next() {
-            Some(error) if !has_answer => Err(unreachable(error.clone())),
-            _ => Ok(()),
+    fn require_reply(&self) -> Result<(), Failure> {
+        match (&self.relay, &self.mesh, &self.found) {
+            (Some(Ok(_)), ..) | (_, Some(Ok(_)), _) | (.., Some(Ok(_))) | (None, None, None) => Ok(()),
+            (Some(Err(error)), ..) | (_, Some(Err(error)), _) | (.., Some(Err(error))) => {
+                Err(unreachable(error.clone()))
+            }
         }
     }
 

@@ -67,7 +67,7 @@ pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failu
         }
         found.missing.extend(more);
     }
-    let hidden: u64 = found.counts.iter().filter(|(_, verdict, _)| verdict == "hidden").map(|(.., count)| count).sum();
+    let hidden = count(&found, |verdict| verdict == "hidden");
     let missing: Vec<_> = found
         .missing
         .iter()

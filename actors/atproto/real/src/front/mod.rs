@@ -13,7 +13,7 @@
 
 mod consumer;
 mod feed;
-mod xrpc;
+pub(crate) mod xrpc;
 
 use crate::dial::Dialer;
 use crate::upstream::RELAY;
@@ -67,19 +67,16 @@ pub async fn serve(listener: TcpListener, config: Config) {
     let feed = SharedFeed::begin(config.relay.clone());
     let front = Arc::new(Front { config, feed, places: Arc::new(Semaphore::new(CONNECTIONS)) });
     loop {
-        match listener.accept().await {
-            Ok((stream, _)) => match Arc::clone(&front.places).try_acquire_owned() {
-                Ok(place) => {
-                    let front = Arc::clone(&front);
-                    tokio::spawn(async move {
-                        connection(front, stream).await;
-                        drop(place);
-                    });
-                }
-                Err(_) => drop(stream),
-            },
-            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
-        }
+        let Ok((stream, _)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        let Ok(place) = Arc::clone(&front.places).try_acquire_owned() else { continue };
+        let front = Arc::clone(&front);
+        tokio::spawn(async move {
+            connection(front, stream).await;
+            drop(place);
+        });
     }
 }
 

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long the relay is asked.
-const RETRY: Retry = Retry {
+/// For requests to processes of the cluster.
+pub(crate) const RETRY: Retry = Retry {
     first: Duration::from_millis(500),
     longest: Duration::from_secs(1),
     deadline: Some(Duration::from_secs(5)),

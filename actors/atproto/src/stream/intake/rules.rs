@@ -7,7 +7,7 @@ use crate::fact::{Fact, id};
 use crate::identity::document::without_default_port;
 use crate::message::{Verified, Verify};
 use crate::planted::{Defect, trust};
-use crate::stream::FUTURE_MICROSECONDS;
+use crate::stream::is_in_future;
 use crate::wire::Frame;
 use crate::wire::frame::IdentityEvent;
 use component::Ctx;
@@ -154,7 +154,7 @@ impl Intake {
         if may_be_known && is_known {
             return self.refuse(server, event, signed, "known", ctx);
         }
-        if signed.rev.microseconds() > u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS {
+        if is_in_future(signed.rev, ctx.wall()) {
             return self.refuse(server, event, signed, "future", ctx);
         }
         let key = match self.home(server, event, ctx) {

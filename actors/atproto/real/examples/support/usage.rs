@@ -1,0 +1,14 @@
+//! The memory and processor time of a process.
+
+/// A field of `/proc/PID/status`, such as `VmRSS:`, in KiB.
+pub fn memory_kib(process: u32, field: &str) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+    let kib = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+    kib.unwrap_or_else(|| panic!("process {process} has exited")).parse().unwrap()
+}
+
+pub fn processor_seconds(process: u32) -> f64 {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    let user_and_system = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(2);
+    user_and_system.map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
+}
