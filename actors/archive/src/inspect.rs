@@ -27,7 +27,8 @@ component::facts! {
 
 /// Reports the records in each readable file of the directory.
 pub(crate) fn files(as_of: u64, disk: &mut Disk<'_>) -> Vec<Fact> {
-    let (mut files, mut unpackers) = (Vec::new(), vec![Unpacker::new(None)]);
+    let mut files = Vec::new();
+    let mut unpackers = vec![Unpacker::new(None)];
     for name in disk.list(".").unwrap_or_default() {
         let Ok(file) = disk.open(&name, Open::Read) else { continue };
         let bytes = disk.read_all(file).unwrap_or_default();
@@ -77,7 +78,8 @@ fn records(bytes: &[u8], unpackers: &[Unpacker]) -> Vec<u64> {
 }
 
 fn record(bytes: &[u8], fields: u8) -> Option<&[u8]> {
-    let (mut rest, mut has_type) = (&bytes[1..], false);
+    let mut rest = &bytes[1..];
+    let mut has_type = false;
     for _ in 0..fields {
         has_type |= rest.starts_with(b"\x65$type");
         rest = skip(rest, 2)?;

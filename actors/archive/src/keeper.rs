@@ -83,7 +83,8 @@ impl Keeping for Keeper {
 
 impl Keeper {
     pub(crate) fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Keeping>) -> Result<Self, Halt> {
-        let (connection, random) = (ctx.random(), [ctx.random(), ctx.random()]);
+        let connection = ctx.random();
+        let random = [ctx.random(), ctx.random()];
         let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
             .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
@@ -129,9 +130,9 @@ impl Keeper {
     }
 
     fn subscribe(&self, ctx: &mut Ctx<'_, impl Keeping>) {
-        let (server, connection) = (ARCHIVE.to_owned(), self.connection);
-        let question = Subscribe { server, connection, cursor: Some(self.joiner.cursor(self.store.cursor())) };
-        ctx.ask(self.config.relay, question, once(self.config.patience));
+        let cursor = Some(self.joiner.cursor(self.store.cursor()));
+        let request = Subscribe { server: ARCHIVE.to_owned(), connection: self.connection, cursor };
+        ctx.ask(self.config.relay, request, once(self.config.patience));
     }
 
     /// The log may no longer have the messages after this, so tell of them first.

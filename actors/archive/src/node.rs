@@ -128,7 +128,9 @@ impl Node {
         if as_of > std::mem::replace(&mut self.reported, as_of) {
             ctx.mark(mark!("archive.erased", as_of = as_of));
             if self.config.inspect_files {
-                inspect::files(as_of, &mut ctx.disk()).into_iter().for_each(|fact| ctx.state(fact));
+                for fact in inspect::files(as_of, &mut ctx.disk()) {
+                    ctx.state(fact);
+                }
             }
         }
         Ok(())
@@ -160,7 +162,8 @@ impl Service for RepairingNode {
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let (keeper, ctx) = (&mut self.node.keeper, &mut ctx.lend());
+        let keeper = &mut self.node.keeper;
+        let ctx = &mut ctx.lend();
         match heard {
             Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
                 self.repairs.on_chunk(reply, keeper, ctx)?;

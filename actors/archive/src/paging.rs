@@ -86,7 +86,8 @@ impl Pager {
             }
             replace_item(&mut page.shown.what, std::mem::take(&mut self.received));
         }
-        (self.request.after, self.request.resume) = (page.more_after.unwrap_or(self.request.after), None);
+        self.request.after = page.more_after.unwrap_or(self.request.after);
+        self.request.resume = None;
         Some(page)
     }
 }
@@ -100,9 +101,12 @@ pub(crate) fn fetch(
     let bounds = Bounds { after: request.after, bytes_max: limit.saturating_sub(REPLY_OVERHEAD), as_stored: true };
     let Bounded { mut shown, more_after } = store.read_within(&request.read, bounds, disk)?;
     merge_excess(&mut shown.missing);
-    let (item, room, mut part) = (first_item(&shown.what), room(&shown.what, bounds), None);
+    let item = first_item(&shown.what);
+    let room = room(&shown.what, bounds);
+    let mut part = None;
     if item.len() > room {
-        let (hash, len) = (*blake3::hash(item).as_bytes(), item.len());
+        let hash = *blake3::hash(item).as_bytes();
+        let len = item.len();
         let offset = request.resume.filter(|it| it.hash == hash).map_or(0, |it| it.offset.min(len));
         let bytes = item[offset..len.min(offset + room)].to_vec();
         replace_item(&mut shown.what, bytes);
@@ -122,7 +126,8 @@ pub(crate) fn read(store: &mut Store, read: &Read, limit: usize, disk: &mut Disk
         Read::Proof { seq } => (seq.saturating_sub(1), seq, What::Proof(None)),
     };
     if first_item(&shown.what).len() > room(&shown.what, bounds) {
-        (shown.what, more_after) = (nothing, Some(after));
+        shown.what = nothing;
+        more_after = Some(after);
     }
     shown.missing.extend(more_after.map(|after| (after + 1, last)));
     merge_excess(&mut shown.missing);

@@ -53,10 +53,12 @@ fn may_be_deleted(message: &Message, store: &Store) -> bool {
 
 /// A position that no event after `cursor` precedes.
 fn search(store: &mut Store, cursor: u64, disk: &mut Disk<'_>) -> Result<u64, StoreError> {
-    let (mut below, mut above) = (store.replay_start(), store.last());
+    let mut below = store.replay_start();
+    let mut above = store.last();
     while below < above {
         let middle = below + (above - below) / 2;
-        let (mut after, mut found) = (middle, None);
+        let mut after = middle;
+        let mut found = None;
         // Hidden messages tell nothing. If a whole page is hidden, the replay starts too early and skips ahead.
         while found.is_none() && after < above.min(middle + u64::from(PAGE)) {
             found = store.messages(after, PROBE, disk)?.0.into_iter().find(|message| relay_seq(message) > 0);

@@ -140,7 +140,9 @@ fn seed_of_collisions() -> u64 {
         // The slot of whoever came first is still in use when he leaves: the other one stands behind it.
         let collide = |seed, first, second| {
             let mut identities = table(3, seed);
-            [first, second].iter().for_each(|name| identities.put(*name, &versions[0], NOW).unwrap());
+            for name in &[first, second] {
+                identities.put(*name, &versions[0], NOW).unwrap();
+            }
             identities.remove(first);
             identities.used() == 2 && identities.put(carol, &versions[0], NOW).is_ok()
         };

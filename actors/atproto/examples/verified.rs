@@ -49,7 +49,9 @@ fn main() {
                 *best = start.elapsed().min(*best);
             }
         }
-        total.iter_mut().zip(best).for_each(|(total, best)| *total += best);
+        for (total, best) in total.iter_mut().zip(best) {
+            *total += best;
+        }
     }
     for ((name, _), total) in STEPS.iter().zip(total) {
         let each = total / cases.len() as u32;

@@ -74,8 +74,14 @@ pub struct Mesh {
     /// Events that are seen as soon as they are durable.
     unwritten: VecDeque<Entry>,
     sightings: VecDeque<Sighting>,
-    /// Readers who have everything, each with its last sighting. They are answered as soon as there is a new one.
-    waiting: Vec<(Call<Follow>, u64)>,
+    waiting: Vec<Waiting>,
+}
+
+/// A reader that gets its reply as soon as there is a sighting after its last one.
+#[derive(Clone, Debug)]
+struct Waiting {
+    call: Call<Follow>,
+    after: u64,
 }
 
 impl Service for Mesh {
@@ -90,15 +96,14 @@ impl Service for Mesh {
         let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
         intake.attach(ctx)?;
         let first = log.start();
-        let (unwritten, sightings, waiting) = (VecDeque::new(), VecDeque::new(), Vec::new());
         let mut mesh = Mesh {
             config: Arc::clone(config),
             log,
             intake,
             watchdog: Watchdog::default(),
-            unwritten,
-            sightings,
-            waiting,
+            unwritten: VecDeque::new(),
+            sightings: VecDeque::new(),
+            waiting: Vec::new(),
         };
         for (number, entry) in (first..).zip(entries) {
             match entry {
@@ -116,7 +121,9 @@ impl Service for Mesh {
         mesh.intake.trim(mesh.log.next() - 1, ctx)?;
         // The others follow when the crawler names them again.
         let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
-        known.iter().for_each(|server| mesh.intake.open(server, ctx));
+        for server in &known {
+            mesh.intake.open(server, ctx);
+        }
         mesh.watchdog.progress(ctx);
         Ok(mesh)
     }
@@ -130,14 +137,16 @@ impl Service for Mesh {
         self.intake.repeat_lookups(ctx);
         let mut arrival = match heard {
             Heard::Crawl(Ask { call, question }) => {
-                question.addresses().for_each(|server| self.intake.open(&server, ctx));
+                for server in question.addresses() {
+                    self.intake.open(&server, ctx);
+                }
                 call.answer((), ctx);
                 return Ok(());
             }
             Heard::Follow(Ask { call, question }) => {
                 // It asks again if the answer takes long.
-                self.waiting.retain(|(waiting, _)| waiting.id != call.id);
-                self.waiting.push((call, question.after));
+                self.waiting.retain(|waiting| waiting.call.id != call.id);
+                self.waiting.push(Waiting { call, after: question.after });
                 self.reply_to_waiting(ctx);
                 return Ok(());
             }
@@ -153,7 +162,8 @@ impl Service for Mesh {
             // An `#identity` is logged too, or a restart would repeat its lookup.
             if !matches!(what, What::Restated) {
                 self.intake.note(server, &did, &what);
-                let (progress, server) = (self.intake.advance(server), (self.intake.address(server).to_owned(), seq));
+                let progress = self.intake.advance(server);
+                let server = (self.intake.address(server).to_owned(), seq);
                 self.unwritten.push_back(Entry::Passed { server, did, what, progress });
             }
             arrival = self.intake.go_on(server as usize, ctx);
@@ -195,7 +205,7 @@ impl Mesh {
     /// Answers the readers for whom there is something new.
     fn reply_to_waiting(&mut self, ctx: &mut Ctx<'_, Self>) {
         let last = self.sightings.back().map_or(0, |last| last.number);
-        for (call, after) in self.waiting.extract_if(.., |(_, after)| *after < last) {
+        for Waiting { call, after } in self.waiting.extract_if(.., |waiting| waiting.after < last) {
             let next = self.sightings.partition_point(|sighting| sighting.number <= after);
             call.answer(fitting(self.sightings.range(next..).take(PAGE).cloned(), ctx.message_bytes_max()), ctx);
         }

@@ -104,7 +104,8 @@ impl Service for Relay {
         let mut servers = Vec::new();
         let named = Log::open("relay.servers", ctx, |server| servers.push(server))?;
         let intake = Intake::new("relay", &config.intake, None, Some(Arc::clone(&config.limits))).overtaking();
-        let (unwritten, watchdog) = Default::default();
+        let unwritten = Vec::new();
+        let watchdog = Watchdog::default();
         let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog };
         relay.intake.attach(ctx)?;
         relay.intake.record_omissions(relay.window.next() > 1, ctx)?;
@@ -120,7 +121,9 @@ impl Service for Relay {
         }
         relay.intake.trim(relay.window.next() - 1, ctx)?;
         relay.watchdog.progress(ctx);
-        servers.iter().for_each(|server| relay.intake.open(server, ctx));
+        for server in &servers {
+            relay.intake.open(server, ctx);
+        }
         ctx.set_timer(Timer::KeepAlive, config.outlet.keep_alive);
         Ok(relay)
     }
@@ -225,9 +228,9 @@ impl Service for RelayV2 {
 impl Relay {
     /// Takes in an event, and everything after it that is ready.
     fn take(&mut self, mut arrival: Option<Arrival>, ctx: &mut Ctx<'_, Self>) {
-        while let Some(it) = arrival {
-            let server = it.server.0;
-            self.pass_on(it, ctx);
+        while let Some(next) = arrival {
+            let (server, _) = next.server;
+            self.pass_on(next, ctx);
             arrival = self.intake.go_on(server as usize, ctx);
         }
         for (server, wait) in self.intake.paused() {
@@ -283,7 +286,9 @@ impl Relay {
         let events = std::mem::take(&mut self.unwritten);
         if !events.is_empty() {
             self.window.append(&events, ctx)?;
-            events.into_iter().for_each(|(event, _)| state_relayed(event, ctx));
+            for (event, _) in events {
+                state_relayed(event, ctx);
+            }
             self.window.reply_to_waiting(ctx);
         }
         self.intake.settle(ctx);
@@ -304,7 +309,9 @@ impl Relay {
         if !new.is_empty() {
             self.named.append_all(&new, &mut ctx.disk())?;
         }
-        known.iter().chain(&new).for_each(|address| self.intake.open(address, ctx));
+        for address in known.iter().chain(&new) {
+            self.intake.open(address, ctx);
+        }
         Ok(())
     }
 

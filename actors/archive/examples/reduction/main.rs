@@ -131,7 +131,9 @@ fn columns(messages: &[Message], mut compressor: Compressor<'_>) -> io::Result<u
                 event.rev.as_bytes(),
                 record,
             ];
-            columns.iter_mut().zip(fields).for_each(|(column, field)| column.extend_from_slice(field));
+            for (column, field) in columns.iter_mut().zip(fields) {
+                column.extend_from_slice(field);
+            }
         }
         total += compressor.compress(&columns.concat())?.len();
     }

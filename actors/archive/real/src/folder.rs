@@ -168,8 +168,11 @@ impl Folder {
 
     /// Adds the messages of an input. `added` hears how many there were in each piece.
     pub fn ingest(&mut self, name: &str, input: &mut dyn Read, added: &mut dyn FnMut(u64)) -> Result<(), Error> {
-        let (mut buffer, mut at, mut is_over) = (Vec::new(), 0, false);
-        let (mut piece, mut headerless) = (vec![0; PIECE], 0);
+        let mut buffer = Vec::new();
+        let mut at = 0;
+        let mut is_over = false;
+        let mut piece = vec![0; PIECE];
+        let mut headerless = 0;
         while !is_over {
             // A relay sends without end, so what is there is taken at once.
             let len = match input.read(&mut piece) {
@@ -180,7 +183,8 @@ impl Folder {
             is_over = len == 0;
             let mut rest = &buffer[..];
             let messages: Vec<Blob> = std::iter::from_fn(|| next(&mut rest)).map(Blob::from).collect();
-            let (left, used) = (rest.len(), buffer.len() - rest.len());
+            let left = rest.len();
+            let used = buffer.len() - rest.len();
             at += used;
             headerless = messages.iter().fold(headerless, |run, message| if has_header(message) { 0 } else { run + 1 });
             self.add(messages, added)?;
@@ -234,7 +238,8 @@ impl Folder {
     ///
     /// Damaged files do not keep the others from being passed on. The first one is the error in the end.
     pub fn scan(&mut self, from: u64, did: Option<&str>, each: &mut dyn FnMut(&Message) -> bool) -> Result<(), Error> {
-        let (mut after, mut missing) = (from.saturating_sub(1), Vec::new());
+        let mut after = from.saturating_sub(1);
+        let mut missing = Vec::new();
         while after < self.store.last() {
             let Page { messages, last, missing: lost, .. } =
                 self.query(|store, disk| store.page(after, PAGE, PAGE_BYTES, disk))?;

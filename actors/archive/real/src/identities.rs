@@ -107,10 +107,13 @@ impl IdentityFiles {
     /// # Errors
     /// When the disk fails.
     pub fn flush(&self) -> io::Result<()> {
-        self.table.memories().try_for_each(|memory| memory.flush())?;
+        for memory in self.table.memories() {
+            memory.flush()?;
+        }
         if !self.table.is_growing() {
-            let mut outgrown = numbers(&self.folder)?.into_iter().filter(|number| *number < self.number);
-            outgrown.try_for_each(|number| fs::remove_file(path(&self.folder, number)))?;
+            for number in numbers(&self.folder)?.into_iter().filter(|number| *number < self.number) {
+                fs::remove_file(path(&self.folder, number))?;
+            }
         }
         File::open(&self.folder)?.sync_all()
     }

@@ -33,7 +33,9 @@ fn identity(version: u32) -> Identity {
 fn readers_always_find_a_whole_identity_that_is_never_older_than_one_before() {
     let folder = tempfile::tempdir().unwrap();
     let mut identities = IdentityFiles::open(folder.path(), 100, 7).unwrap();
-    (0..50).for_each(|who| identities.put(name(who), &identity(1), NOW).unwrap());
+    for who in 0..50 {
+        identities.put(name(who), &identity(1), NOW).unwrap();
+    }
     let (stop, reads) = (AtomicBool::new(false), AtomicU32::new(0));
     thread::scope(|scope| {
         for _ in 0..2 {
@@ -58,7 +60,9 @@ fn readers_always_find_a_whole_identity_that_is_never_older_than_one_before() {
             });
         }
         for version in 2..2_000 {
-            (0..50).for_each(|who| identities.put(name(who), &identity(version), NOW).unwrap());
+            for who in 0..50 {
+                identities.put(name(who), &identity(version), NOW).unwrap();
+            }
             identities.put(name(1_000 + version), &identity(version), NOW).unwrap();
         }
         stop.store(true, Ordering::Relaxed);
@@ -71,13 +75,17 @@ fn readers_always_find_a_whole_identity_that_is_never_older_than_one_before() {
 fn identities_are_there_after_a_restart_and_outgrown_files_are_not() {
     let folder = tempfile::tempdir().unwrap();
     let mut identities = IdentityFiles::open(folder.path(), 10, 7).unwrap();
-    (0..1_000).for_each(|who| identities.put(name(who), &identity(who + 1), NOW).unwrap());
+    for who in 0..1_000 {
+        identities.put(name(who), &identity(who + 1), NOW).unwrap();
+    }
     let busy = IdentityFiles::open(folder.path(), 10, 7);
     assert_eq!(busy.unwrap_err().kind(), io::ErrorKind::WouldBlock, "one process has it at a time");
     drop(identities);
     let mut identities = IdentityFiles::open(folder.path(), 10, 7).unwrap();
     assert!((0..1_000).all(|who| identities.get(name(who), NOW) == Some(identity(who + 1))));
-    (0..1_000).for_each(|who| identities.put(name(who), &identity(who + 2), NOW).unwrap());
+    for who in 0..1_000 {
+        identities.put(name(who), &identity(who + 2), NOW).unwrap();
+    }
     identities.flush().unwrap();
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
 }

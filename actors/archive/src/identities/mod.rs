@@ -221,7 +221,10 @@ impl<W: Words> Identities<W> {
         let older = std::mem::replace(&mut self.view.newest, newest);
         // From here on, readers that know only the older table are refused.
         older.set_stage(Stage::Replaced);
-        (self.view.older, self.used, self.copied, self.unswept) = (Some(older), 0, 0, 0);
+        self.view.older = Some(older);
+        self.used = 0;
+        self.copied = 0;
+        self.unswept = 0;
         Ok(())
     }
 

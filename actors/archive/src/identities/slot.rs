@@ -85,6 +85,8 @@ impl<'w> Slot<'w> {
     }
 
     fn store(self, record: &Record) {
-        self.0[1..].iter().zip(record).for_each(|(word, value)| word.store(*value, Ordering::Relaxed));
+        for (word, value) in self.0[1..].iter().zip(record) {
+            word.store(*value, Ordering::Relaxed);
+        }
     }
 }

@@ -137,8 +137,11 @@ impl<W: Words> Table<W> {
     /// the round before has prefetched, twice as many as last time. Two of three end in their first slot.
     pub(super) fn find_many(&self, names: &[Name], mut each: impl FnMut(usize, &Record)) {
         let slots = &self.memory.words().as_chunks::<SLOT_WORDS>().0[1..];
-        let prefetch =
-            |from: usize, count| slots[from..].iter().take(count).for_each(|slot| self.memory.prefetch(&slot[0]));
+        let prefetch = |from: usize, count| {
+            for slot in slots[from..].iter().take(count) {
+                self.memory.prefetch(&slot[0]);
+            }
+        };
         // Whether the search is over; if not, `at` is where it goes on.
         let mut look = |index: usize, at: &mut usize, count| {
             for _ in 0..count {
@@ -160,7 +163,11 @@ impl<W: Words> Table<W> {
             false
         };
         let homes: Vec<usize> = names.iter().map(|name| self.home(*name)).collect();
-        let prefetch_group = |from| homes.iter().skip(from).take(GROUP).for_each(|home| prefetch(*home, 1));
+        let prefetch_group = |from| {
+            for home in homes.iter().skip(from).take(GROUP) {
+                prefetch(*home, 1);
+            }
+        };
         prefetch_group(0);
         let mut open = Vec::with_capacity(names.len());
         for (index, mut at) in homes.iter().copied().enumerate() {
@@ -180,7 +187,8 @@ impl<W: Words> Table<W> {
 
     /// Where to write the record of that name. `is_free` says of a record whether its slot may be taken.
     pub(super) fn place(&self, name: Name, is_free: impl Fn(&Record) -> bool) -> Place {
-        let (mut at, mut free) = (self.home(name), None);
+        let mut at = self.home(name);
+        let mut free = None;
         for _ in 0..self.slots {
             let slot = self.slot(at);
             match slot.name() {

@@ -55,6 +55,7 @@ pub(super) fn unpack(record: &Record) -> Identity {
 }
 
 pub(super) fn pack(name: Name, identity: &Identity) -> Record {
-    let ([first, second], [a, b, c, d, e]) = (name.0, identity.pack());
+    let [first, second] = name.0;
+    let [a, b, c, d, e] = identity.pack();
     [first, second, a, b, c, d, e]
 }

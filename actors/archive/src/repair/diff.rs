@@ -42,7 +42,8 @@ impl Store for Target<'_> {
 impl<'a> Target<'a> {
     /// The export, with the commits that the stream has brought since. So an account that writes all the time is repaired too.
     pub fn new(export: &'a Export<'a>, holdings: &'a Holdings, key: &str, now: Wall) -> Result<Self, FetchError> {
-        let (rev, mut newer) = (export.commit.rev, BTreeMap::new());
+        let rev = export.commit.rev;
+        let mut newer = BTreeMap::new();
         let Some(head) = holdings.head.as_ref().filter(|head| *head.rev >= *rev) else {
             export.verify(key, now)?;
             return Ok(Target { export, holdings, newer, rev, commit: export.blocks.root(), tree: export.commit.data });
@@ -71,8 +72,11 @@ impl<'a> Target<'a> {
             self.bytes([&*cid].into_iter()) < BLOCKS_BYTES - MESSAGE_BYTES
                 || self.holdings.paths.get(path).is_some_and(|held| held.record == Some(*cid))
         });
-        let (mut messages, mut ops, mut blocks) = (Vec::new(), Vec::new(), BTreeSet::from([self.commit]));
-        let (mut bytes, mut total) = (0, 0);
+        let mut messages = Vec::new();
+        let mut ops = Vec::new();
+        let mut blocks = BTreeSet::from([self.commit]);
+        let mut bytes = 0;
+        let mut total = 0;
         let exported: usize = self.export.blocks.iter().map(|(_, block)| block.len() + BLOCK_OVERHEAD).sum();
         for op in self.changes(&records) {
             let mut needed = BTreeSet::from_iter(op.cid.into_iter().chain([self.commit]));
@@ -82,7 +86,8 @@ impl<'a> Target<'a> {
             let limit = if is_shared { BLOCKS_BYTES } else { MESSAGE_BYTES };
             if ops.len() == OPS_MAX || bytes + added > limit && !ops.is_empty() {
                 messages.push(self.message(std::mem::take(&mut ops), &std::mem::take(&mut blocks), time));
-                (bytes, added) = (0, self.bytes(needed.iter()));
+                bytes = 0;
+                added = self.bytes(needed.iter());
             }
             bytes += added;
             total += added;

@@ -80,8 +80,13 @@ enum Step {
 impl Repairs {
     pub fn new(config: &Arc<Config>, keeper: &mut Keeper) -> Repairs {
         keeper.store.marks.is_checking = !config.planted.has(Defect::IgnoresBrokenChains);
-        let (schedule, backfill, running, surveyor) = Default::default();
-        Repairs { config: Arc::clone(config), schedule, backfill, running, surveyor }
+        Repairs {
+            config: Arc::clone(config),
+            schedule: Schedule::default(),
+            backfill: BTreeSet::new(),
+            running: BTreeMap::new(),
+            surveyor: Surveyor::default(),
+        }
     }
 
     /// Whether [`Self::step`] may have something to do later.
@@ -114,8 +119,10 @@ impl Repairs {
         }
         let Optional(Some(directory)) = self.config.directory else { return Ok(()) };
         for _ in 0..STEP_MARKS {
-            let has_room = self.running.len() < self.config.repairs;
-            let Some(did) = has_room.then(|| self.next(ctx.now())).flatten() else { break };
+            if self.running.len() >= self.config.repairs {
+                break;
+            }
+            let Some(did) = self.next(ctx.now()) else { break };
             if self.needs_fetch(&did, keeper, ctx)? {
                 ctx.ask(directory, Resolve { did: did.clone() }, once(TIMEOUT));
                 self.running.insert(did, Step::Lookup);
@@ -194,7 +201,8 @@ impl Repairs {
             self.schedule.add(did, ctx.now() + PAUSE);
             return Ok(());
         }
-        let (gateway, url) = (gateways[gateway_index(&server, gateways.len())], url(&server, "getRepo", "did", &did));
+        let gateway = gateways[gateway_index(&server, gateways.len())];
+        let url = url(&server, "getRepo", "did", &did);
         let download = Download::start(gateway, url, self.config.repository_bytes, ctx);
         self.running.insert(did, Step::Download { download, key, server });
         Ok(())
@@ -212,7 +220,8 @@ impl Repairs {
         else {
             return Ok(());
         };
-        let (did, key) = (did.clone(), key.clone());
+        let did = did.clone();
+        let key = key.clone();
         match download.advance(reply.answer, ctx) {
             Ok(None) => {}
             Ok(Some(car)) => {
@@ -251,12 +260,8 @@ impl Repairs {
             keeper.add_repair(message, ctx)?;
         }
         if self.needs_fetch(&did, keeper, ctx)? {
-            return self.fail(
-                did,
-                &FetchError::Transient("the repository is out of date, or has an oversized record".to_owned()),
-                keeper,
-                ctx,
-            );
+            let error = FetchError::Transient("the repository is out of date, or has an oversized record".to_owned());
+            return self.fail(did, &error, keeper, ctx);
         }
         ctx.mark(mark!("archive.repaired", did = did.clone()));
         self.schedule.add(did, ctx.now() + PAUSE);

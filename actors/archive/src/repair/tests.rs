@@ -86,7 +86,9 @@ fn a_mark_outlasts_seals_and_a_large_repair_keeps_later_commits() {
     assert_eq!(rig.store.out_of_step().count(), 0);
     rig.commit(0..1, None);
     rig.commit(2..202, Some(2));
-    (202..205).for_each(|nth| drop(rig.commit(nth..nth + 1, Some(1_000_000))));
+    for nth in 202..205 {
+        rig.commit(nth..nth + 1, Some(1_000_000));
+    }
     rig.commit(205..405, Some(2));
     let car = rig.repository.export();
     rig.stream(3..4, None);
@@ -119,7 +121,9 @@ fn an_oversized_record_holds_up_no_deletion_and_equal_records_share_a_message() 
     rig.stream(0..1, Some(1));
     rig.commit(0..1, None);
     rig.commit(1..2, Some(1_900_000));
-    (1..4).for_each(|nth| drop(rig.commit(nth * 256..nth * 256 + 1, Some(300_000))));
+    for nth in 1..4 {
+        rig.commit(nth * 256..nth * 256 + 1, Some(300_000));
+    }
     assert_eq!(rig.repair(&rig.repository.export()), Ok(false));
     assert_eq!([0, 1, 768].map(|nth| rig.get(nth)), [None, None, Some(300_000)]);
     assert_eq!(rig.store.last(), 3);

@@ -148,7 +148,9 @@ impl Builder {
     /// Makes the files from all shards, in their order. `None` if there are no messages.
     pub fn assemble(&self, packed: Vec<Packed>, dictionary: Option<&Dictionary>) -> Option<Sealed> {
         let last_seq = self.first_seq + self.leaves.len().checked_sub(1)? as u64;
-        let (mut places, mut shards, mut before) = (vec![0; self.leaves.len()], Vec::new(), 0);
+        let mut places = vec![0; self.leaves.len()];
+        let mut shards = Vec::new();
+        let mut before = 0;
         for Packed { shard, places: in_shard } in packed {
             for (seq, place) in in_shard {
                 places[(seq - self.first_seq) as usize] = before + place;
@@ -183,7 +185,8 @@ impl Sealed {
         shards: Vec<Shard>,
         dictionary: Option<Dictionary>,
     ) -> Sealed {
-        let (mut sums, mut files) = (Vec::new(), Vec::new());
+        let mut sums = Vec::new();
+        let mut files = Vec::new();
         for Shard { data, index, .. } in shards {
             let records = index.records.len() as u32;
             let index = if records == 0 { Vec::new() } else { index.to_bytes() };
@@ -216,7 +219,8 @@ fn parts(mut rest: &[Entry], len_min: usize) -> impl Iterator<Item = &[Entry]> {
 
 /// What the directory says about a cluster of these messages.
 fn head(did: &str, entries: &[Entry]) -> Cluster {
-    let (first, last) = (&entries[0], &entries[entries.len() - 1]);
+    let first = &entries[0];
+    let last = &entries[entries.len() - 1];
     let times = entries.iter().map(|entry| entry.time_us);
     let times = times.fold((u64::MAX, 0), |(least, most), time_us| (least.min(time_us), most.max(time_us)));
     Cluster { did: did.to_owned(), records: 0..0, seqs: (first.seq, last.seq), times, checksum: 0 }

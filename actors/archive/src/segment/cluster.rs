@@ -133,12 +133,14 @@ impl Unpacker {
 pub(super) fn join<'m>(messages: impl Iterator<Item = (u64, u64, &'m [u8])> + Clone) -> (Vec<u8>, Vec<u32>) {
     let mut plain = Vec::new();
     put_varint(messages.clone().count() as u64, &mut plain);
-    let (mut seq_before, mut time_before) = (0, 0);
+    let mut seq_before = 0;
+    let mut time_before = 0;
     for (seq, time_us, bytes) in messages.clone() {
         put_varint(seq - seq_before, &mut plain);
         put_varint(fold(time_us.wrapping_sub(time_before)), &mut plain);
         put_varint(bytes.len() as u64, &mut plain);
-        (seq_before, time_before) = (seq, time_us);
+        seq_before = seq;
+        time_before = time_us;
     }
     let mut offsets = Vec::new();
     for (_, _, bytes) in messages {
@@ -151,7 +153,9 @@ pub(super) fn join<'m>(messages: impl Iterator<Item = (u64, u64, &'m [u8])> + Cl
 /// Takes messages apart. Each comes with the place where it starts.
 pub(super) fn split(plain: &[u8]) -> Option<Vec<(u32, Message)>> {
     let mut reader = Reader(plain);
-    let (mut seq, mut time_us, mut heads) = (0_u64, 0_u64, Vec::new());
+    let mut seq = 0_u64;
+    let mut time_us = 0_u64;
+    let mut heads = Vec::new();
     for _ in 0..reader.varint()? {
         seq = seq.checked_add(reader.varint()?)?;
         time_us = time_us.wrapping_add(unfold(reader.varint()?));

@@ -125,7 +125,8 @@ impl Segment {
         is_hidden: &impl Fn(u64) -> bool,
     ) -> Vec<Entry> {
         let removed = |count: u32| Entry { seq: 0, time_us: 0, bytes: Vec::new(), paths: vec![None; count as usize] };
-        let (mut entries, mut next) = (Vec::new(), cluster.records.start);
+        let mut entries = Vec::new();
+        let mut next = cluster.records.start;
         for kept in kept {
             entries.push(removed(kept.first - next));
             next = kept.first + kept.records.len() as u32;

@@ -95,7 +95,9 @@ impl Folder {
     /// Removes all segments but these, which are sorted, and makes all removals durable.
     pub(crate) fn retain(&self, ids: &[SegmentId], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         let found: BTreeSet<SegmentId> = self.files(disk)?.into_iter().map(|(id, _)| id).collect();
-        found.into_iter().filter(|id| ids.binary_search(id).is_err()).try_for_each(|id| self.remove(id, disk))?;
+        for id in found.into_iter().filter(|id| ids.binary_search(id).is_err()) {
+            self.remove(id, disk)?;
+        }
         disk.sync_dir(HERE).map_err(at(HERE))
     }
 
@@ -150,7 +152,8 @@ impl Folder {
     /// Which segment a file belongs to. None if it is something else.
     fn owner(&self, name: &str) -> Option<SegmentId> {
         let mut parts = name.strip_prefix(&self.name)?.strip_prefix("-segment-")?.splitn(3, '.');
-        let (first_seq, edition) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let first_seq = parts.next()?.parse().ok()?;
+        let edition = parts.next()?.parse().ok()?;
         parts.next().map(|_| SegmentId { first_seq, edition })
     }
 
@@ -175,7 +178,9 @@ impl Folder {
             stay.extend(self.newest(editions, disk)?);
         }
         let gone: BTreeSet<SegmentId> = files.iter().map(|(id, _)| *id).filter(|id| !stay.contains(id)).collect();
-        gone.into_iter().try_for_each(|id| self.remove(id, disk))?;
+        for id in gone {
+            self.remove(id, disk)?;
+        }
         Ok(stay.into_iter().collect())
     }
 
@@ -227,7 +232,8 @@ impl Folder {
 
     /// Writes a manifest. With it, the segment exists.
     fn publish(&self, manifest: &Manifest, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        let (draft, path) = (self.path_of(manifest.id, Part::Draft), self.path_of(manifest.id, Part::Manifest));
+        let draft = self.path_of(manifest.id, Part::Draft);
+        let path = self.path_of(manifest.id, Part::Manifest);
         write(&draft, &manifest.to_bytes(), disk)?;
         disk.rename(&draft, &path).map_err(at(&path))?;
         disk.sync_dir(HERE).map_err(at(HERE))

@@ -99,7 +99,9 @@ impl Index {
     /// The index as a file.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = (self.records.len() as u32).to_le_bytes().to_vec();
-        self.records.iter().for_each(|record| record.put(&mut out));
+        for record in &self.records {
+            record.put(&mut out);
+        }
         for Cluster { did, records, seqs, times, checksum } in &self.clusters {
             out.extend_from_slice(&(did.len() as u16).to_le_bytes());
             out.extend_from_slice(did.as_bytes());
@@ -113,7 +115,8 @@ impl Index {
     /// Reads a file. `None` if it is not an index.
     pub fn read(file: &[u8]) -> Option<Index> {
         let mut reader = Reader(file);
-        let (count, mut index) = (reader.u32()?, Index::default());
+        let count = reader.u32()?;
+        let mut index = Index::default();
         for _ in 0..count {
             index.records.push(Record::read(&mut reader)?);
         }
@@ -141,7 +144,8 @@ impl Cluster {
         let len = usize::from(reader.u16()?);
         let did = str::from_utf8(reader.take(len)?).ok()?.to_owned();
         let records = start..start.checked_add(reader.u32()?)?;
-        let (seqs, times) = ((reader.u64()?, reader.u64()?), (reader.u64()?, reader.u64()?));
+        let seqs = (reader.u64()?, reader.u64()?);
+        let times = (reader.u64()?, reader.u64()?);
         let is_valid = !records.is_empty() && seqs.0 <= seqs.1 && times.0 <= times.1;
         is_valid.then_some(Cluster { did, records, seqs, times, checksum: reader.u64()? })
     }

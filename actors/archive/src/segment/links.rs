@@ -36,7 +36,8 @@ pub(super) fn shrink(plain: Vec<u8>, offsets: &[u32]) -> Vec<u8> {
     let blocks = find_blocks(&plain, offsets);
     // The first of equal blocks wins, so that repeated nodes have equal text.
     let numbers = blocks.iter().enumerate().rev().map(|(number, it)| (&plain[it.start - Cid::LEN..it.start], number));
-    let (mut writer, mut done) = (Writer { numbers: numbers.collect(), text: Vec::new(), digests: Vec::new() }, 0);
+    let mut writer = Writer { numbers: numbers.collect(), text: Vec::new(), digests: Vec::new() };
+    let mut done = 0;
     for block in &blocks {
         writer.copy(&plain[done..block.start - Cid::LEN - section_length(block.len()).len()]);
         writer.token(BLOCK, Some(block.len()));
@@ -139,8 +140,9 @@ fn restore(shrunk: &[u8]) -> Option<Vec<u8>> {
     let mut digests = Reader(shrunk);
     let len = number(&mut digests)?;
     let mut text = Reader(digests.take(len)?);
-    let (mut plain, mut holes, mut blocks) =
-        (Vec::with_capacity(2 * shrunk.len()), Vec::new(), Vec::<Range<usize>>::new());
+    let mut plain = Vec::with_capacity(2 * shrunk.len());
+    let mut holes = Vec::new();
+    let mut blocks = Vec::<Range<usize>>::new();
     while let Some(at) = find_prefix(text.0).filter(|_| plain.len() <= CLUSTER_BYTES_MAX) {
         plain.extend_from_slice(&text.take(at + PREFIX.len())?[..at]);
         let owner = blocks.len().checked_sub(1).filter(|last| plain.len() < blocks[*last].end);
@@ -176,8 +178,11 @@ fn restore(shrunk: &[u8]) -> Option<Vec<u8>> {
 /// Hashes the blocks from the leaves up. `None` if a link has no target, or links form a cycle.
 fn fill(mut plain: Vec<u8>, blocks: &[Range<usize>], mut holes: Vec<Hole>) -> Option<Vec<u8>> {
     holes.sort_unstable_by_key(|hole| hole.target);
-    let (mut open, mut filled) = (vec![0_usize; blocks.len()], 0);
-    holes.iter().filter_map(|hole| hole.owner).for_each(|owner| open[owner] += 1);
+    let mut open = vec![0_usize; blocks.len()];
+    let mut filled = 0;
+    for owner in holes.iter().filter_map(|hole| hole.owner) {
+        open[owner] += 1;
+    }
     let mut ready: Vec<usize> = (0..blocks.len()).filter(|block| open[*block] == 0).collect();
     while let Some(block) = ready.pop() {
         let cid = Cid::of_cbor(plain.get(blocks[block].clone())?);

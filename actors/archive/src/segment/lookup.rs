@@ -43,7 +43,8 @@ impl Segment {
         wanted: &BTreeSet<&str>,
         disk: &mut Disk<'_>,
     ) -> Result<Vec<Found>, SegmentError> {
-        let (places, mut found) = (self.clusters_of(did, disk)?, Vec::new());
+        let places = self.clusters_of(did, disk)?;
+        let mut found = Vec::new();
         if places.is_empty() {
             return Ok(found);
         }
@@ -88,7 +89,8 @@ impl Segment {
     /// # Errors
     /// A file cannot be read.
     pub fn by_seq(&mut self, seqs: RangeInclusive<u64>, disk: &mut Disk<'_>) -> Result<Vec<Found>, SegmentError> {
-        let (from, to) = (*seqs.start().max(&self.manifest.seqs.0), *seqs.end().min(&self.manifest.seqs.1));
+        let from = *seqs.start().max(&self.manifest.seqs.0);
+        let to = *seqs.end().min(&self.manifest.seqs.1);
         let mut places = BTreeSet::new();
         for seq in from..=to {
             let Some(Position { shard, record }) = self.position(seq, disk)? else { continue };

@@ -54,7 +54,8 @@ pub fn root(leaves: &[Hash]) -> Hash {
 
 /// The hashes beside the way from one leaf up to the root, lowest first.
 pub fn siblings(leaves: &[Hash], mut index: usize) -> Vec<Hash> {
-    let (mut level, mut siblings) = (leaves.to_vec(), Vec::new());
+    let mut level = leaves.to_vec();
+    let mut siblings = Vec::new();
     while level.len() > 1 {
         siblings.extend(level.get(index ^ 1));
         level = above(&level);
@@ -71,18 +72,21 @@ impl Proof {
 
     /// The root that the proof leads to; none if it has too many or too few hashes.
     fn root(&self) -> Option<Hash> {
-        let (mut index, mut width) = (self.index, self.count);
+        let mut index = self.index;
+        let mut width = self.count;
         if index >= width {
             return None;
         }
-        let (mut hash_here, mut siblings) = (leaf(self.seq, &self.message), self.siblings.iter());
+        let mut hash_here = leaf(self.seq, &self.message);
+        let mut siblings = self.siblings.iter();
         while width > 1 {
             if index ^ 1 < width {
                 let sibling = siblings.next()?;
-                let (left, right) = if index % 2 == 0 { (&hash_here, sibling) } else { (sibling, &hash_here) };
+                let (left, right) = if index.is_multiple_of(2) { (&hash_here, sibling) } else { (sibling, &hash_here) };
                 hash_here = hash(Kind::Node, left, right);
             }
-            (index, width) = (index / 2, width.div_ceil(2));
+            index /= 2;
+            width = width.div_ceil(2);
         }
         siblings.next().is_none().then(|| hash(Kind::Root, &self.count.to_le_bytes(), &hash_here))
     }

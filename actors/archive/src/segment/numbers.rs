@@ -52,7 +52,8 @@ impl Segment {
     pub fn waste(&mut self, is_hidden: impl Fn(u64) -> bool, disk: &mut Disk<'_>) -> Result<u64, SegmentError> {
         let mut waste = 0;
         for shard in 0..self.manifest.shards.len() {
-            let (index, first) = (self.index(shard, disk)?, self.number(shard, 0));
+            let index = self.index(shard, disk)?;
+            let first = self.number(shard, 0);
             let stored = index.records.iter().zip(first..).filter(|(record, _)| record.i_len > 0);
             waste += stored.filter(|(_, number)| is_hidden(*number)).count() as u64;
         }

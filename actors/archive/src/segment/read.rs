@@ -136,7 +136,8 @@ impl Segment {
 
     /// Frees the indexes until they are needed again.
     pub(crate) fn unload(&mut self) {
-        (self.indexes, self.messages) = (vec![None; self.manifest.shards.len()], None);
+        self.indexes = vec![None; self.manifest.shards.len()];
+        self.messages = None;
     }
 
     /// Whether a message is the archived one, belongs to that account, and has the paths that the index says. Of a message
@@ -206,7 +207,9 @@ impl Segment {
     pub(super) fn unpack<'i>(&self, index: &'i Index, place: Place, packed: &[u8]) -> Option<Vec<Kept<'i>>> {
         let cluster = &index.clusters[place.cluster];
         let messages = if packed.is_empty() { Vec::new() } else { split(&self.unpacker.plain(packed).ok()?)? };
-        let (mut messages, mut kept, mut first) = (messages.into_iter(), Vec::new(), cluster.records.start);
+        let mut messages = messages.into_iter();
+        let mut kept = Vec::new();
+        let mut first = cluster.records.start;
         for records in index.records(cluster).chunk_by(|one, next| one.inner_off == next.inner_off) {
             if records[0].inner_off > 0 {
                 let (offset, message) = messages.next()?;

@@ -51,7 +51,8 @@ impl Shard {
 
     /// Adds a cluster that is compressed already, with its records.
     pub fn push_packed(&mut self, cluster: Cluster, records: &[Record], packed: &[u8]) {
-        let (bin_off, c_len) = (self.data.len() as u64, packed.len() as u32);
+        let bin_off = self.data.len() as u64;
+        let c_len = packed.len() as u32;
         let start = self.index.records.len() as u32;
         self.index.records.extend(records.iter().map(|record| Record { bin_off, c_len, ..*record }));
         let records = start..self.index.records.len() as u32;

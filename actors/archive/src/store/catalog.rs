@@ -176,7 +176,8 @@ impl Catalog {
 
     /// Adds the next segment.
     pub fn push(&mut self, segment: Segment) {
-        let (id, seqs) = (segment.manifest().id, segment.manifest().seqs);
+        let id = segment.manifest().id;
+        let seqs = segment.manifest().seqs;
         self.slots.push(Slot { id, seqs, segment: Some(segment), lost: None });
     }
 
@@ -237,7 +238,8 @@ impl Catalog {
         match read? {
             Ok(segment) => {
                 let loss = slot.loss();
-                (slot.segment, slot.lost) = (Some(segment), None);
+                slot.segment = Some(segment);
+                slot.lost = None;
                 self.news.push(News::Back(slot.id));
                 Ok(loss)
             }

@@ -32,7 +32,8 @@ pub(super) enum Verdict {
 pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<Verdict, StoreError> {
     let mut tombstones = Tombstones::open(CONFIG, random, PlainEpochs::new(EPOCH_WORDS), disk)?;
     let (folder, _) = Folder::open("archive", Planted::default(), disk)?;
-    let (mut later, mut verdict) = (Later::default(), Verdict::Complete);
+    let mut later = Later::default();
+    let mut verdict = Verdict::Complete;
     for id in store.segments().into_iter().rev() {
         // A segment that is set aside gets its deletions when it is back.
         let segment = store.why(id.first_seq).cloned().map_or_else(|| Segment::open(&folder, id, disk), Err);

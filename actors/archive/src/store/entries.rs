@@ -78,7 +78,8 @@ impl Entry {
 
 /// The entries for a message.
 pub(super) fn split(time_us: u64, message: &Blob) -> Vec<Entry> {
-    let (len, part_len) = (message.len(), GROUP_BYTES - ENTRY_OVERHEAD);
+    let len = message.len();
+    let part_len = GROUP_BYTES - ENTRY_OVERHEAD;
     if len <= part_len {
         return vec![Entry::Message(time_us, message.clone())];
     }
@@ -94,7 +95,8 @@ pub(super) fn append(
 ) -> Result<(), Failure> {
     let mut entries = entries.peekable();
     while let Some(first) = entries.next() {
-        let (mut len, mut group) = (first.len_max(), vec![first]);
+        let mut len = first.len_max();
+        let mut group = vec![first];
         while let Some(entry) = entries.next_if(|entry| len + entry.len_max() <= GROUP_BYTES) {
             len += entry.len_max();
             group.push(entry);

@@ -125,7 +125,8 @@ impl Store {
         if self.needs_heads || !self.is_begun {
             self.restart_log(disk)?;
         }
-        let (old, new) = (self.catalog.ids()[index], self.folder.write(&compacted, disk)?);
+        let old = self.catalog.ids()[index];
+        let new = self.folder.write(&compacted, disk)?;
         self.catalog.replace(index, catalog::retry_read(|| Segment::open(&self.folder, new, disk))??);
         // The next sweep or start repeats a failed removal.
         let _ = self.folder.remove(old, disk);

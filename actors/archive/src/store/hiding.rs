@@ -32,7 +32,7 @@ impl Store {
         }
         let paths = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
-        self.hide_sealed(0..self.catalog.len(), (did, seq), &paths, disk)
+        self.hide_sealed(0..self.catalog.len(), did, seq, &paths, disk)
     }
 
     /// The paths of which a message makes all earlier versions out of date. `None` stands for everything from the account.
@@ -62,7 +62,8 @@ impl Store {
     fn hide_sealed(
         &mut self,
         segments: Range<usize>,
-        (did, before): (&str, u64),
+        did: &str,
+        before: u64,
         paths: &[Option<String>],
         disk: &mut Disk<'_>,
     ) -> Result<(), StoreError> {
@@ -84,11 +85,13 @@ impl Store {
             if !found.is_empty() {
                 self.candidates.insert(index);
             }
-            let found = found.into_iter().filter(|found| found.message.seq < before);
-            hidden.extend(found.flat_map(|found| {
-                let all = || Subject::of(&found.message.bytes).map_or(1, |subject| subject.paths.len() as u64);
-                found.record..found.record + paths.as_ref().map_or_else(all, |_| 1)
-            }));
+            for found in found.iter().filter(|found| found.message.seq < before) {
+                let count = match paths {
+                    Some(_) => 1,
+                    None => Subject::of(&found.message.bytes).map_or(1, |subject| subject.paths.len() as u64),
+                };
+                hidden.extend(found.record..found.record + count);
+            }
         }
         self.hide_records(&hidden, disk)
     }
@@ -145,7 +148,7 @@ impl Store {
                 let Ok(frame) = Frame::decode(&bytes) else { continue };
                 let did = Subject::in_frame(&frame).did;
                 let paths = self.outdated(did, seq, rules::effect(&frame), disk)?;
-                self.hide_sealed(index..index + 1, (did, seq), &paths, disk)?;
+                self.hide_sealed(index..index + 1, did, seq, &paths, disk)?;
             }
         }
         Ok(true)

@@ -44,7 +44,8 @@ impl Holdings {
     /// Whether the records make up the signed tree of that revision or a later one.
     pub fn is_in_step(&self, rev: &str) -> bool {
         let Some(head) = self.head.as_ref().filter(|head| *head.rev >= *rev) else { return false };
-        let (mut tree, no_blocks) = (Tree::empty(), BTreeMap::<Cid, Blob>::new());
+        let mut tree = Tree::empty();
+        let no_blocks = BTreeMap::<Cid, Blob>::new();
         for (path, version) in &self.paths {
             let Some(record) = version.record else { continue };
             let Ok((grown, _)) = tree.insert(&no_blocks, path, record) else { return false };

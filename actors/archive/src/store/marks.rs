@@ -141,7 +141,9 @@ impl Store {
         let Some(Ok(frame)) = self.marks.is_checking.then(|| Frame::decode(bytes)) else { return Ok(true) };
         let did = Subject::in_frame(&frame).did.to_owned();
         if let Frame::Account(event) = frame {
-            self.marks.switched.iter_mut().for_each(|switched| _ = switched.insert(did.clone()));
+            if let Some(switched) = &mut self.marks.switched {
+                switched.insert(did.clone());
+            }
             if !event.active {
                 unapplied.off.insert(did);
             } else if self.is_inactive(&did) || unapplied.off.contains(&did) {

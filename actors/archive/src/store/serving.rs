@@ -1,7 +1,7 @@
 //! What readers get: only what is visible, and whole clusters as they are stored wherever nothing in them is hidden.
 
 use super::window::visible;
-use super::{Cache, PAGE, Store, StoreError};
+use super::{Cache, PAGE, Recompressed, Store, StoreError};
 use crate::message::{Packed, Proven, Read, Shown, What};
 use crate::planted::{Defect, Planted, leaks};
 use crate::rules;
@@ -89,7 +89,8 @@ impl Store {
                 (What::Message(message), missing)
             }
             Read::Stream { after, count } => {
-                let (end, after) = (self.end_of(*after, *count), bounds.after.max(*after));
+                let end = self.end_of(*after, *count);
+                let after = bounds.after.max(*after);
                 let page = self.page(after, end.saturating_sub(after) as u32, bounds.bytes_max, disk)?;
                 more_after = (page.last < end).then_some(page.last);
                 let messages = page.messages.into_iter().map(|message| (message.seq, message.bytes.into()));
@@ -117,7 +118,8 @@ impl Store {
     /// # Errors
     /// The disk refuses.
     pub fn page(&mut self, after: u64, count: u32, bytes_max: usize, disk: &mut Disk<'_>) -> Result<Page, StoreError> {
-        let (mut last, mut room) = (after, Room { left: bytes_max, is_empty: true });
+        let mut last = after;
+        let mut room = Room { left: bytes_max, is_empty: true };
         while last < self.end_of(after, count) && room.takes(self.stored_len(last + 1, disk)?) {
             last += 1;
         }
@@ -195,7 +197,8 @@ impl Store {
         seqs: RangeInclusive<u64>,
         disk: &mut Disk<'_>,
     ) -> Result<(Stored, Missing), StoreError> {
-        let (mut messages, mut missing) = (Vec::new(), Vec::new());
+        let mut messages = Vec::new();
+        let mut missing = Vec::new();
         for index in 0..self.catalog.len() {
             let (first, last) = self.catalog.seqs(index);
             if first > *seqs.end() || last < *seqs.start() {
@@ -222,8 +225,12 @@ impl Store {
 
     /// An account's clusters and unsealed messages. Clusters with hidden records are compressed again, and kept until more is hidden.
     fn account(&mut self, did: &str, bounds: Bounds, disk: &mut Disk<'_>) -> Result<Bounded, StoreError> {
-        let (mut packed, mut open, mut missing, mut more_after) = (Vec::new(), Vec::new(), Vec::new(), None);
-        let (mut room, now) = (Room { left: bounds.bytes_max, is_empty: true }, self.metadata.next_seq);
+        let mut packed = Vec::new();
+        let mut open = Vec::new();
+        let mut missing = Vec::new();
+        let mut more_after = None;
+        let mut room = Room { left: bounds.bytes_max, is_empty: true };
+        let now = self.metadata.next_seq;
         'segments: for index in 0..self.catalog.len() {
             if self.catalog.seqs(index).1 <= bounds.after {
                 continue;
@@ -231,8 +238,11 @@ impl Store {
             let places = self
                 .catalog
                 .read_shard_of(index, did, now, disk, |it, disk| it.clusters_after(did, bounds.after, disk))?;
-            missing.extend(places.is_none().then(|| self.catalog.seqs(index)));
-            for (place, first) in places.into_iter().flatten() {
+            let Some(places) = places else {
+                missing.push(self.catalog.seqs(index));
+                continue;
+            };
+            for (place, first) in places {
                 let found = self.catalog.read_shard_of(index, did, now, disk, |segment, disk| {
                     let found = cluster(segment, place, &self.tombstones, &mut self.packed, self.planted, disk)?;
                     let Some(cluster) = found else { return Ok(None) };
@@ -249,14 +259,12 @@ impl Store {
                     missing.push(self.catalog.seqs(index));
                     break;
                 };
-                if found
-                    .as_ref()
-                    .is_some_and(|it| !room.takes(it.cluster.len() + it.dictionary.as_ref().map_or(0, |it| it.len())))
-                {
+                let Some(found) = found else { continue };
+                if !room.takes(found.cluster.len() + found.dictionary.as_ref().map_or(0, |it| it.len())) {
                     more_after = Some(first - 1);
                     break 'segments;
                 }
-                packed.extend(found);
+                packed.push(found);
             }
         }
         let unsealed: Vec<_> =
@@ -302,19 +310,20 @@ fn cluster(
     planted: Planted,
     disk: &mut Disk<'_>,
 ) -> Result<Option<Blob>, SegmentError> {
-    let (records, is_hidden) = (segment.records(place, disk)?, |record: u64| tombstones.is_hidden(record));
+    let records = segment.records(place, disk)?;
+    let is_hidden = |record: u64| tombstones.is_hidden(record);
     let hidden = if tombstones.any(records.clone()) { records.filter(|it| is_hidden(*it)).count() } else { 0 };
     let key = (segment.manifest().id, place);
     // The cache compares the number of hidden records. With a constant instead, it keeps every cluster for good.
     let hidden = if planted.has(Defect::StaleClusterCache) { 1 } else { hidden };
-    if let Some((then, cluster)) = cache.get(&key)
-        && *then == hidden
+    if let Some(cached) = cache.get(&key)
+        && cached.hidden == hidden
     {
-        return Ok(cluster.clone());
+        return Ok(cached.cluster.clone());
     }
     let cluster = segment.serve(place, is_hidden, disk)?.map(Blob::from);
     if hidden > 0 {
-        cache.insert(key, (hidden, cluster.clone()));
+        cache.insert(key, Recompressed { hidden, cluster: cluster.clone() });
         if cache.len() > PACKED_MAX {
             cache.pop_first();
         }

@@ -53,7 +53,9 @@ impl Window {
             if message.seq < before
                 && let Ok(subject) = Subject::of(&message.bytes)
             {
-                hidden.iter_mut().zip(subject.paths).for_each(|(hidden, path)| *hidden |= is_named(path));
+                for (hidden, path) in hidden.iter_mut().zip(subject.paths) {
+                    *hidden |= is_named(path);
+                }
             }
         }
     }

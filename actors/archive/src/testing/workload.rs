@@ -86,8 +86,14 @@ impl Service for PagingReader {
     type Timer = ();
 
     fn boot(config: &Arc<PagingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (reader, (hidden, unproven)) = (Reader::start(&config.reader, ctx), Default::default());
-        Ok(PagingReader { config: Arc::clone(config), reader, pager: None, hidden, unproven })
+        let reader = Reader::start(&config.reader, ctx);
+        Ok(PagingReader {
+            config: Arc::clone(config),
+            reader,
+            pager: None,
+            hidden: BTreeSet::new(),
+            unproven: Vec::new(),
+        })
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -156,7 +162,9 @@ impl Reader {
     /// States what a page shows. After the last one, schedules the next question.
     fn report(&mut self, question: Read, page: Page, ctx: &mut Ctx<'_, impl Service<Timer = ()>>) -> Result<(), Halt> {
         let Page { shown: Shown { as_of, what, missing }, after: skipped, more_after, .. } = page;
-        let (id, last, records) = (self.id(), more_after.unwrap_or(as_of), inspect::reply(&what));
+        let id = self.id();
+        let last = more_after.unwrap_or(as_of);
+        let records = inspect::reply(&what);
         let missing: Vec<String> = missing.iter().map(|(first, last)| format!("{first}-{last}")).collect();
         let missing = (!missing.is_empty()).then(|| missing.join(","));
         match (question, what) {
@@ -165,15 +173,20 @@ impl Reader {
                 ctx.state(Fact::Got { id, as_of, did, path, cid, missing });
             }
             (Read::Stream { after, count }, What::Messages(messages)) => {
-                let (to, after) = (last.min(after + u64::from(count)), after.max(skipped));
-                messages.iter().for_each(|(_, bytes)| self.note(bytes));
+                let to = last.min(after + u64::from(count));
+                let after = after.max(skipped);
+                for (_, bytes) in &messages {
+                    self.note(bytes);
+                }
                 self.after = if to == as_of { 0 } else { to };
-                saw((id, as_of, None), (after + 1, to), &messages, missing, ctx);
+                let messages = describe(&messages);
+                ctx.state(Fact::Saw { id, as_of, did: None, from: after + 1, to, messages, missing });
             }
             (Read::Account { did }, What::Packed(packed, open)) => {
                 let mut messages = unpack(&packed)?;
                 messages.extend(open);
-                saw((id, as_of, Some(did)), (skipped + 1, last), &messages, missing, ctx);
+                let messages = describe(&messages);
+                ctx.state(Fact::Saw { id, as_of, did: Some(did), from: skipped + 1, to: last, messages, missing });
             }
             (Read::Proof { seq }, What::Proof(Some(proven))) => {
                 let is_valid = proven.proof.seq == seq && proven.proof.is_valid(&proven.root);
@@ -229,14 +242,8 @@ fn unpack(packed: &[Packed]) -> Result<Vec<(u64, Blob)>, Halt> {
     Ok(messages)
 }
 
-/// States what the reader sees: of each message its number and its records.
-fn saw(
-    (id_, as_of, did): (u64, u64, Option<String>),
-    (from, to): (u64, u64),
-    messages: &[(u64, Blob)],
-    missing: Option<String>,
-    ctx: &mut Ctx<'_, impl Service>,
-) {
+/// Each message as `number:identifiers`, for [`Fact::Saw`].
+fn describe(messages: &[(u64, Blob)]) -> Vec<String> {
     let text = |(seq, bytes): &(u64, Blob)| {
         let records = Frame::decode(bytes).map(|frame| {
             let cids: BTreeSet<u64> = rules::records(&frame).into_iter().map(|(_, cid)| id(&cid)).collect();
@@ -244,6 +251,5 @@ fn saw(
         });
         format!("{seq}:{}", records.unwrap_or_else(|error| error.to_string()))
     };
-    let messages = messages.iter().map(text).collect();
-    ctx.state(Fact::Saw { id: id_, as_of, did, from, to, messages, missing });
+    messages.iter().map(text).collect()
 }

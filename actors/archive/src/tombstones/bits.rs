@@ -40,7 +40,9 @@ pub trait Epochs {
 
     /// Hides records. One atomic operation for each word, so two threads can hide records of the same word.
     fn hide(&mut self, records: Range<u64>, planted: Planted) {
-        masks(records).for_each(|mask| set(self, mask, planted));
+        for mask in masks(records) {
+            set(self, mask, planted);
+        }
     }
 }
 
@@ -78,7 +80,8 @@ fn place<E: Epochs + ?Sized>(epochs: &E, word: u64) -> (u64, usize) {
 fn masks(records: Range<u64>) -> impl Iterator<Item = Mask> {
     let mut next = records.start;
     std::iter::from_fn(move || {
-        let (word, first) = (next / WORD_RECORDS, next % WORD_RECORDS);
+        let word = next / WORD_RECORDS;
+        let first = next % WORD_RECORDS;
         let count = records.end.saturating_sub(next).min(WORD_RECORDS - first);
         if count == 0 {
             return None;

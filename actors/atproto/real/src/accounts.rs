@@ -114,7 +114,8 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
         }
     };
     tokio::spawn(probe(directory.clone(), "/_health", mailbox.health().clone()));
-    let (pools, bytes_max) = (Pools::default(), requests.message_bytes_max);
+    let pools = Pools::default();
+    let bytes_max = requests.message_bytes_max;
     let [sites, lookups, histories, pages] =
         [SITES_AT_ONCE, AT_ONCE, AT_ONCE, AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
     while let Some(waiting) = requests.recv().await {
@@ -128,7 +129,9 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
             Waiting::Export(asked) => (pools.enter("pages", AT_ONCE, asked.id), &pages),
         };
         let Some(place) = place else { continue };
-        let (directory, mailbox, turns) = (directory.clone(), mailbox.clone(), Arc::clone(turns));
+        let directory = directory.clone();
+        let mailbox = mailbox.clone();
+        let turns = Arc::clone(turns);
         tokio::spawn(async move {
             let _turn = turns.acquire().await;
             let done = answer(&directory, waiting, bytes_max).await;

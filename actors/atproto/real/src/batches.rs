@@ -62,7 +62,8 @@ impl Batches {
     }
 
     async fn read(&mut self) {
-        let (mut cursor, mut bytes) = (self.cursor, 0);
+        let mut cursor = self.cursor;
+        let mut bytes = 0;
         let mut next = timeout(KEEP_ALIVE, self.upstream.next()).await.ok();
         while let Some(read) = next {
             let payload = match read {

@@ -86,7 +86,8 @@ impl Download {
             Some(response) => response,
             None => self.response.insert(http.download(request.url).await?),
         };
-        let (deadline, mut is_last) = (Instant::now() + FILL, false);
+        let deadline = Instant::now() + FILL;
+        let mut is_last = false;
         while !is_last && self.buffer.len() < request.bytes_max {
             match timeout_at(deadline, response.frame()).await {
                 Ok(Some(frame)) => self.buffer.extend_from_slice(&frame?.into_data().unwrap_or_default()),

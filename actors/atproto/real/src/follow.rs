@@ -82,7 +82,8 @@ struct Known {
 /// Verifies everything that comes, until nobody receives the reports or no news come any more.
 pub async fn verify(mut news: Receiver<News>, directory: Directory, reports: Sender<Report>) {
     // Nobody can foresee which accounts share a task.
-    let (secret, directory) = (SystemTime::now(), Arc::new(directory));
+    let secret = SystemTime::now();
+    let directory = Arc::new(directory);
     let lane = |_| {
         let (events, waiting) = channel(QUEUE);
         tokio::spawn(work(waiting, Arc::clone(&directory), reports.clone()));
@@ -97,7 +98,8 @@ pub async fn verify(mut news: Receiver<News>, directory: Directory, reports: Sen
             News::Message(server, came, message) => {
                 let next = places.entry(server).or_default();
                 let place = std::mem::replace(next, *next + 1);
-                let (did, mut hasher) = (account(&message).to_owned(), DefaultHasher::new());
+                let did = account(&message).to_owned();
+                let mut hasher = DefaultHasher::new();
                 (secret, &did).hash(&mut hasher);
                 let lane = hasher.finish() as usize % LANES;
                 lanes[lane].send(Event { server, place, came, did, message }).await.is_ok()

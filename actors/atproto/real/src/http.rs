@@ -113,7 +113,9 @@ impl Http {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => named,
             _ => None,
         };
-        wait.into_iter().for_each(|wait| self.waits.extend(&host, wait, Instant::now()));
+        if let Some(wait) = wait {
+            self.waits.extend(&host, wait, Instant::now());
+        }
         Ok(reply)
     }
 }

@@ -103,7 +103,8 @@ pub(crate) async fn follow(
     let dials = Arc::new(Semaphore::new(DIALS));
     // Two readers, such as a relay and the mesh, each have a connection of their own.
     let mut readers = BTreeMap::new();
-    let (http, pools) = (Http::new(dialer.clone()), Pools::default());
+    let http = Http::new(dialer.clone());
+    let pools = Pools::default();
     let mut downloads = Downloads::default();
     while let Some(mut asked) = requests.recv().await {
         if let Some(only) = &only {
@@ -115,7 +116,8 @@ pub(crate) async fn follow(
         }
         if let Some(request) = StatusRequest::of(&asked.question) {
             let Some(place) = pools.enter(request.server, STATUSES, asked.id) else { continue };
-            let (http, mailbox) = (http.clone(), mailbox.clone());
+            let http = http.clone();
+            let mailbox = mailbox.clone();
             tokio::spawn(async move {
                 if let Some(done) = status(&http, &asked).await {
                     mailbox.put(done);
@@ -127,7 +129,9 @@ pub(crate) async fn follow(
         let place = readers.len();
         let reader = readers.entry((asked.question.server.clone(), asked.reply_to.process())).or_insert_with(|| {
             let (sender, requests) = channel(4);
-            let (mailbox, dialer, dials) = (mailbox.clone(), dialer.clone(), Arc::clone(&dials));
+            let mailbox = mailbox.clone();
+            let dialer = dialer.clone();
+            let dials = Arc::clone(&dials);
             tokio::spawn(
                 Reader { mailbox, may_be_relay, dialer, dials, upstream: None, backoff: Backoff::new(place) }
                     .stay_connected(requests),

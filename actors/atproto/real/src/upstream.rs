@@ -23,7 +23,8 @@ pub(crate) const RELAY: &str = "atproto-relay";
 /// A server that is silent for so long is asked for a sign of life, and is lost after twice that time.
 const SILENCE: Duration = Duration::from_secs(30);
 /// The first pause after a failure, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A frame beyond the protocol's limit is still read up to this size, so that the connection survives it.
 const READ_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
@@ -119,11 +120,11 @@ pub(crate) struct Backoff {
 
 impl Backoff {
     pub(crate) fn new(place: usize) -> Backoff {
-        Backoff { began: Instant::now(), place: place as u32, pause: PAUSES.0 }
+        Backoff { began: Instant::now(), place: place as u32, pause: PAUSE_MIN }
     }
 
     pub(crate) fn next(&mut self, made_progress: bool) -> Duration {
-        self.pause = if made_progress { PAUSES.0 } else { PAUSES.1.min(self.pause * 2) };
+        self.pause = if made_progress { PAUSE_MIN } else { PAUSE_MAX.min(self.pause * 2) };
         // Between half and all of it: those who were lost together do not come back together.
         let random = (self.began.elapsed().subsec_nanos() / 64).wrapping_add(self.place.wrapping_mul(7_919)) % 500;
         self.pause * (500 + random) / 1_000
@@ -185,7 +186,8 @@ impl Upstream {
             let silence = if self.is_pinged { 2 * SILENCE } else { SILENCE };
             match timeout_at((self.heard + silence).into(), self.socket.next()).await {
                 Ok(Some(Ok(message))) => {
-                    (self.heard, self.is_pinged) = (Instant::now(), false);
+                    self.heard = Instant::now();
+                    self.is_pinged = false;
                     if message.is_binary() {
                         return Ok(message.into_payload());
                     }

@@ -50,7 +50,9 @@ mod tests {
     #[test]
     fn a_server_with_many_missing_commits_delays_no_other() {
         let (mut agenda, commit, at) = (Agenda::default(), |n: u8| Cid::of_raw(&[n]), Duration::from_secs);
-        (0..100).for_each(|n| agenda.add("ignored", at(n.into()), commit(n)));
+        for n in 0..100 {
+            agenda.add("ignored", at(n.into()), commit(n));
+        }
         agenda.add("other", at(200), commit(200));
         agenda.add("other", at(400), commit(201));
         assert_eq!([(); 4].map(|()| agenda.take(at(300)).unwrap()), [0, 200, 1, 2].map(commit));

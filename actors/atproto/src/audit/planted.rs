@@ -14,5 +14,7 @@ pub(super) fn hide_by_date(audit: &mut Audit, ctx: &mut Ctx<'_, Audit>) {
     let window = audit.config.window.as_micros() as u64;
     let is_old = |event: &OpenCommit| event.sighting.rev.microseconds() + window < now;
     let old: Vec<Cid> = audit.open.iter().filter(|(_, event)| is_old(event)).map(|(name, _)| *name).collect();
-    old.into_iter().for_each(|name| audit.end(name, "hidden", ctx));
+    for name in old {
+        audit.end(name, "hidden", ctx);
+    }
 }

@@ -49,7 +49,9 @@ impl Report {
     ) -> Found {
         let mut counts: BTreeMap<_, _> =
             self.counts.iter().map(|((server, it), count)| ((&**server, *it), *count)).collect();
-        unread.for_each(|server| *counts.entry((server, "unread")).or_default() += 1);
+        for server in unread {
+            *counts.entry((server, "unread")).or_default() += 1;
+        }
         // Servers with missing commits are named first. The others are summed up, so that the totals stay right.
         let mut rows: Vec<_> = counts.clone().into_iter().collect();
         rows.sort_by_key(|((_, verdict), count)| (verdict.starts_with("arrived"), std::cmp::Reverse(*count)));

@@ -109,7 +109,9 @@ impl Service for Crawler {
                 self.schedule(ctx);
             }
             Heard::Noted(Answer { question, .. }) => {
-                question.servers.iter().for_each(|server| _ = self.unannounced.remove(server));
+                for server in &question.servers {
+                    self.unannounced.remove(server);
+                }
             }
         }
         self.announce(ctx);

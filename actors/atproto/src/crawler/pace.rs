@@ -104,7 +104,8 @@ impl Pace {
     pub fn sent(&mut self, now: Time) {
         self.sent += 1;
         if now.since(self.due) > LATE {
-            (self.since, self.accepted) = (now, 0);
+            self.since = now;
+            self.accepted = 0;
         }
         let interval = Duration::from_nanos(1_000_000_000 * PER_SECOND / self.rate);
         self.due = self.due.max(now - LATE) + interval;
@@ -165,7 +166,9 @@ impl Pace {
                 let steady = now.since(since);
                 let is_paid = self.sent > REQUESTS_PER_REFUSAL * self.refused;
                 if steady > STEADY_MIN && (is_paid || self.sent > REQUESTS_MAX && steady > STEADY_MAX) {
-                    (self.sent, self.refused, self.bottom) = (0, 0, self.allowed);
+                    self.sent = 0;
+                    self.refused = 0;
+                    self.bottom = self.allowed;
                     self.phase = Phase::Climbing { began: now, accepted: 0, step: 10 };
                     self.set_rate(percent(self.allowed, 110), now);
                 }
@@ -191,7 +194,8 @@ impl Pace {
         self.usual = if self.allowed == self.bottom { self.usual.max(climbed) } else { 0 };
         if !(percent(self.bottom, 80)..=percent(self.bottom, 125)).contains(&self.allowed) {
             // Refusals are the price of a new limit, and it may still be wrong by some percent.
-            (self.sent, self.refused) = (0, 1);
+            self.sent = 0;
+            self.refused = 1;
         }
         self.settle(now);
     }
@@ -212,7 +216,8 @@ impl Pace {
 
     fn set_rate(&mut self, rate: u64, now: Time) {
         self.rate = rate.clamp(RATE_MIN, RATE_MAX);
-        (self.since, self.accepted) = (self.due.max(now), 0);
+        self.since = self.due.max(now);
+        self.accepted = 0;
     }
 
     fn pause(&mut self, pause: Duration, now: Time) {

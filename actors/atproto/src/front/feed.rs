@@ -30,8 +30,8 @@ pub struct Feed {
 impl Feed {
     /// Starts with the relay's next event, and keeps up to `bytes_max`. `connection` is a random number.
     pub fn new(connection: u64, bytes_max: usize) -> Feed {
-        let (joiner, events) = Default::default();
-        Feed { connection, bytes_max, joiner, events, bytes: 0, after: 0, cursor: None, breaks: 0 }
+        let joiner = Joiner::default();
+        Feed { connection, bytes_max, joiner, events: VecDeque::new(), bytes: 0, after: 0, cursor: None, breaks: 0 }
     }
 
     /// The next request to the relay.
@@ -59,7 +59,8 @@ impl Feed {
             self.events.push_back((seq, event));
         }
         while let Some((seq, event)) = self.events.pop_front_if(|_| self.bytes > self.bytes_max) {
-            (self.after, self.bytes) = (seq, self.bytes - event.len());
+            self.after = seq;
+            self.bytes -= event.len();
         }
     }
 

@@ -108,7 +108,8 @@ impl Session {
         let Some(batch) = reply else { return self.fail("the relay does not answer: connect again") };
         let Batch { messages, cursor } = self.joiner.join(batch);
         if self.head.is_none() {
-            (self.head, self.cursor) = (Some(cursor), self.cursor.or(Some(cursor)));
+            self.head = Some(cursor);
+            self.cursor = self.cursor.or(Some(cursor));
             return;
         }
         for message in &messages {
@@ -119,7 +120,8 @@ impl Session {
                     return self.refuse("ConsumerTooSlow", Some("connect again, and catch up"));
                 }
                 Ok(Frame::Info(_)) if self.has_archive && self.archive_end != self.cursor => {
-                    (self.archive, self.joiner) = (Some(FromArchive::default()), Joiner::default());
+                    self.archive = Some(FromArchive::default());
+                    self.joiner = Joiner::default();
                     return;
                 }
                 Ok(Frame::Info(_)) if self.cursor == Some(0) => {}

@@ -65,7 +65,8 @@ pub fn partial_commit(message: &[u8]) -> Option<Blob> {
     else {
         return None;
     };
-    let (signed, blocks) = (Blocks::read(sync.blocks).ok()?.root(), Blocks::read(event.blocks).ok()?);
+    let signed = Blocks::read(sync.blocks).ok()?.root();
+    let blocks = Blocks::read(event.blocks).ok()?;
     let is_same = (event.repo, event.rev, event.commit, blocks.root()) == (sync.did, sync.rev, signed, signed);
     let tree = Commit::read(blocks.get(&signed)?).ok()?.data;
     let is_proven = undo(&Partial { blocks, ops: &event.ops }, tree, &event.ops).ok()? == event.prev_data?;

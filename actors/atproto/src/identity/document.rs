@@ -91,7 +91,8 @@ impl Document {
             .server
             .as_ref()
             .map(|server| json!({ "id": SERVER_ID, "type": SERVER_KIND, "serviceEndpoint": &**server }));
-        let (keys, servers): (Vec<Value>, Vec<Value>) = (key.into_iter().collect(), server.into_iter().collect());
+        let keys = Vec::from_iter(key);
+        let servers = Vec::from_iter(server);
         json!({ "id": id, "alsoKnownAs": names, "verificationMethod": keys, "service": servers }).to_string()
     }
 

@@ -63,7 +63,8 @@ pub(super) fn split(message: Blob, part_bytes: usize, entries: &mut Vec<Entry>, 
 
 /// Makes entries durable, with as few appends as they fit into.
 pub(super) fn append(log: &mut Log<Entry>, entries: &[Entry], disk: &mut Disk<'_>) -> Result<(), Failure> {
-    let (mut first, mut encoded) = (0, Vec::new());
+    let mut first = 0;
+    let mut encoded = Vec::new();
     for (index, entry) in entries.iter().enumerate() {
         let before = encoded.len();
         // The log reports an entry that cannot be encoded.

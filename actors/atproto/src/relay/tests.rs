@@ -188,13 +188,17 @@ fn a_burst_waits_for_a_reader_and_then_leaves_the_log() {
     let mut rig = Rig::new();
     rig.write("a", Some("oldest"));
     rig.read(FEED);
-    (0..20).for_each(|_| rig.set_status(None));
+    for _ in 0..20 {
+        rig.set_status(None);
+    }
     assert_eq!(rig.read(FEED), rig.events);
     rig.erase_and_restart();
     rig.set_status(None);
     assert_eq!(rig.read(FEED), rig.events, "readers get time to reconnect");
     rig.host.now = rig.host.now + Duration::from_secs(4);
-    (0..7).for_each(|_| rig.set_status(None));
+    for _ in 0..7 {
+        rig.set_status(None);
+    }
     assert!(!rig.stores("oldest"));
     assert_eq!(rig.read(FEED), rig.events[24..]);
 }
@@ -211,7 +215,9 @@ fn the_relay_waits_for_an_archive_while_that_advances_and_also_after_a_restart()
     let config = outlet::Config { keep_alive: Duration::ZERO, window: 3_300, buffer: 1 };
     rig.host.disk.power_loss();
     rig.cell = blueprint::<Serving<Owner>>(Arc::new(config)).boot(&mut rig.host).unwrap();
-    (0..1_103).for_each(|_| rig.set_status(None));
+    for _ in 0..1_103 {
+        rig.set_status(None);
+    }
     assert_eq!(rig.ask(Add(None)), Some(true), "the archive has not reconnected yet");
     assert_eq!([1, 1, 1, 2, 3].map(|cursor| waits_at(&mut rig, 15, cursor)), [true, true, false, true, false]);
 }
@@ -224,7 +230,9 @@ fn events_beyond_the_window_are_kept_for_an_archive_that_is_away_for_up_to_a_day
     for (hours, is_kept) in [(23, true), (25, false)] {
         rig.erase_and_restart();
         rig.host.now = rig.host.now + Duration::from_secs(hours * 3_600);
-        (0..20).for_each(|_| rig.set_status(None));
+        for _ in 0..20 {
+            rig.set_status(None);
+        }
         assert_eq!(rig.replays("oldest"), is_kept);
     }
 }
@@ -308,7 +316,9 @@ fn a_relay_is_not_ready_while_no_server_replies() {
             rig.cell.fire(alarm, &mut rig.host).unwrap();
         }
         let mut meter = Meter::new(&crate::METRICS[0]);
-        rig.host.marks.iter().for_each(|mark| _ = meter.see(mark));
+        for mark in &rig.host.marks {
+            meter.see(mark);
+        }
         meter.is_ready()
     };
     assert!(is_ready_after(&mut rig, 60), "it has no server yet");

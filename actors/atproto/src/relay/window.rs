@@ -79,7 +79,9 @@ impl Window {
         ctx: &mut Ctx<'_, S>,
         mut each: impl FnMut(Recovered),
     ) -> Result<Window, Halt> {
-        let (mut messages, mut parts, mut base) = (BTreeMap::new(), Parts::default(), None);
+        let mut messages = BTreeMap::new();
+        let mut parts = Parts::default();
+        let mut base = None;
         let log = Log::open("relay.log", ctx, |entry| match entry {
             Entry::OldEvent(event) => {
                 messages.insert(event.seq, event.message.clone());
@@ -96,19 +98,24 @@ impl Window {
         })?;
         // In 0.1.0, events had the numbers of their entries.
         let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });
-        let (mut outlet, mut deletions) = (Outlet::default(), Deletions::default());
+        let mut outlet = Outlet::default();
+        let mut deletions = Deletions::default();
         outlet.forget(base.gone);
         outlet.archived = base.has_archive.then_some(base.gone);
         if !messages.is_empty() {
             // The servers' backlog arrives before the archive and the fronts have reconnected.
             outlet.retain_for(0, Some(base.gone), config, ctx.now());
         }
-        messages.values().for_each(|message| deletions.note(message));
+        for message in messages.values() {
+            deletions.note(message);
+        }
         for (seq, message) in messages.split_off(&(base.gone + 1)) {
             // Earlier releases logged them.
             outlet.add(seq, without_carried_records(message), config);
         }
-        base.undone.iter().for_each(|seqs| outlet.skip(seqs.clone()));
+        for seqs in &base.undone {
+            outlet.skip(seqs.clone());
+        }
         let archive = base.has_archive.then(|| Archive { cursor: outlet.seq(), advanced: ctx.now() });
         let mut window = Window {
             config: Arc::clone(config),
@@ -218,11 +225,13 @@ impl Window {
             Some(cut) if cut.erases.is_some() => cut,
             _ => Cut { erases: Some(last_deletion), ..self.start_file(ctx)? },
         };
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         while bytes < COPY_MESSAGES * ctx.message_bytes_max() && cut.copied.max(self.outlet.gone()) < cut.seq {
             let erased = |message: &_| self.deletions.erased(message, last_deletion);
             let Some((seq, message)) = self.outlet.rewrite_next(cut.copied, erased) else { break };
-            (cut.copied, bytes) = (seq, bytes + message.len());
+            cut.copied = seq;
+            bytes += message.len();
             entry::split(message, part_bytes(ctx), &mut entries, |offset, bytes| Entry::Copy { seq, offset, bytes });
         }
         self.cut = Some(cut);
@@ -242,7 +251,8 @@ impl Window {
         checkpoint: impl FnOnce(&mut Ctx<'_, S>) -> Result<(), Halt>,
     ) -> Result<(), Halt> {
         if self.archive.is_some_and(|archive| ctx.now().since(archive.advanced) > self.archive_outage) {
-            (self.archive, self.outlet.archived) = (None, None);
+            self.archive = None;
+            self.outlet.archived = None;
         }
         if self.base.has_archive != self.archive.is_some() {
             self.base.has_archive ^= true;

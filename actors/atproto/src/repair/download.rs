@@ -88,7 +88,8 @@ impl Download {
     where
         S: Service<Heard: From<Answer<Subscribe>>>,
     {
-        let (connection, began) = (ctx.random(), ctx.now());
+        let connection = ctx.random();
+        let began = ctx.now();
         let download = Download { gateway, url, connection, began, bytes_max, body: Vec::new(), date: String::new() };
         download.request(ctx);
         download

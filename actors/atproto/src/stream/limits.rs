@@ -46,9 +46,10 @@ impl Limits {
     /// Each period, and its part for one event.
     fn each(&self, config: &Config) -> [(Duration, Duration); 3] {
         let accounts = self.accounts;
-        let limits = [(1, config.per_second + accounts / 1_000), (3_600, config.per_hour + accounts)];
-        let [second, hour] = limits;
-        [second, hour, (86_400, config.per_day + 10 * accounts)].map(|(seconds, events)| {
+        let second = (1, config.per_second + accounts / 1_000);
+        let hour = (3_600, config.per_hour + accounts);
+        let day = (86_400, config.per_day + 10 * accounts);
+        [second, hour, day].map(|(seconds, events)| {
             let period = Duration::from_secs(seconds);
             (period, period / u32::try_from(events).unwrap_or(u32::MAX))
         })

@@ -132,14 +132,16 @@ impl Outlet {
             if self.bytes <= bytes_max && !(self.events.len() > config.window && is_read()) {
                 break;
             }
-            (self.gone, self.bytes) = (*seq, self.bytes - message.len());
+            self.gone = *seq;
+            self.bytes -= message.len();
             self.events.pop_front();
         }
     }
 
     /// Answers a consumer, or keeps it waiting if it has everything.
     pub fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, config: &Config, ctx: &mut Ctx<'_, S>) {
-        let (call, connection) = (ask.call, ask.question.connection);
+        let call = ask.call;
+        let connection = ask.question.connection;
         let asked = ask.question.cursor.unwrap_or(self.seq);
         let cursor = parts::plain(asked);
         if cursor > self.head() {

@@ -70,7 +70,8 @@ pub fn page(cursor: u64, events: impl IntoIterator<Item = (u64, Blob)>, bytes_ma
 }
 
 fn part(cursor: u64, seq: u64, event: &[u8], room: usize) -> Batch {
-    let (after, size) = (plain(cursor), room.max(event.len() / PARTS_MAX + 1));
+    let after = plain(cursor);
+    let size = room.max(event.len() / PARTS_MAX + 1);
     let index = Some((cursor / SEQ_LIMIT) as usize).filter(|index| index * size < event.len()).unwrap_or(0);
     let range = index * size..event.len().min((index + 1) * size);
     let header = Header { after, seq, len: event.len() as u64, offset: range.start as u64 };

@@ -76,9 +76,15 @@ pub struct DirectoryV2 {
     /// The time of the last operation, in microseconds since 1970.
     last: i64,
     started: Time,
-    /// In which window each reader has asked last, and how often.
-    readers: BTreeMap<ProcessId, (u64, u64)>,
+    readers: BTreeMap<ProcessId, Usage>,
     faults: Faults,
+}
+
+/// A reader's requests in the last window in which it sent any.
+#[derive(Clone, Debug, Default)]
+struct Usage {
+    window: u64,
+    requests: u64,
 }
 
 /// What the workload `mishaps` has ordered.
@@ -122,7 +128,9 @@ impl Account {
     /// The last operation as a line of the export.
     fn line(&self, seq: u64) -> Blob {
         let Account { history, changed_at, .. } = self;
-        let (did, cid, last) = (history.did(), history.last(), String::from_utf8_lossy(self.last()));
+        let did = history.did();
+        let cid = history.last();
+        let last = String::from_utf8_lossy(self.last());
         // None of these texts can contain a character that JSON would escape.
         let start = format!(r#"{{"type":"sequenced_op","did":"{did}","operation":{last},"#);
         format!(r#"{start}"cid":"{cid}","createdAt":"{changed_at}","seq":{seq}}}"#).into_bytes().into()
@@ -138,15 +146,14 @@ impl Service for DirectoryV2 {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("directory.log", ctx, |entry| entries.push(entry))?;
-        let (accounts, lines, readers) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
         let mut directory = DirectoryV2 {
             config: Arc::clone(config),
             log,
-            accounts,
-            lines,
+            accounts: BTreeMap::new(),
+            lines: Vec::new(),
             last: 0,
             started: ctx.now(),
-            readers,
+            readers: BTreeMap::new(),
             faults: Faults::default(),
         };
         let mut last = None;
@@ -158,7 +165,9 @@ impl Service for DirectoryV2 {
             };
             last = directory.apply(account).or(last);
         }
-        last.into_iter().for_each(|fact| ctx.state(fact));
+        if let Some(fact) = last {
+            ctx.state(fact);
+        }
         Ok(directory)
     }
 
@@ -202,7 +211,9 @@ impl Service for DirectoryV2 {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.faults.late.drain(..).for_each(|(call, operation)| call.answer(operation, ctx));
+        for (call, operation) in self.faults.late.drain(..) {
+            call.answer(operation, ctx);
+        }
         Ok(())
     }
 }
@@ -240,7 +251,9 @@ impl DirectoryV2 {
         };
         let Submit { did, operation } = submit.clone();
         self.log.append(&Accepted { did, operation, created_at }, ctx)?;
-        self.apply(account).into_iter().for_each(|fact| ctx.state(fact));
+        if let Some(fact) = self.apply(account) {
+            ctx.state(fact);
+        }
         Ok(Ok(()))
     }
 
@@ -273,7 +286,8 @@ impl DirectoryV2 {
         let changed_at = account.changed_at.microseconds();
         assert!(changed_at > self.last, "the times of operations grow");
         self.last = changed_at;
-        let (did, seq) = (account.history.did().clone(), self.lines.len() as u64 + 1);
+        let did = account.history.did().clone();
+        let seq = self.lines.len() as u64 + 1;
         self.lines.push(account.line(seq));
         let home = account.home();
         let before = self.accounts.insert(did.clone(), account).and_then(|before| before.home());
@@ -301,11 +315,11 @@ impl DirectoryV2 {
         let is_early = now.since(self.started) < self.config.limit_after;
         let interval = if is_early { self.config.limit } else { self.config.limit_later };
         let window = now.0 / nanos(WINDOW);
-        let (last, count) = self.readers.entry(reader).or_default();
-        if *last != window {
-            (*last, *count) = (window, 0);
+        let usage = self.readers.entry(reader).or_default();
+        if usage.window != window {
+            *usage = Usage { window, requests: 0 };
         }
-        *count += 1;
-        *count <= nanos(WINDOW) / nanos(interval)
+        usage.requests += 1;
+        usage.requests <= nanos(WINDOW) / nanos(interval)
     }
 }

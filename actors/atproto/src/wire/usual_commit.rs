@@ -30,7 +30,9 @@ pub(super) fn read(message: &[u8]) -> Option<CommitEvent<'_>> {
     let commit = reader.link()?.get();
     reader.expect(b"\x66rebase\xf4\x66tooBig\xf4\x68prevData")?;
     let prev_data = Some(reader.link()?.get());
-    let (too_big, rebase, blobs) = (false, false, NoBlobs);
+    let too_big = false;
+    let rebase = false;
+    let blobs = NoBlobs;
     let event = CommitEvent { seq, repo, rev, since, commit, blocks, ops, prev_data, time, too_big, rebase, blobs };
     reader.rest().is_empty().then_some(event)
 }

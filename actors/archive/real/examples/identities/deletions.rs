@@ -35,7 +35,9 @@ pub fn measure() {
 fn each(records: &[u64], mut act: impl FnMut(u64)) -> f64 {
     let batches = records.chunks_exact(BATCH).map(|batch| {
         let start = Instant::now();
-        batch.iter().for_each(|record| act(*record));
+        for record in batch {
+            act(*record);
+        }
         start.elapsed().as_nanos()
     });
     let mut spans: Vec<u128> = batches.collect();

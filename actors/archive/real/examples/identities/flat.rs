@@ -19,12 +19,16 @@ pub struct Flat<'m> {
 impl<'m> Flat<'m> {
     /// Overwrites the memory, so that both tables are measured on the same pages.
     pub fn fill(memory: &'m Mapped, accounts: &Accounts) -> Self {
-        memory.words().iter().for_each(|word| word.store(0, Relaxed));
+        for word in memory.words() {
+            word.store(0, Relaxed);
+        }
         let flat = Flat { memory, slots: memory.words().as_chunks().0 };
         for number in 0..accounts.count {
             let bits = accounts.bits(number);
             let words = [bits as u64, (bits >> 64) as u64, number as u64];
-            flat.probe(bits).0.iter().zip(words).for_each(|(word, value)| word.store(value, Relaxed));
+            for (word, value) in flat.probe(bits).0.iter().zip(words) {
+                word.store(value, Relaxed);
+            }
         }
         flat
     }
@@ -61,9 +65,13 @@ impl Table for Flat<'_> {
     fn find_many(&self, questions: &[Question], _: &[Name]) -> Option<usize> {
         // Two slots, because at this load a third of the accounts are not in their first one.
         let prefetch = |question: &Question| {
-            self.slots[self.home(question.bits)..].iter().take(2).for_each(|slot| self.memory.prefetch(&slot[0]));
+            for slot in self.slots[self.home(question.bits)..].iter().take(2) {
+                self.memory.prefetch(&slot[0]);
+            }
         };
-        questions.iter().take(AHEAD).for_each(prefetch);
+        for question in questions.iter().take(AHEAD) {
+            prefetch(question);
+        }
         let mut found = Vec::with_capacity(questions.len());
         for (index, question) in questions.iter().enumerate() {
             if let Some(ahead) = questions.get(index + AHEAD) {

@@ -41,7 +41,9 @@ pub fn report(accounts: &Accounts, table: &impl Table) {
                 percentiles(clock_spans(QUESTIONS, |index| table.find(&questions[index])), clock).map(f64::from);
             let round =
                 [p50, p99, p999, chained(table, &questions), row(table, &questions), together(table, &questions)];
-            best.iter_mut().zip(round).for_each(|(best, new)| *best = best.min(new));
+            for (best, new) in best.iter_mut().zip(round) {
+                *best = best.min(new);
+            }
         }
         let [p50, p99, p999, chained, row, together] = best;
         let alone = format!("{p50:.0} / {p99:.0} / {p999:.0}");

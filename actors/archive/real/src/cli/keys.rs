@@ -67,7 +67,8 @@ impl ImportKeys {
 
     fn run(&self) -> Result<Counts, Failure> {
         self.check_node()?;
-        let (dir, name) = (self.node.join("disk"), self.export.display());
+        let dir = self.node.join("disk");
+        let name = self.export.display();
         let unreadable = |error: input::Error| bad_export(&name, error.reason());
         let export = input::Text::open(&self.export).map_err(unreadable)?;
         let _locks = opening::lock(&dir).map_err(|error| match error {
@@ -77,7 +78,9 @@ impl ImportKeys {
             _ => refused(error),
         })?;
         let mut host = opening::disk(&dir).map_err(refused)?;
-        let (now, random, seed) = (host.wall(), host.random(), host.random());
+        let now = host.wall();
+        let random = host.random();
+        let seed = host.random();
         let disk = &mut Disk::new(host.storage());
         let import = Import::open(random, now, disk).map_err(refused)?;
         let table = IdentityFiles::open(&dir, FIRST_ACCOUNTS, seed).map_err(refused)?;
@@ -166,7 +169,9 @@ mod tests {
         let (disk, mut keys) = (&mut Disk::new(host.storage()), Keys::default());
         let own_key = SigningKey::p256(&[3; 32]).unwrap().public();
         let own: Vec<String> = (0..24).map(|number| format!("did:web:a{number}.test")).collect();
-        own.iter().for_each(|did| keys.put(did, &own_key.to_did_key(), Wall(i64::MAX), 7, disk).unwrap());
+        for did in &own {
+            keys.put(did, &own_key.to_did_key(), Wall(i64::MAX), 7, disk).unwrap();
+        }
 
         let mut account = Account::new([[1; 32], [2; 32]], "a.test".to_owned(), 0, Tid::new(1, 0).unwrap());
         let (plan, did) = (account.plan.clone().unwrap(), account.did.clone());

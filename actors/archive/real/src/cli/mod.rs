@@ -137,11 +137,15 @@ struct Compact {
 }
 
 /// A command's result for people and for machines, and whether it found anything.
-struct Outcome(String, Value, bool);
+struct Outcome {
+    text: String,
+    json: Value,
+    found: bool,
+}
 
 impl Outcome {
     fn of(text: impl Into<String>, json: Value) -> Result<Outcome, Error> {
-        Ok(Outcome(text.into(), json, true))
+        Ok(Outcome { text: text.into(), json, found: true })
     }
 }
 
@@ -165,7 +169,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Command::Compact(args) => (args.common.clone(), compact(&args)),
     };
     match result {
-        Ok(Outcome(text, json, found)) => {
+        Ok(Outcome { text, json, found }) => {
             let line = if common.json { json.to_string() } else { text };
             if !line.is_empty() && !json.is_null() {
                 output::say(line.trim_end());
@@ -255,7 +259,7 @@ fn check_output(Prove { out, common, .. }: &Prove) -> Result<(), Failure> {
 fn prove(args: &Prove) -> Result<Outcome, Error> {
     let Some(proven) = args.common.open()?.prove(args.seq)? else {
         let text = format!("there is no proof for message {}: it is deleted, or not part of a segment yet", args.seq);
-        return Ok(Outcome(text, json!({ "root": null }), false));
+        return Ok(Outcome { text, json: json!({ "root": null }), found: false });
     };
     let Proven { root, proof } = proven;
     let root = data_encoding::HEXLOWER.encode(&root);

@@ -19,7 +19,7 @@ pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
     let record = found.as_deref().and_then(|message| record(message, &args.path));
     let Some((cid, record)) = record else {
         let text = format!("{} has no record {}", args.did, args.path);
-        return Ok(Outcome(text, json!({ "cid": null }), false));
+        return Ok(Outcome { text, json: json!({ "cid": null }), found: false });
     };
     let text = format!("{cid}\n{record:#}");
     let mut json = json!({ "cid": cid, "record": record });
@@ -56,7 +56,8 @@ fn to_json(data: &Ipld) -> Value {
 
 pub(super) fn scan(args: &Scan) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
-    let (mut left, mut out) = (args.limit.unwrap_or(usize::MAX), output::Stdout);
+    let mut left = args.limit.unwrap_or(usize::MAX);
+    let mut out = output::Stdout;
     folder.scan(args.from, args.did.as_deref(), &mut |message| {
         left = left.saturating_sub(1);
         // `main` reports an error, unless the reader has only closed the pipe.
@@ -67,7 +68,8 @@ pub(super) fn scan(args: &Scan) -> Result<Outcome, Error> {
 }
 
 fn line(Message { seq, time_us, bytes }: &Message, as_json: bool) -> String {
-    let (frame, subject) = (Frame::decode(bytes), Subject::of(bytes));
+    let frame = Frame::decode(bytes);
+    let subject = Subject::of(bytes);
     let (Ok(frame), Ok(Subject { did, paths })) = (frame, subject) else { return format!("{seq}  unreadable") };
     let kind = match frame {
         Frame::Commit(_) => "commit",

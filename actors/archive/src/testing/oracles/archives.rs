@@ -12,6 +12,7 @@ use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 /// The judge.
 #[derive(Clone, Debug, Default)]
@@ -41,8 +42,7 @@ struct Message {
     /// The commit that it is about, or 0.
     commit: u64,
     is_account: bool,
-    /// Path and identifier of each record, and the message that has made it out of date.
-    records: Vec<(String, u64, Option<u64>)>,
+    records: Vec<Record>,
     /// The message since when nothing of this one is visible.
     gone: Option<u64>,
 }
@@ -59,11 +59,19 @@ struct Account {
     repaired_to: String,
 }
 
+#[derive(Clone, Debug)]
+struct Record {
+    path: String,
+    cid: u64,
+    /// The message that has replaced or deleted it.
+    replaced: Option<u64>,
+}
+
 /// Which messages an answer may lack, as `first-last,first-last`.
 type Missing<'m> = Option<&'m str>;
 
 impl Archives {
-    fn take(&mut self, seq: u64, did: String, (kind, commit): (&str, u64), records: &[String], tree: u64) {
+    fn take(&mut self, seq: u64, did: String, kind: &str, commit: u64, records: &[String], tree: u64) {
         let account = self.accounts.entry(did.clone()).or_default();
         let is_new_tree = kind == "sync" && account.tree != tree;
         if matches!(kind, "commit" | "sync") {
@@ -74,21 +82,26 @@ impl Archives {
             "off" | "deleted" => account.switched.push((seq, true)),
             _ => {}
         }
-        let earlier = std::mem::take(&mut account.messages);
         let records: Vec<_> = records.iter().map(|text| text.rsplit_once(':').unwrap_or((text, "0"))).collect();
-        for earlier in &earlier {
+        for earlier in &account.messages {
             let Some(message) = self.messages.get_mut(earlier) else { continue };
             if kind == "deleted" || is_new_tree {
                 message.gone.get_or_insert(seq);
             }
-            let is_replaced = |path: &str| records.iter().any(|(it, _)| *it == path);
-            let replaced = message.records.iter_mut().filter(|(path, ..)| is_replaced(path));
-            replaced.for_each(|(.., since)| _ = since.get_or_insert(seq));
+            for record in &mut message.records {
+                if records.iter().any(|(path, _)| *path == record.path) {
+                    record.replaced.get_or_insert(seq);
+                }
+            }
         }
-        account.messages = earlier;
         account.messages.push(seq);
-        let records = records.into_iter().map(|(path, cid)| (path.to_owned(), cid.parse().unwrap_or(0), None));
-        let (is_account, records) = (matches!(kind, "on" | "off" | "deleted"), records.collect());
+        let records = records.into_iter().map(|(path, cid)| Record {
+            path: path.to_owned(),
+            cid: cid.parse().unwrap_or(0),
+            replaced: None,
+        });
+        let is_account = matches!(kind, "on" | "off" | "deleted");
+        let records = records.collect();
         self.messages.insert(seq, Message { did, commit, is_account, records, gone: None });
     }
 
@@ -100,13 +113,13 @@ impl Archives {
     /// What is visible of a message: its records with contents. `None` if nothing is.
     fn visible(&self, message: &Message, as_of: u64) -> Option<BTreeSet<u64>> {
         let is_over = |since: Option<u64>| since.is_some_and(|since| since <= as_of);
-        let mut current = message.records.iter().filter(|(.., since)| !is_over(*since)).peekable();
+        let mut current = message.records.iter().filter(|record| !is_over(record.replaced)).peekable();
         let is_empty = !message.records.is_empty() && current.peek().is_none();
         let is_inactive = !message.is_account && self.is_inactive(&message.did, as_of);
         if is_empty || is_inactive || is_over(message.gone) {
             return None;
         }
-        Some(current.map(|(_, cid, _)| *cid).filter(|cid| *cid > 0).collect())
+        Some(current.map(|record| record.cid).filter(|cid| *cid > 0).collect())
     }
 
     /// An answer must take into account all that the archive had when the question was asked.
@@ -132,12 +145,12 @@ impl Archives {
             || account.is_some_and(|account| seq < account.unsure)
     }
 
-    fn got(&self, as_of: u64, (did, path): (&str, &str), cid: u64, missing: Missing<'_>) -> Result<(), Violation> {
+    fn got(&self, as_of: u64, did: &str, path: &str, cid: u64, missing: Missing<'_>) -> Result<(), Violation> {
         let seqs = self.accounts.get(did).into_iter().flat_map(|account| &account.messages);
         let latest = seqs.filter(|seq| **seq <= as_of).rev().find_map(|seq| {
             let message = self.messages.get(seq)?;
-            let (_, cid, _) = message.records.iter().find(|(it, ..)| it == path)?;
-            Some((*seq, self.visible(message, as_of).map_or(0, |_| *cid)))
+            let record = message.records.iter().find(|record| record.path == path)?;
+            Some((*seq, self.visible(message, as_of).map_or(0, |_| record.cid)))
         });
         let (seq, expected) = latest.unwrap_or((0, 0));
         if cid == expected || cid == 0 && self.may_lack(seq, missing) {
@@ -155,10 +168,11 @@ impl Archives {
         &self,
         as_of: u64,
         did: Option<&str>,
-        range: (u64, u64),
-        (messages, missing): (&[String], Missing<'_>),
+        seqs: RangeInclusive<u64>,
+        messages: &[String],
+        missing: Missing<'_>,
     ) -> Result<(), Violation> {
-        let all = self.messages.range(range.0..=range.1.max(range.0)).filter(|(seq, _)| **seq <= range.1);
+        let all = self.messages.range(seqs.start()..).take_while(|(seq, _)| seqs.contains(seq));
         // Who asks for an account that is switched off gets nothing at all.
         let is_inactive = did.is_some_and(|did| self.is_inactive(did, as_of));
         let of = all.filter(|(_, message)| !is_inactive && did.is_none_or(|did| message.did == did));
@@ -201,7 +215,7 @@ impl Judge for Archives {
                     rev.clone_into(&mut self.accounts.entry(did.clone()).or_default().repaired_to);
                 }
                 match self.messages.get(&seq) {
-                    None => self.take(seq, did, (&kind, commit), &records, tree),
+                    None => self.take(seq, did, &kind, commit, &records, tree),
                     // A restart tells of it again.
                     Some(known) if known.did == did && known.commit == commit => {}
                     Some(_) => {
@@ -219,12 +233,12 @@ impl Judge for Archives {
             Fact::Got { id, as_of, did, path, cid, missing } => {
                 self.missing = missing.clone().or(self.missing.take());
                 self.is_current(id, as_of)?;
-                self.got(as_of, (&did, &path), cid, missing.as_deref()).map_err(|it| it.seen_in(&[seen.event]))?;
+                self.got(as_of, &did, &path, cid, missing.as_deref()).map_err(|it| it.seen_in(&[seen.event]))?;
             }
             Fact::Saw { id, as_of, did, from, to, messages, missing } => {
                 self.missing = missing.clone().or(self.missing.take());
                 self.is_current(id, as_of)?;
-                self.saw(as_of, did.as_deref(), (from, to), (&messages, missing.as_deref()))
+                self.saw(as_of, did.as_deref(), from..=to, &messages, missing.as_deref())
                     .map_err(|it| it.seen_in(&[seen.event]))?;
             }
             Fact::Proved { seq, is_valid, .. } => {

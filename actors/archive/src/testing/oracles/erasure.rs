@@ -38,7 +38,8 @@ impl Erasure {
         let changes: BTreeMap<&str, &str> = records.iter().filter_map(|it| it.rsplit_once(':')).collect();
         for version in self.versions.values_mut().flatten().filter(|it| it.did == did && it.deleted.is_none()) {
             if kind == "deleted" || kind == "sync" && is_new_tree || changes.contains_key(&*version.path) {
-                (version.deleted, self.last_deletion) = (Some(seq), seq);
+                version.deleted = Some(seq);
+                self.last_deletion = seq;
             }
         }
         for (path, cid) in changes {

@@ -65,7 +65,9 @@ proptest! {
             stream.push(Message { seq, time_us, bytes: frame });
         }
         let mut builder = archive::segment::Builder::new(Config { segment_shards: 1, ..Config::default() }, 1, 0);
-        stream.iter().for_each(|message| builder.add(message.clone()).unwrap());
+        for message in &stream {
+            builder.add(message.clone()).unwrap();
+        }
         let sealed = builder.seal(None).unwrap();
         assert_eq!(Unpacker::new(None).unpack(&sealed.shards[0][0]).unwrap(), stream);
     }
@@ -89,8 +91,12 @@ fn the_files_read_back_as_they_were_written() {
 fn the_formats_have_not_changed() {
     let sealed = sealed();
     let mut index = Index::read(&sealed.shards[0][1]).unwrap();
-    index.records.iter_mut().for_each(|record| (record.bin_off, record.c_len) = (1 << 40, 1 << 20));
-    index.clusters.iter_mut().for_each(|cluster| cluster.checksum = 7);
+    for record in &mut index.records {
+        (record.bin_off, record.c_len) = (1 << 40, 1 << 20);
+    }
+    for cluster in &mut index.clusters {
+        cluster.checksum = 7;
+    }
     let sum = Sum { len: 1 << 40, hash: [7; 32] };
     let shards = vec![ShardSums { records: 1 << 20, data: sum, index: sum }; 2];
     let manifest = Manifest { shards, ..sealed.manifest };

@@ -111,7 +111,11 @@ fn a_lookup_in_a_damaged_cluster_says_so() {
     let mut archive = Archive::new(narrow(), &stream().messages, Planted::default());
     let paths: Vec<String> = archive.disk.paths().into_iter().map(str::to_owned).collect();
     for path in paths.iter().filter(|path| path.ends_with(".data")) {
-        archive.disk.change(path, |bytes| bytes.iter_mut().for_each(|byte| *byte ^= 0x10));
+        archive.disk.change(path, |bytes| {
+            for byte in bytes {
+                *byte ^= 0x10;
+            }
+        });
     }
     for did in DIDS {
         let found = archive.segment.record(did, "app.bsky.feed.post/1", &mut Disk::new(&mut archive.disk));

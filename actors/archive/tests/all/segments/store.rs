@@ -88,10 +88,16 @@ impl Archive {
 /// Four accounts write a record each, the first two write others, the first one deletes its record, and a fifth one writes.
 fn stream() -> Vec<Message> {
     let mut stream = Stream::new();
-    DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, Some("first"))]));
-    (0..4).for_each(|nth| stream.commit(DIDS[nth % 2], &[("app.bsky.feed.post/2", Some("second"))]));
+    for did in &DIDS[..4] {
+        stream.commit(did, &[(PATH, Some("first"))]);
+    }
+    for nth in 0..4 {
+        stream.commit(DIDS[nth % 2], &[("app.bsky.feed.post/2", Some("second"))]);
+    }
     stream.commit(DIDS[0], &[(PATH, None)]);
-    (0..8).for_each(|_| stream.commit(DIDS[4], &[("app.bsky.feed.post/3", Some("third"))]));
+    for _ in 0..8 {
+        stream.commit(DIDS[4], &[("app.bsky.feed.post/3", Some("third"))]);
+    }
     stream.messages
 }
 
@@ -149,7 +155,9 @@ fn a_damaged_segment_is_set_aside_and_comes_back_without_what_was_deleted_meanwh
         let whole = archive.disk.clone();
         let is_hit = |path: &&str| path.contains("segment-0000000000000001") && path.ends_with(kind);
         let hit: Vec<&str> = whole.paths().into_iter().filter(is_hit).collect();
-        hit.iter().for_each(|path| archive.disk.change(path, |bytes| bytes[0] ^= 1));
+        for path in &hit {
+            archive.disk.change(path, |bytes| bytes[0] ^= 1);
+        }
         let mut archive = archive.restarted();
         assert_eq!(archive.stream(), (vec![5, 6, 7, 8], vec![(1, 4)]), "{kind}");
 
@@ -159,7 +167,9 @@ fn a_damaged_segment_is_set_aside_and_comes_back_without_what_was_deleted_meanwh
         let mut archive = archive.restarted();
         assert_eq!([archive.has(DIDS[0]), archive.has(DIDS[2])], [Some(false), None], "{kind}");
 
-        hit.iter().for_each(|path| archive.disk.change(path, |bytes| *bytes = whole.bytes(path).to_vec()));
+        for path in &hit {
+            archive.disk.change(path, |bytes| *bytes = whole.bytes(path).to_vec());
+        }
         let mut archive = archive.restarted();
         assert!(archive.news.iter().any(|news| matches!(news, News::Back(_))), "{kind}: {:?}", archive.news);
         assert_eq!([archive.has(DIDS[0]), archive.has(DIDS[2])], [Some(false), Some(true)], "{kind}");
@@ -203,7 +213,9 @@ fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
     let mut archive = Archive::open(FakeDisk::default());
     archive.take(&stream()[..messages]);
     let disk = &mut Disk::new(&mut archive.disk);
-    disk.list(".").unwrap().iter().filter(|file| file.starts_with(log)).for_each(|file| disk.unlink(file).unwrap());
+    for file in disk.list(".").unwrap().iter().filter(|file| file.starts_with(log)) {
+        disk.unlink(file).unwrap();
+    }
     let config = Archive::keeper();
     [config.clone(), config].map(|config| Alone::<Keeper>::boot(config, disk).map(drop))
 }
@@ -222,11 +234,17 @@ fn a_node_does_not_start_without_a_log_that_it_needs() {
 fn a_damaged_file_hides_only_its_shard() {
     for part in ["00.data", "01.index"] {
         let mut stream = Stream::new();
-        DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, Some("first"))]));
+        for did in &DIDS[..4] {
+            stream.commit(did, &[(PATH, Some("first"))]);
+        }
         let mut archive = Archive::open(FakeDisk::default());
         archive.take(&stream.messages);
         let file = format!("archive-segment-0000000000000001.1.{part}");
-        let flip = |bytes: &mut Vec<u8>| bytes.iter_mut().for_each(|byte| *byte ^= 1);
+        let flip = |bytes: &mut Vec<u8>| {
+            for byte in bytes {
+                *byte ^= 1;
+            }
+        };
         archive.disk.change(&file, flip);
         let mut archive = archive.restarted();
         let (intact, lost): (Vec<u64>, Vec<u64>) =
@@ -238,8 +256,12 @@ fn a_damaged_file_hides_only_its_shard() {
         assert_eq!(archive.ask(&Read::Proof { seq: lost[0] }).missing, [(lost[0], lost[0])]);
 
         // Both shards honour deletions, also after the log has dropped them.
-        [intact[0], lost[0]].iter().for_each(|seq| stream.commit(DIDS[*seq as usize - 1], &[(PATH, None)]));
-        (0..2).for_each(|_| stream.identity(DIDS[4]));
+        for seq in &[intact[0], lost[0]] {
+            stream.commit(DIDS[*seq as usize - 1], &[(PATH, None)]);
+        }
+        for _ in 0..2 {
+            stream.identity(DIDS[4]);
+        }
         archive.take(&stream.messages[4..]);
         let mut archive = archive.restarted();
         assert_eq!(archive.stream().0, [&intact[1..], &[5, 6, 7, 8]].concat());

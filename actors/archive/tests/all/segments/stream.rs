@@ -97,7 +97,9 @@ pub fn narrow() -> Config {
 
 pub fn builder(config: Config, messages: &[Message]) -> Builder {
     let mut builder = Builder::new(config, FIRST, FIRST_RECORD);
-    messages.iter().for_each(|message| builder.add(message.clone()).unwrap());
+    for message in messages {
+        builder.add(message.clone()).unwrap();
+    }
     builder
 }
 

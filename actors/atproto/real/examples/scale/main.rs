@@ -75,9 +75,15 @@ fn bare_checks() -> Rate {
     let signed: Vec<_> = (0..=255).map(|byte| ([byte; 150], key.sign(&[byte; 150]))).collect();
     let (public, began, used) = (key.public(), Instant::now(), usage::processor_seconds(std::process::id()));
     let check = || {
-        signed.iter().cycle().take(EACH).for_each(|(text, signature)| public.verify(text, signature).unwrap());
+        for (text, signature) in signed.iter().cycle().take(EACH) {
+            public.verify(text, signature).unwrap();
+        }
     };
-    std::thread::scope(|scope| (0..cores()).for_each(|_| _ = scope.spawn(check)));
+    std::thread::scope(|scope| {
+        for _ in 0..cores() {
+            scope.spawn(check);
+        }
+    });
     let (checks, used) = ((EACH * cores()) as f64, usage::processor_seconds(std::process::id()) - used);
     Rate { per_second: checks / began.elapsed().as_secs_f64(), per_processor_second: checks / used }
 }
@@ -105,7 +111,9 @@ impl<'t> Run<'t> {
         let files = std::fs::read_dir(nodes.disk(RELAY)).unwrap();
         let each = files.map(|file| file.unwrap().metadata().unwrap().len()).sum::<u64>() / accounts as u64;
         println!("\n{accounts} known accounts: {each} bytes each on disk, loaded in {:.0?}", began.elapsed());
-        ALL.into_iter().for_each(|name| nodes.start(name));
+        for name in ALL {
+            nodes.start(name);
+        }
         let mut run = Run { traffic, network, consumer: network::consume(&nodes.front), nodes };
         run.network.publish(&traffic.commits, 0..SERVERS);
         run.wait_for_both(SERVERS).await;
@@ -152,7 +160,9 @@ impl<'t> Run<'t> {
         self.network.publish(&self.traffic.commits, numbers.clone());
         self.wait_for_both(numbers.end).await;
         let (per_second, mut micros) = (count / began.elapsed().as_secs_f64(), self.nodes.processor_seconds());
-        micros.iter_mut().for_each(|(name, used)| *used = (*used - before[name]) * 1e6 / count);
+        for (name, used) in &mut micros {
+            *used = (*used - before[name]) * 1e6 / count;
+        }
         let show = |unit: &str, rate: f64, bare: f64| {
             println!("  commits per {unit}: {rate:.0}, or {:.2} of {bare:.0} bare signature checks", rate / bare);
         };
@@ -185,7 +195,9 @@ impl<'t> Run<'t> {
 
     fn check(mut self) {
         println!("  peak heap in MiB: {}", by_process(&self.nodes.heap));
-        ALL.into_iter().for_each(|name| self.nodes.kill(name));
+        for name in ALL {
+            self.nodes.kill(name);
+        }
         let mut archived = Tally::default();
         let scanned = Folder::open(&self.nodes.disk(ARCHIVE)).unwrap().scan(1, None, &mut |message| {
             archived.count(&message.bytes);

@@ -92,7 +92,9 @@ impl Drop for Nodes {
             self.kill(name);
             if std::thread::panicking() {
                 let log = fs::read_to_string(self.folder.path().join(name)).unwrap_or_default();
-                log.lines().skip(log.lines().count().saturating_sub(10)).for_each(|line| eprintln!("{name}: {line}"));
+                for line in log.lines().skip(log.lines().count().saturating_sub(10)) {
+                    eprintln!("{name}: {line}");
+                }
             }
         }
     }

@@ -108,9 +108,9 @@ impl Traffic {
         for (number, writer) in self.writers.iter().enumerate() {
             let key = Some(Key::from(&writer.key.public()));
             let identity = Identity { key, server: Server::default(), status: Status::Active, expires: Wall(i64::MAX) };
-            (0..each).for_each(|idle| {
+            for idle in 0..each {
                 table.put(Name::of(&did(number, idle).parse().unwrap()), &identity, now).unwrap();
-            });
+            }
             identities.push((writer.key.public().to_did_key(), servers[number % SERVERS].clone()));
         }
         drop(table);

@@ -66,14 +66,18 @@ pub(super) async fn run(args: &FollowArgs) -> Result<ExitCode, Failure> {
     let servers: Vec<Server> =
         args.servers.iter().map(|address| Server { address: address.clone(), cursor: cursor(address) }).collect();
     let mut tallies = vec![Tally::default(); servers.len()];
-    servers.iter().zip(&mut tallies).for_each(|(server, tally)| tally.progress.cursor = server.cursor);
+    for (server, tally) in servers.iter().zip(&mut tallies) {
+        tally.progress.cursor = server.cursor;
+    }
     // Fails before any server is contacted if the cursors cannot be written.
     save(args, &tallies)?;
-    let ((news, waiting), (reports, mut told)) = (channel(ROOM), channel(ROOM));
+    let (news, waiting) = channel(ROOM);
+    let (reports, mut told) = channel(ROOM);
     follow(servers, &dialer, &news);
     drop(news);
     tokio::spawn(verify(waiting, directory, reports));
-    let (began, mut look) = (Instant::now(), tokio::time::interval(LOOK));
+    let began = Instant::now();
+    let mut look = tokio::time::interval(LOOK);
     let is_over = || args.seconds.is_some_and(|seconds| began.elapsed() >= Duration::from_secs(seconds));
     let mut before = 0;
     while !is_over() {

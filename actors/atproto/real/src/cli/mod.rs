@@ -134,7 +134,8 @@ fn role(cluster: &Cluster, role: &str) -> Option<Client> {
 
 async fn relay(args: &RelayArgs) -> Result<ExitCode, Failure> {
     let cluster = args.common.read_cluster()?;
-    let (relay, archive) = (Client::new(&cluster.role("relay")?), role(&cluster, "archive"));
+    let relay = Client::new(&cluster.role("relay")?);
+    let archive = role(&cluster, "archive");
     let dialer = Dialer::new(Reach::Public).map_err(|why| failure(USAGE, why, ""))?;
     let listener = tokio::net::TcpListener::bind(args.listen).await;
     let listener = listener.map_err(|error| {
@@ -158,7 +159,8 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
     if servers.len() < args.servers.len() {
         return Err(failure(USAGE, "an address is too long", "a host name has at most 253 characters"));
     }
-    let (mut told, mut failed) = (Vec::new(), None);
+    let mut told = Vec::new();
+    let mut failed = None;
     for name in ["mesh", "relay"] {
         let Some(client) = role(&cluster, name) else { continue };
         match request_crawl(&client, &servers).await {

@@ -37,7 +37,8 @@ struct State {
 }
 
 async fn hosts(client: Client) -> Result<Vec<Host>, AskError> {
-    let (mut hosts, mut from) = (Vec::<Host>::new(), String::new());
+    let mut hosts = Vec::<Host>::new();
+    let mut from = String::new();
     loop {
         let page = client.ask(Hosts { from, count: PAGE }, RETRY).await?;
         let Some(last) = page.last() else { return Ok(hosts) };
@@ -123,7 +124,9 @@ fn summary(hosts: &[Host], earlier: Option<&Vec<Host>>, seconds: f64) -> String 
 
 fn verdicts(found: &Found) -> String {
     let mut all = BTreeMap::<&str, u64>::new();
-    found.counts.iter().for_each(|(_, verdict, count)| *all.entry(verdict).or_default() += count);
+    for (_, verdict, count) in &found.counts {
+        *all.entry(verdict).or_default() += count;
+    }
     let [sooner, later] = ["arrived sooner", "arrived later"].map(|verdict| all.remove(verdict).unwrap_or(0));
     let first = 100.0 * later as f64 / (sooner + later).max(1) as f64;
     let missing: Vec<String> = all.iter().map(|(verdict, count)| format!("{count} {verdict}")).collect();

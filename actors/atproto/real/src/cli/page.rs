@@ -105,7 +105,8 @@ fn count(found: &Found, is_counted: impl Fn(&str) -> bool) -> u64 {
 
 fn page(cluster: &str, found: &Found) -> String {
     let arrived = count(found, |verdict| verdict.starts_with("arrived"));
-    let (all, hidden) = (count(found, |_| true), count(found, |verdict| verdict == "hidden"));
+    let all = count(found, |_| true);
+    let hidden = count(found, |verdict| verdict == "hidden");
     let unread = count(found, |verdict| verdict == "unread");
     let answer = match hidden {
         0 if unread > 0 => format!("It has not read {unread} of the changes."),

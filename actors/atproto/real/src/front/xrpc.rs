@@ -74,17 +74,24 @@ pub(super) fn query(uri: &Uri) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The page that a request may ask for.
-fn page(query: &BTreeMap<String, String>, usual: u32) -> Result<(String, u32), Refusal> {
+/// The part of a list that a request asks for.
+#[derive(Debug, PartialEq)]
+struct Page {
+    from: String,
+    limit: u32,
+}
+
+fn page(query: &BTreeMap<String, String>, usual: u32) -> Result<Page, Refusal> {
     let limit = query.get("limit").map_or(Ok(usual), |limit| limit.parse());
     let limit = limit.ok().filter(|limit| (1..=1_000).contains(limit));
     let limit = limit.ok_or_else(|| Refusal::invalid("limit must be a number from 1 to 1000"))?;
-    Ok((query.get("cursor").cloned().unwrap_or_default(), limit))
+    Ok(Page { from: query.get("cursor").cloned().unwrap_or_default(), limit })
 }
 
 /// Answers everything but the stream.
 pub(super) async fn answer(config: &Config, head: &Parts, body: &[u8]) -> Answer {
-    let (relay, query) = (&config.relay, query(&head.uri));
+    let relay = &config.relay;
+    let query = query(&head.uri);
     let given = |name: &str| query.get(name).cloned().ok_or_else(|| Refusal::invalid(format!("{name} is missing")));
     let path = head.uri.path();
     let method = path.strip_prefix("/xrpc/com.atproto.sync.");
@@ -122,20 +129,21 @@ const HOME: &str = "This is a relay of the AT Protocol.
   /xrpc/com.atproto.sync.requestCrawl     asks it to follow your server (POST)
 ";
 
-async fn list_hosts(relay: &Client, (from, limit): (String, u32)) -> Answer {
+async fn list_hosts(relay: &Client, page: Page) -> Answer {
     let ask = |from, count| relay.ask(Hosts { from, count }, RETRY);
-    let (hosts, next) = gather(from, limit, ask, |host| &host.address).await?;
+    let (hosts, next) = gather(page, ask, |host| &host.address).await?;
     let hosts: Vec<Value> = hosts.iter().filter(|host| host.seq > 0).map(describe).collect();
     Ok(json_response(&with_cursor(json!({ "hosts": hosts }), next)))
 }
 
-async fn list_repos(relay: &Client, (from, limit): (String, u32)) -> Answer {
+async fn list_repos(relay: &Client, page: Page) -> Answer {
     let ask = |from, count| relay.ask(Repos { from, count }, RETRY);
-    let (repos, next) = gather(from, limit, ask, |repo| &repo.did).await?;
+    let (repos, next) = gather(page, ask, |repo| &repo.did).await?;
     let listed = repos.iter().filter_map(|repo| {
         let (rev, commit) = repo.head?;
         let mut listed = status(repo);
-        (listed["head"], listed["rev"]) = (commit.to_string().into(), rev.to_string().into());
+        listed["head"] = commit.to_string().into();
+        listed["rev"] = rev.to_string().into();
         Some(listed)
     });
     let listed: Vec<Value> = listed.collect();
@@ -144,8 +152,7 @@ async fn list_repos(relay: &Client, (from, limit): (String, u32)) -> Answer {
 
 /// Up to `limit` items, and the name of the next. The relay bounds its replies in bytes, so only an empty one ends the list.
 async fn gather<T, F: Future<Output = Result<Vec<T>, AskError>>>(
-    mut from: String,
-    limit: u32,
+    Page { mut from, limit }: Page,
     ask: impl Fn(String, u32) -> F,
     name: fn(&T) -> &String,
 ) -> Result<(Vec<T>, Option<String>), AskError> {
@@ -289,7 +296,12 @@ mod tests {
         let ask = |from: String, _| async move {
             Ok(["a", "b", "c"].map(String::from).into_iter().filter(|it| *it >= from).take(1).collect())
         };
-        let list = |limit| gather::<String, _>(String::new(), limit, ask, |it| it).now_or_never().unwrap().unwrap();
+        let list = |limit| {
+            gather::<String, _>(super::Page { from: String::new(), limit }, ask, |it| it)
+                .now_or_never()
+                .unwrap()
+                .unwrap()
+        };
         assert_eq!((list(2).0.concat(), list(2).1), ("ab".to_owned(), Some("c".to_owned())));
         assert_eq!((list(3).0.concat(), list(3).1), ("abc".to_owned(), None));
     }
@@ -297,8 +309,8 @@ mod tests {
     #[test]
     fn a_page_has_limits() {
         let read = |uri: &str| page(&query(&uri.parse().unwrap()), 500).map_err(|refusal| refusal.message);
-        assert_eq!(read("/x?cursor=did%3Aplc%3Aa&limit=7"), Ok(("did:plc:a".to_owned(), 7)));
-        assert_eq!(read("/x"), Ok((String::new(), 500)));
+        assert_eq!(read("/x?cursor=did%3Aplc%3Aa&limit=7"), Ok(super::Page { from: "did:plc:a".to_owned(), limit: 7 }));
+        assert_eq!(read("/x"), Ok(super::Page { from: String::new(), limit: 500 }));
         for wrong in ["/x?limit=0", "/x?limit=1001", "/x?limit=ten"] {
             assert!(read(wrong).unwrap_err().contains("from 1 to 1000"), "{wrong}");
         }

@@ -122,7 +122,8 @@ impl History {
 
         self.nullify(rival.map(|(cid, _)| cid));
         self.accepted.insert(operation.cid(), Accepted::new(operation));
-        (self.last, self.changed_at) = (operation.cid(), created_at);
+        self.last = operation.cid();
+        self.changed_at = created_at;
         Ok(())
     }
 

@@ -43,7 +43,8 @@ impl Datetime {
 
         let date = (number(&start[..4]), number(&start[5..7]), number(&start[8..10]));
         let day = day_number(date.0, date.1, date.2);
-        let (minutes, seconds) = (time_of_day(&start[11..16])?, number(&start[17..]));
+        let minutes = time_of_day(&start[11..16])?;
+        let seconds = number(&start[17..]);
         // The thirtieth of February has a number too, but it is that of another date.
         if !(1..=12).contains(&date.1) || calendar_date(day) != date || seconds > 59 {
             return Err(SyntaxError::NoSuchTime);
@@ -77,7 +78,8 @@ fn zone(text: &[u8]) -> Result<i64, SyntaxError> {
 
 /// The minutes that `hh:mm` stands for.
 fn time_of_day(text: &[u8]) -> Result<i64, SyntaxError> {
-    let (hours, minutes) = (number(&text[..2]), number(&text[3..5]));
+    let hours = number(&text[..2]);
+    let minutes = number(&text[3..5]);
     if hours < 24 && minutes < 60 { Ok(hours * 60 + minutes) } else { Err(SyntaxError::NoSuchTime) }
 }
 
@@ -99,7 +101,8 @@ const EPOCH: i64 = 719_468;
 /// Days since 1970. Counts years from March, so that a leap day is the last day of its year.
 const fn day_number(year: i64, month: i64, day: i64) -> i64 {
     let year = if month < 3 { year - 1 } else { year };
-    let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
+    let era = year.div_euclid(400);
+    let year = year.rem_euclid(400);
     let day_of_year = ((month + 9) % 12 * 153 + 2) / 5 + day - 1;
     era * ERA_DAYS + year * 365 + year / 4 - year / 100 + day_of_year - EPOCH
 }
@@ -107,7 +110,8 @@ const fn day_number(year: i64, month: i64, day: i64) -> i64 {
 /// The year, month and day of a day number.
 fn calendar_date(day: i64) -> (i64, i64, i64) {
     let day = day + EPOCH;
-    let (era, day) = (day.div_euclid(ERA_DAYS), day.rem_euclid(ERA_DAYS));
+    let era = day.div_euclid(ERA_DAYS);
+    let day = day.rem_euclid(ERA_DAYS);
     // Without its leap days, an era has years of 365 days.
     let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (year * 365 + year / 4 - year / 100);
@@ -120,8 +124,11 @@ fn calendar_date(day: i64) -> (i64, i64, i64) {
 impl Display for Datetime {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         let (year, month, day) = calendar_date(self.0.div_euclid(DAY));
-        let (seconds, fraction) = (self.0.rem_euclid(DAY) / SECOND, self.0.rem_euclid(SECOND));
-        let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+        let seconds = self.0.rem_euclid(DAY) / SECOND;
+        let fraction = self.0.rem_euclid(SECOND);
+        let hours = seconds / 3_600;
+        let minutes = seconds / 60 % 60;
+        let seconds = seconds % 60;
         write!(formatter, "{year:04}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.")?;
         if fraction % 1_000 == 0 {
             write!(formatter, "{:03}Z", fraction / 1_000)

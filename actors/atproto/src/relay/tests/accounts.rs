@@ -168,11 +168,15 @@ fn a_server_that_goes_back_silently_is_read_again() {
         for new in 0..=3 {
             let mut world = World::new();
             world.status(SERVER, None);
-            (0..2).for_each(|_| world.commit(SERVER, ANNA));
+            for _ in 0..2 {
+                world.commit(SERVER, ANNA);
+            }
             // This drops the relay's open requests, so it reconnects.
             let before = world.relayed();
             world.streams.get_mut(SERVER).unwrap().truncate(2);
-            (0..new).for_each(|_| world.commit(SERVER, ANNA));
+            for _ in 0..new {
+                world.commit(SERVER, ANNA);
+            }
             if restarts {
                 world.rig.host.disk.power_loss();
                 world.rig.host.alarms.clear();

@@ -93,8 +93,11 @@ impl Accounts {
 
     fn identify(&mut self, did: &str, identity: Option<(String, String)>) {
         let known = self.known_mut(did);
-        (known.identity, known.expires) = (identity, None);
-        self.resolved.extend(self.store.is_some().then(|| did.to_owned()));
+        known.identity = identity;
+        known.expires = None;
+        if self.store.is_some() {
+            self.resolved.insert(did.to_owned());
+        }
     }
 
     fn is_full(&self) -> bool {
@@ -149,7 +152,8 @@ impl Intake {
 impl Intake {
     /// Opens the store. The owner then replays its log, and calls [`Self::trim`].
     pub(crate) fn attach<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
-        let (random, disk) = (ctx.random(), &mut ctx.disk());
+        let random = ctx.random();
+        let disk = &mut ctx.disk();
         let store = Store::open(random, disk)?;
         Server::scan("", &store, disk, |address, server| {
             self.resume(&address, server.progress.clone());
@@ -157,7 +161,8 @@ impl Intake {
             self.accounts.servers.push(server);
             true
         })?;
-        (self.accounts.store, self.accounts.keys) = (Some(store), Keys::open(disk));
+        self.accounts.store = Some(store);
+        self.accounts.keys = Keys::open(disk);
         Ok(())
     }
 
@@ -174,7 +179,9 @@ impl Intake {
         if number > self.accounts.covered() {
             self.fetch(did, ctx)?;
             self.restore(server, *seq, did, what);
-            progress.into_iter().for_each(|progress| self.resume(server, progress));
+            if let Some(progress) = progress {
+                self.resume(server, progress);
+            }
         }
         Ok(())
     }
@@ -183,7 +190,9 @@ impl Intake {
     pub(crate) fn migrate<S: Service>(&mut self, recalled: Recalled, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         if self.accounts.covered() == 0 {
             if let Recalled::Accounts(accounts) = &recalled {
-                accounts.iter().try_for_each(|account| self.fetch(&account.did, ctx))?;
+                for account in accounts {
+                    self.fetch(&account.did, ctx)?;
+                }
             }
             self.recall(recalled);
         }
@@ -207,7 +216,9 @@ impl Intake {
 
     /// Makes changed identities and omissions durable. The owner calls it before it writes events.
     pub(crate) fn before_write<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
-        self.accounts.failure.clone().map_or(Ok(()), Err)?;
+        if let Some(failure) = &self.accounts.failure {
+            return Err(failure.clone());
+        }
         let mut rows = match (&mut self.accounts.omissions, &self.accounts.store) {
             (Some(omissions), Some(store)) => omissions.rows(store, &mut ctx.disk())?,
             _ => Vec::new(),
@@ -218,7 +229,8 @@ impl Intake {
             let trust = Trust::new(known.identity.as_ref(), ctx.wall());
             known.expires = Some(trust.expires);
             if let Some((key, _)) = known.identity.clone().filter(|_| trust.home.is_some()) {
-                let (expires, random) = (contract::Wall(trust.expires), ctx.random());
+                let expires = contract::Wall(trust.expires);
+                let random = ctx.random();
                 if let Err(error) = self.accounts.keys.put(&did, &key, expires, random, &mut ctx.disk()) {
                     ctx.mark(mark!("intake.key_not_cached", why = error.to_string()));
                 }

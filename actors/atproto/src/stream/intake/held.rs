@@ -85,12 +85,17 @@ impl Held {
     }
 
     fn touch(&mut self, did: &str) {
-        self.changed.take_if(|changed| changed.insert(did.to_owned()) && changed.len() > CHANGES);
+        let Some(changed) = &mut self.changed else { return };
+        changed.insert(did.to_owned());
+        if changed.len() > CHANGES {
+            self.changed = None;
+        }
     }
 
     /// Puts an event behind the others of its account. `before` is the latest event before it.
     pub(super) fn push(&mut self, event: Event, before: Stamp, budget: usize) {
-        let (has_room, bytes) = (self.bytes < budget, event.bytes());
+        let has_room = self.bytes < budget;
+        let bytes = event.bytes();
         let lane = self.lane(&event.did);
         if lane.first().is_none() {
             lane.done = before;
@@ -200,7 +205,9 @@ impl Held {
     /// The server has gone back, and its whole stream will be read again.
     pub(super) fn rewind(&mut self) {
         for did in self.lanes.keys().cloned().collect::<Vec<_>>() {
-            self.events(&did).for_each(|event| event.position = 1);
+            for event in self.events(&did) {
+                event.position = 1;
+            }
             self.lane(&did).missing = Some(1);
             self.moved_on(&did);
         }

@@ -174,8 +174,9 @@ impl Intake {
         };
         for server in lookup.servers {
             let source = &mut self.sources[server];
-            let earlier = source.events(did).filter(|event| event.lookups <= lookup.number);
-            earlier.for_each(|event| event.resolved = Some(resolved.clone()));
+            for event in source.events(did).filter(|event| event.lookups <= lookup.number) {
+                event.resolved = Some(resolved.clone());
+            }
             let first = source.queue.iter().position(|event| event.did == did);
             source.prepared = source.prepared.min(first.unwrap_or(usize::MAX));
             if matches!(resolved, Resolved::GivenUp) {
@@ -220,8 +221,9 @@ impl Intake {
         let event = reply.filter(|reply| request.is_active(reply)).and_then(|mut reply| reply.messages.pop());
         let status = event.map_or(Status::Inactive, Status::Active);
         let source = &mut self.sources[server];
-        let earlier = source.events(request.did).filter(|event| event.lookups <= lookup.number);
-        earlier.for_each(|event| event.status = Some(status.clone()));
+        for event in source.events(request.did).filter(|event| event.lookups <= lookup.number) {
+            event.status = Some(status.clone());
+        }
         source.held.wake(request.did);
     }
 }

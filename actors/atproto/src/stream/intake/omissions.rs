@@ -76,7 +76,8 @@ impl Intake {
         let Some(store) = &self.accounts.store else { return Ok(()) };
         let microseconds = if has_past { u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) } else { 0 };
         let stored = Upgrade::get("", store, &mut ctx.disk())?;
-        let (upgrade, is_upgrade_new) = (stored.unwrap_or(Upgrade { microseconds }), stored.is_none());
+        let upgrade = stored.unwrap_or(Upgrade { microseconds });
+        let is_upgrade_new = stored.is_none();
         let mut skipped = BTreeMap::new();
         for (server, row) in store.with_prefix(&Skipped::key(""), &mut ctx.disk())? {
             skipped.insert(String::from_utf8_lossy(&server).into_owned(), Skipped::decode(&row)?);

@@ -24,7 +24,10 @@ impl Intake {
     pub fn resume(&mut self, address: &str, Progress { seq, latest, rewound, held }: Progress) {
         let server = self.number(address) as usize;
         let source = &mut self.sources[server];
-        (source.seq, source.cursor, source.latest, source.rewound) = (seq, seq, latest, rewound);
+        source.seq = seq;
+        source.cursor = seq;
+        source.latest = latest;
+        source.rewound = rewound;
         source.is_replaying = rewound.seq > 0;
         source.held.restore(held);
     }

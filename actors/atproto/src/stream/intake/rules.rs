@@ -133,7 +133,8 @@ impl Intake {
     }
 
     fn examine<S: Owner>(&mut self, server: usize, event: &mut Event, signed: &Signed, ctx: &mut Ctx<'_, S>) -> Next {
-        let (last, is_inactive) = (self.head(&event.did), self.is_inactive(server as u32, &event.did));
+        let last = self.head(&event.did);
+        let is_inactive = self.is_inactive(server as u32, &event.did);
         if signed.is_sync && last.is_some_and(|last| (signed.commit, signed.rev) == (last.commit, last.rev)) {
             if event.is_replayed || is_inactive {
                 return Next::Drop;
@@ -225,10 +226,13 @@ impl Intake {
             Some(Status::Inactive) => None,
             Some(Status::Active(message)) => {
                 // If the account is deactivated again, the server is asked again.
-                self.sources[server].events(&event.did).for_each(|later| later.status = None);
+                for later in self.sources[server].events(&event.did) {
+                    later.status = None;
+                }
                 ctx.mark(mark!("intake.reactivated", did = event.did.clone()));
                 self.accept_status(server, &event.did, None, ctx.now());
-                let (server, did) = ((server as u32, event.seq - 1), event.did.clone());
+                let server = (server as u32, event.seq - 1);
+                let did = event.did.clone();
                 event.has_activated = true;
                 Some(Next::Insert(Box::new(Arrival { server, did, what: What::Account(None), message })))
             }
@@ -324,9 +328,14 @@ impl Intake {
             self.resync.mark_account(server, &event.did, ctx.now());
         }
         let source = &mut self.sources[server];
-        let (by, server, did) = (self.owner.to_owned(), source.address.clone(), event.did.clone());
-        let (rev, commit) = (signed.rev.to_string(), id(&signed.commit));
-        let fact = Fact::Refused { by, server, did, rev, commit, why: why.to_owned() };
+        let fact = Fact::Refused {
+            by: self.owner.to_owned(),
+            server: source.address.clone(),
+            did: event.did.clone(),
+            rev: signed.rev.to_string(),
+            commit: id(&signed.commit),
+            why: why.to_owned(),
+        };
         if why == "known" {
             self.refused.push(fact);
         } else {

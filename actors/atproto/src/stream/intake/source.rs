@@ -128,7 +128,9 @@ impl Intake {
     /// Takes in a server's reply; `None` is a timeout.
     pub(super) fn receive<S: Owner>(&mut self, server: usize, reply: Option<Batch>, ctx: &mut Ctx<'_, S>) {
         let source = &mut self.sources[server];
-        (source.is_asking, source.is_silent, source.has_replied) = (false, reply.is_none(), reply.is_some());
+        source.is_asking = false;
+        source.is_silent = reply.is_none();
+        source.has_replied = reply.is_some();
         let Some(batch) = reply else {
             ctx.mark(mark!("intake.silent", server = server as u64));
             source.reconnect(ctx.random());
@@ -141,8 +143,10 @@ impl Intake {
         };
         let mut before = std::mem::replace(source.reread.as_mut().unwrap_or(&mut source.cursor), cursor);
         let omissions = &mut self.accounts.omissions;
-        if source.reread.is_none() {
-            omissions.iter_mut().for_each(|it| it.resume(&source.address, before));
+        if source.reread.is_none()
+            && let Some(omissions) = omissions
+        {
+            omissions.resume(&source.address, before);
         }
         for message in &messages {
             match if message.len() > MESSAGE_BYTES { Err(FrameError::Length) } else { Frame::decode(message) } {
@@ -150,7 +154,9 @@ impl Intake {
                 Ok(frame) if source.doubts(&frame, message) => return source.end_reread(),
                 Ok(frame) => {
                     if let Some(seq) = frame.seq().filter(|seq| *seq > before) {
-                        omissions.iter_mut().for_each(|it| it.skip(&source.address, before, seq - 1, ctx));
+                        if let Some(omissions) = omissions {
+                            omissions.skip(&source.address, before, seq - 1, ctx);
+                        }
                         before = seq;
                     }
                     source.admit(&frame, message, self.lookups.begun, ctx);
@@ -162,7 +168,9 @@ impl Intake {
                 }
             }
         }
-        omissions.iter_mut().for_each(|it| it.skip(&source.address, before, cursor, ctx));
+        if let Some(omissions) = omissions {
+            omissions.skip(&source.address, before, cursor, ctx);
+        }
         let is_idle = messages.is_empty() && !source.joiner.is_joining();
         source.idle_replies += u64::from(is_idle && source.reread.is_none());
         source.is_replaying &= !(is_idle && source.queue.is_empty());
@@ -180,7 +188,8 @@ impl Source {
         let Some(seq) = frame.seq().filter(|seq| self.reread.is_some() && *seq <= self.seq) else { return false };
         let doubts = !self.was_doubted && Event::new(frame, message, 0).stamp() > self.latest;
         if doubts {
-            (self.reread, self.was_doubted) = (Some(seq - 1), true);
+            self.reread = Some(seq - 1);
+            self.was_doubted = true;
         }
         doubts
     }
@@ -257,8 +266,13 @@ impl Source {
         // Logs of 0.1.0 have no dates.
         let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
         self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };
-        (self.is_replaying, self.was_doubted) = (true, false);
-        (self.seq, self.queued, self.cursor, self.queue_bytes, self.prepared) = (0, 0, 0, 0, 0);
+        self.is_replaying = true;
+        self.was_doubted = false;
+        self.seq = 0;
+        self.queued = 0;
+        self.cursor = 0;
+        self.queue_bytes = 0;
+        self.prepared = 0;
         self.last_queued = None;
         self.queue.clear();
         self.held.rewind();

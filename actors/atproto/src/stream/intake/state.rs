@@ -46,7 +46,8 @@ impl Intake {
     pub fn restore(&mut self, server: &str, seq: u64, did: &str, what: &What) {
         let server = self.number(server);
         let source = &mut self.sources[server as usize];
-        (source.seq, source.cursor) = (seq, seq);
+        source.seq = seq;
+        source.cursor = seq;
         if let What::Account(off) = what {
             self.set_status(server, did, off.as_deref());
         }
@@ -58,7 +59,9 @@ impl Intake {
     pub fn note(&mut self, server: u32, did: &str, what: &What) {
         if let What::Commit(new) = what {
             self.accounts.change(did).head = Some(new.head);
-            self.guard.iter_mut().for_each(|guard| guard.add(did, new.head.rev));
+            if let Some(guard) = &mut self.guard {
+                guard.add(did, new.head.rev);
+            }
         }
         // Any server may send an `#identity`, so it says nothing about where the account is.
         let announced = match what {
@@ -74,7 +77,8 @@ impl Intake {
     fn place(&mut self, server: u32, did: &str) {
         // A known account is switched off even on a full server, which must not earn it a place there.
         let is_newcomer = self.last_server(did).is_some() && !self.has_account(server, did);
-        let (account, source) = (self.accounts.change(did), &mut self.sources[server as usize]);
+        let account = self.accounts.change(did);
+        let source = &mut self.sources[server as usize];
         let left = account.server.replace(source.address.clone()).filter(|_| account.is_counted);
         account.is_counted = account.status(&source.address).is_none_or(|status| status != "deleted" && !is_newcomer);
         source.limits.accounts += u64::from(account.is_counted);
@@ -154,14 +158,17 @@ impl Intake {
             Recalled::Servers(servers) => {
                 for (address, seq) in servers {
                     let server = self.number(&address) as usize;
-                    (self.sources[server].seq, self.sources[server].cursor) = (seq, seq);
+                    self.sources[server].seq = seq;
+                    self.sources[server].cursor = seq;
                 }
             }
             Recalled::Accounts(accounts) => {
                 for Account { did, head, places } in accounts {
                     let account = self.accounts.change(&did);
                     account.head = head;
-                    places.iter().for_each(|(address, _, off)| account.set_status(address, off.as_deref()));
+                    for (address, _, off) in &places {
+                        account.set_status(address, off.as_deref());
+                    }
                     // The entry does not name the account's own server, but one that it has left calls it inactive.
                     let counted = places.iter().filter(|(_, is_counted, _)| *is_counted);
                     let own = counted.max_by_key(|(_, _, off)| off.is_none());

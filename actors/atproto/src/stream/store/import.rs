@@ -67,14 +67,17 @@ impl Import {
         accounts: impl Iterator<Item = Preloaded<'a>> + Clone,
         disk: &mut Disk<'_>,
     ) -> Result<(), Halt> {
-        let (mut servers, now) = (BTreeMap::<&str, Server>::new(), self.now);
+        let mut servers = BTreeMap::<&str, Server>::new();
+        let now = self.now;
         let states = accounts.clone().map(|Preloaded { did, head, identity: (_, server) }| {
             servers.entry(server).or_default().accounts += 1;
             Account { head: Some(head), server: Some(server.clone()), is_counted: true, inactive: Vec::new() }.row(&did)
         });
         let trusts = accounts.map(|account| Trust::new(Some(account.identity), now).row(&account.did));
         self.store.add_run(states.chain(trusts), disk)?;
-        servers.into_iter().for_each(|(address, server)| self.store.put(server.row(address)));
+        for (address, server) in servers {
+            self.store.put(server.row(address));
+        }
         Ok(())
     }
 

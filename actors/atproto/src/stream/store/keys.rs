@@ -78,7 +78,9 @@ impl Keys {
         let trusted = trusted.parse().ok()?;
         self.get(did, trusted, disk).or_else(|| {
             // The table may have grown.
-            self.newest.iter().chain(&self.older).for_each(|table| disk.close(table.file));
+            for table in self.newest.iter().chain(&self.older) {
+                disk.close(table.file);
+            }
             *self = Keys::open(disk);
             self.get(did, trusted, disk)
         })
@@ -96,7 +98,8 @@ impl Keys {
         random: u64,
         disk: &mut Disk<'_>,
     ) -> Result<(), DiskError> {
-        let ([first, second], [a, b, c, d, tag]) = (table::name(did), table::pack_key(key).ok_or(DiskError::Invalid)?);
+        let [first, second] = table::name(did);
+        let [a, b, c, d, tag] = table::pack_key(key).ok_or(DiskError::Invalid)?;
         let expires = (expires.0 / NANOS).clamp(0, i64::from(u32::MAX)) as u64;
         let mut slot = [0, first, second, a, b, c, d, expires << 32 | tag];
         slot[0] = u64::from(table::check(&slot[1..])) << 32;
@@ -114,8 +117,9 @@ impl Keys {
             if newest.copied >= older.slots {
                 self.older = None;
                 disk.close(older.file);
-                let mut outgrown = numbers(disk)?.into_iter().filter(|number| *number != newest.number);
-                outgrown.try_for_each(|number| disk.unlink(&path(number)))?;
+                for number in numbers(disk)?.into_iter().filter(|number| *number != newest.number) {
+                    disk.unlink(&path(number))?;
+                }
             }
         }
         newest.write_header(self.older.is_some(), disk)
@@ -130,7 +134,9 @@ impl Keys {
             disk.close(table.file);
             return disk.unlink(&path(number)).and(Err(error));
         }
-        self.older.iter().for_each(|older| disk.close(older.file));
+        if let Some(older) = self.older {
+            disk.close(older.file);
+        }
         self.older = self.newest.replace(table);
         Ok(())
     }
@@ -208,7 +214,8 @@ fn read(file: File, from: u64, count: u64, disk: &mut Disk<'_>) -> Result<Vec<Sl
 }
 
 fn write(file: File, at: u64, slot: &Slot, disk: &mut Disk<'_>) -> Result<(), DiskError> {
-    let (words, mut done) = (slot.map(u64::to_ne_bytes), 0);
+    let words = slot.map(u64::to_ne_bytes);
+    let mut done = 0;
     while done < SLOT_BYTES {
         done += disk.write_at(file, at * SLOT_BYTES + done, &words.as_flattened()[done as usize..])? as u64;
     }

@@ -65,7 +65,8 @@ pub(crate) struct Store {
 
 impl Store {
     pub fn open(random: u64, disk: &mut Disk<'_>) -> Result<Store, Halt> {
-        let (mut manifest, mut memtable) = (Manifest::default(), BTreeMap::new());
+        let mut manifest = Manifest::default();
+        let mut memtable = BTreeMap::new();
         let log = Log::recover(LOG, random, disk, |_, entry| match entry {
             Entry::Manifest(newer) => (manifest, memtable) = (newer, BTreeMap::new()),
             Entry::Row(row) => _ = memtable.insert(row.key, row.value),
@@ -117,7 +118,9 @@ impl Store {
         let mut rows = BTreeMap::new();
         let mut add = |key: &[u8], value| key.strip_prefix(prefix).map(|name| rows.insert(name.to_vec(), value));
         self.scan(prefix, disk, |row| Ok(add(&row.key, row.value).is_some()))?;
-        self.memtable.range(prefix.to_vec()..).all(|(key, value)| add(key, value.clone()).is_some());
+        for (key, value) in self.memtable.range(prefix.to_vec()..).take_while(|(key, _)| key.starts_with(prefix)) {
+            add(key, value.clone());
+        }
         Ok(rows)
     }
 
@@ -131,7 +134,9 @@ impl Store {
             self.log.append_all(&some.iter().cloned().map(Entry::Row).collect::<Vec<_>>(), disk)?;
             self.log.guard(disk);
         }
-        rows.into_iter().for_each(|row| self.put(row));
+        for row in rows {
+            self.put(row);
+        }
         Ok(())
     }
 
@@ -171,9 +176,11 @@ impl Store {
     }
 
     /// Writes sorted rows as the newest run, and returns its size.
-    fn add_run(&mut self, mut rows: impl Iterator<Item = Row>, disk: &mut Disk<'_>) -> Result<u64, Halt> {
+    fn add_run(&mut self, rows: impl Iterator<Item = Row>, disk: &mut Disk<'_>) -> Result<u64, Halt> {
         let mut writer = self.writer(disk)?;
-        rows.try_for_each(|row| writer.add(&row.key, &row.value, disk))?;
+        for row in rows {
+            writer.add(&row.key, &row.value, disk)?;
+        }
         let run = writer.finish(disk)?;
         let len = run.extent.len;
         self.runs.push(run);

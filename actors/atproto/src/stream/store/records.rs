@@ -106,7 +106,8 @@ impl Account {
     /// `None` if none of its events was passed on.
     pub fn repo(&self, did: &str) -> Option<Repo> {
         let server = self.server.clone()?;
-        let (head, status) = (self.head.map(|head| (head.rev, head.commit)), self.announced().map(str::to_owned));
+        let head = self.head.map(|head| (head.rev, head.commit));
+        let status = self.announced().map(str::to_owned);
         Some(Repo { did: did.to_owned(), server, head, status })
     }
 }

@@ -117,7 +117,8 @@ impl Run {
         for _ in 0..READS {
             let bytes = disk.read_range(self.file, span.start, len);
             let bytes = bytes.map_err(|error| Halt::new(format!("{}: {error}", self.extent.path())))?;
-            let (mut picked, mut at) = (Vec::new(), 0);
+            let mut picked = Vec::new();
+            let mut at = 0;
             while let RecordAt::Record(block, next) = codec::read_record_at(self.extent.place(span.start), &bytes, at)
                 && rows(block, |key, value| picked.extend(pick(key, value))).is_some()
             {
@@ -230,7 +231,9 @@ impl Writer {
         self.extent.index_at = self.extent.len;
         self.last.clear();
         let index = std::mem::take(&mut self.index);
-        index.iter().try_for_each(|block| self.add(&block.last, &block.end.to_le_bytes(), disk))?;
+        for block in &index {
+            self.add(&block.last, &block.end.to_le_bytes(), disk)?;
+        }
         self.end_block()?;
         disk.append_all(self.file, &self.unwritten)?;
         disk.sync(self.file)?;

@@ -26,7 +26,8 @@ impl Spans {
         let from = self.ranges.partition_point(|it| it.end().saturating_add(1) < first);
         let touched = self.ranges[from..].iter().take_while(|it| *it.start() <= last.saturating_add(1)).count();
         for it in self.ranges.drain(from..from + touched) {
-            (first, last) = (first.min(*it.start()), last.max(*it.end()));
+            first = first.min(*it.start());
+            last = last.max(*it.end());
         }
         self.ranges.insert(from, first..=last);
         if self.ranges.len() > SPANS_MAX {
@@ -41,7 +42,9 @@ impl Spans {
         let has_more = self.ranges.last().is_some_and(|range| *range.end() > last);
         if has_more {
             self.ranges.retain(|range| *range.start() <= last);
-            self.ranges.iter_mut().for_each(|range| *range = *range.start()..=last.min(*range.end()));
+            for range in &mut self.ranges {
+                *range = *range.start()..=last.min(*range.end());
+            }
             self.exact_from = self.exact_from.min(last + 1);
         }
         has_more

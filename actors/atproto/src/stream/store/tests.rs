@@ -126,7 +126,9 @@ fn damage_and_lost_files_are_reported() {
     }
     let without = |prefix: &str| {
         let mut copy = disk.clone();
-        disk.paths().iter().filter(|path| path.starts_with(prefix)).for_each(|path| copy.unlink(path).unwrap());
+        for path in disk.paths().iter().filter(|path| path.starts_with(prefix)) {
+            copy.unlink(path).unwrap();
+        }
         failure(copy)
     };
     assert!(without(&path).starts_with(&format!("{path}: no such file")));

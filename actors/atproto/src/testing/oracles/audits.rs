@@ -74,7 +74,9 @@ impl Judge for Audits {
             Fact::Hidden { commit, .. } => _ = self.hidden.insert(commit),
             Fact::Barred { commit, why, .. } => {
                 self.barred.insert(commit);
-                self.throttled.extend((why == THROTTLED).then_some(commit));
+                if why == THROTTLED {
+                    self.throttled.insert(commit);
+                }
             }
             Fact::Gap {} => self.has_gap = true,
             Fact::Verdict { commit, verdict, .. } => {

@@ -178,7 +178,9 @@ impl Judge for Replays {
             }
             Fact::Commit { seq, did, written, deleted, .. } => {
                 self.served(seq, &did, &written, seen.process)?;
-                self.deletions.extend((!deleted.is_empty()).then_some(Deletion { seq, did, paths: Some(deleted) }));
+                if !deleted.is_empty() {
+                    self.deletions.push(Deletion { seq, did, paths: Some(deleted) });
+                }
             }
             Fact::Carried { seq, path } => {
                 return Err(Self::broken("C4", "a deleted record is carried", format!("event {seq} still has {path}")));

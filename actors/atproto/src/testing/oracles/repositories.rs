@@ -107,13 +107,15 @@ impl Judge for Repositories {
                 self.trees.insert(tree, all);
                 let account = self.hosted.entry(did).or_default();
                 if rev > account.rev {
-                    (account.rev, account.tree) = (rev, tree);
+                    account.rev = rev;
+                    account.tree = tree;
                 }
             }
             Fact::Status { did, moves, is_active } => {
                 let account = self.hosted.entry(did).or_default();
                 if moves >= account.moves {
-                    (account.moves, account.is_active) = (moves, is_active);
+                    account.moves = moves;
+                    account.is_active = is_active;
                 }
             }
             Fact::Took { seq, did, tree, .. } if self.is_requested && tree != 0 && !self.trees.contains_key(&tree) => {

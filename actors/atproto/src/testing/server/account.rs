@@ -83,7 +83,8 @@ pub enum Change {
 impl Account {
     /// What a directory says about it, if its records are at this address.
     pub fn document(&mut self, server: &str) -> Document {
-        let (key, did) = (self.signer().0.public(), Did::parse(&self.did));
+        let key = self.signer().0.public();
+        let did = Did::parse(&self.did);
         Document {
             did: did.unwrap_or_else(|error| unreachable!("it was made from an operation: {error}")),
             handle: Handle::parse(&self.handle).ok(),
@@ -94,21 +95,21 @@ impl Account {
 
     /// A new account, which the directory does not know yet.
     pub fn new([master, key]: [Secret; 2], handle: String, server: u32, rev: Tid) -> Account {
-        let (owner, signer) = (signer(&master), signer(&key));
+        let owner = signer(&master);
+        let signer = signer(&key);
         let (operation, json) = sign(&profile(&owner, &signer, &handle, server), None, &owner);
         let did = operation.did().map(|did| did.as_str().to_owned());
         let did = did.unwrap_or_else(|| unreachable!("the first operation names its account"));
         let repository = Repository::new(&did, rev, &signer);
         let plan = Plan { operation: json, cid: operation.cid(), change: Change::Begin };
-        let (keys, operation, status) = (vec![key], operation.cid(), Status::Arriving);
         Account {
             did,
             master,
-            keys,
+            keys: vec![key],
             handle,
-            operation,
+            operation: operation.cid(),
             repository,
-            status,
+            status: Status::Arriving,
             moves: 0,
             home: None,
             plan: Some(plan),
@@ -128,7 +129,9 @@ impl Account {
 
     /// The operation for a change.
     pub fn plan(&self, change: Change, server: u32) -> Plan {
-        let (mut key, mut handle, mut home) = (signer(&self.keys[self.keys.len() - 1]), &self.handle, server);
+        let mut key = signer(&self.keys[self.keys.len() - 1]);
+        let mut handle = &self.handle;
+        let mut home = server;
         match &change {
             Change::Begin => {}
             Change::Handle(new) => handle = new,

@@ -48,7 +48,8 @@ impl ServerV2 {
         let Some(own) = self.accounts.values().nth(account as usize).filter(is_usable).map(|it| it.did.clone()) else {
             return Ok(None);
         };
-        let (seq, time) = (self.outlet.seq() + 1, &*date(ctx));
+        let seq = self.outlet.seq() + 1;
+        let time = &*date(ctx);
         let off = |did: &str, status| {
             Frame::Account(AccountEvent { seq, did, time, active: false, status: Some(status) }).encode().into()
         };
@@ -104,7 +105,8 @@ impl ServerV2 {
         let is_omitted = ctx.random_below(2) == 0;
         let (key, _) = self.account(did).signer();
         let mut repository = self.accounts[did].repository.clone();
-        let (time, mut rev) = (date(ctx), repository.rev());
+        let time = date(ctx);
+        let mut rev = repository.rev();
         let mut entries = Vec::from_iter(is_omitted.then_some(Entry::Omitting));
         for seq in self.outlet.seq() + 1..=self.outlet.seq() + 2 {
             let mut writes = Vec::new();
@@ -220,7 +222,9 @@ impl ServerV2 {
         let is_active = self.accounts.get(request.did).is_some_and(|account| account.status == Status::Active);
         let reply = request.reply(is_active && self.config.forged == 0, &date(ctx));
         let events = reply.messages.iter().filter_map(|message| Frame::decode(message).ok());
-        events.for_each(|event| self.report(&event, 0, ctx));
+        for event in events {
+            self.report(&event, 0, ctx);
+        }
         reply
     }
 

@@ -137,10 +137,17 @@ impl Service for ServerV2 {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
-        let (config, accounts, outlet) = (Arc::clone(config), BTreeMap::new(), Outlet::default());
-        let (backoff, parts, revived) = (Backoff::default(), Vec::new(), BTreeSet::new());
-        let faults = faults::Faults::default();
-        let mut server = ServerV2 { config, log, accounts, outlet, backoff, parts, backup: None, revived, faults };
+        let mut server = ServerV2 {
+            config: Arc::clone(config),
+            log,
+            accounts: BTreeMap::new(),
+            outlet: Outlet::default(),
+            backoff: Backoff::default(),
+            parts: Vec::new(),
+            backup: None,
+            revived: BTreeSet::new(),
+            faults: faults::Faults::default(),
+        };
         for entry in entries {
             server.apply(entry, ctx);
         }
@@ -148,7 +155,9 @@ impl Service for ServerV2 {
             let new = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
             server.write(new, ctx)?;
         }
-        server.accounts.keys().cloned().collect::<Vec<_>>().iter().for_each(|did| server.resume_plan(did, ctx));
+        for did in server.accounts.keys() {
+            server.resume_plan(did, ctx);
+        }
         server.announce_itself(ctx);
         ctx.set_timer((), server.config.outlet.keep_alive);
         Ok(server)
@@ -189,8 +198,8 @@ impl Service for ServerV2 {
                 }
             }
             Input::Activate(Ask { call, question: Activate { did, moves } }) => {
-                let is_new = |account: &&Account| (account.moves, account.status) == (moves, Status::Arriving);
-                if self.accounts.get(&did).filter(is_new).is_some() {
+                let is_new = |account: &Account| account.moves == moves && account.status == Status::Arriving;
+                if self.accounts.get(&did).is_some_and(is_new) {
                     self.arrive(&did, Entry::Activated, ctx)?;
                 }
                 call.answer((), ctx);
@@ -260,7 +269,9 @@ impl ServerV2 {
         for some in entries.split_inclusive(|entry| matches!(entry, Entry::Part { .. })) {
             self.log.append_all(some, &mut ctx.disk())?;
         }
-        entries.into_iter().for_each(|entry| self.apply(entry, ctx));
+        for entry in entries {
+            self.apply(entry, ctx);
+        }
         if self.outlet.seq() > before {
             self.outlet.tell(before, ctx);
         }
@@ -306,7 +317,9 @@ impl ServerV2 {
         self.report(&frame, seq, ctx);
         match &frame {
             Frame::Commit(event) if is_true => {
-                let (did, rev, commit) = (event.repo.to_owned(), event.rev.to_owned(), id(&event.commit));
+                let did = event.repo.to_owned();
+                let rev = event.rev.to_owned();
+                let commit = id(&event.commit);
                 let account = self.account(event.repo);
                 if event.since.is_some() {
                     account.repository.take(event);
@@ -316,7 +329,8 @@ impl ServerV2 {
                 ctx.state(Fact::Sent { server, seq, did, rev, commit, key });
             }
             Frame::Commit(event) => {
-                let (did, commit) = (event.repo.to_owned(), id(&event.commit));
+                let did = event.repo.to_owned();
+                let commit = id(&event.commit);
                 let is_known = self.account(event.repo).repository.commit() == event.commit;
                 if !is_known {
                     ctx.state(Fact::Forged { server, seq, did, commit });
@@ -388,7 +402,8 @@ impl ServerV2 {
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<bool, Halt> {
         let writes = encode(writes);
-        let (time, seq) = (date(ctx), self.outlet.seq() + 1);
+        let time = date(ctx);
+        let seq = self.outlet.seq() + 1;
         let (key, _) = self.account(did).signer();
         let account = &self.accounts[did];
         let rev = self.rev(Some(account.repository.rev()), ctx);
@@ -422,7 +437,8 @@ impl ServerV2 {
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<bool, Halt> {
         if ctx.random_below(1_000) < self.config.forged {
-            let (time, seq) = (date(ctx), self.outlet.seq() + 1);
+            let time = date(ctx);
+            let seq = self.outlet.seq() + 1;
             let (key, _) = self.account(did).signer();
             let repository = &self.accounts[did].repository;
             let rev = self.rev(Some(repository.rev()), ctx);
@@ -462,7 +478,9 @@ fn split(entry: Entry) -> Vec<Entry> {
 
 fn secret(ctx: &mut Ctx<'_, ServerV2>) -> Secret {
     let mut secret = [0; 32];
-    secret.chunks_mut(8).for_each(|chunk| chunk.copy_from_slice(&ctx.random().to_le_bytes()));
+    for chunk in secret.chunks_mut(8) {
+        chunk.copy_from_slice(&ctx.random().to_le_bytes());
+    }
     // Below the order of the curve, and not zero.
     secret[0] = 1;
     secret

@@ -11,12 +11,14 @@ use contract::{Blob, Halt, codec, mark};
 
 impl ServerV2 {
     /// Goes on with an account's plan, if it has one.
-    pub(super) fn resume_plan(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn resume_plan(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(account) = self.accounts.get(did) else { return };
         match &account.plan {
             Some(account::Plan { change: Change::Server(to), cid, .. }) => {
                 let mut moved = account.clone();
-                (moved.status, moved.moves, moved.plan) = (Status::Arriving, account.moves + 1, None);
+                moved.status = Status::Arriving;
+                moved.moves = account.moves + 1;
+                moved.plan = None;
                 moved.operation = *cid;
                 let account = codec::encode(&moved).unwrap_or_else(|error| unreachable!("it has a form: {error}"));
                 ctx.ask(self.config.servers[*to as usize], Adopt { account: account.into() }, self.retry(ctx));
@@ -39,15 +41,16 @@ impl ServerV2 {
         let Some(plan) = self.accounts.get(did).and_then(|account| account.plan.as_ref()).filter(is_this) else {
             return Ok(());
         };
-        let (did, seq, time) = (did.clone(), self.outlet.seq() + 1, date(ctx));
+        let did = did.clone();
+        let seq = self.outlet.seq() + 1;
+        let time = date(ctx);
         let identity = |handle| Frame::Identity(IdentityEvent { seq, did: &did, time: &time, handle }).encode();
         match &plan.change {
             Change::Begin => return self.arrive(&did, Entry::Settled, ctx),
             Change::Server(_) => {
                 // The other server speaks for the account from now on. Real servers say once more that it is off here, and
                 // nobody must take that for the account's status.
-                let (active, status) = (false, Some("deactivated"));
-                let event = AccountEvent { seq, did: &did, time: &time, active, status };
+                let event = AccountEvent { seq, did: &did, time: &time, active: false, status: Some("deactivated") };
                 let message = Frame::Account(event).encode().into();
                 self.write(vec![Entry::Settled(did.clone()), Entry::Noise(message)], ctx)?;
                 self.hand_over(&did, ctx);
@@ -59,11 +62,12 @@ impl ServerV2 {
             Change::Key(secret) => {
                 // Nobody could verify the repository until the new key has signed a commit.
                 let repository = &self.accounts[&did].repository;
-                let (rev, envelope) =
-                    (self.rev(Some(repository.rev()), ctx), Envelope { seq: seq + 1, did: &did, time: &time });
+                let rev = self.rev(Some(repository.rev()), ctx);
+                let envelope = Envelope { seq: seq + 1, did: &did, time: &time };
                 let signed = repository.prepare(&Writes::new(), rev, &account::signer(secret), envelope);
                 let (commit, _) = signed.unwrap_or_else(|error| unreachable!("it has no paths: {error}"));
-                let (identity, commit) = (Entry::Sent(identity(None).into()), Entry::Sent(commit.into()));
+                let identity = Entry::Sent(identity(None).into());
+                let commit = Entry::Sent(commit.into());
                 self.write(vec![Entry::Settled(did.clone()), identity, commit], ctx)?;
             }
         }
@@ -72,9 +76,11 @@ impl ServerV2 {
 
     /// An account is here from now on: consumers learn its identity, its status and where its repository is.
     pub(super) fn arrive(&mut self, did: &str, how: fn(String) -> Entry, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let (seq, time) = (self.outlet.seq(), date(ctx));
+        let seq = self.outlet.seq();
+        let time = date(ctx);
         let account = &self.accounts[did];
-        let (handle, is_new) = (Some(&*account.handle), account.moves == 0);
+        let handle = Some(&*account.handle);
+        let is_new = account.moves == 0;
         let envelope = |number| Envelope { seq: seq + number, did, time: &time };
         let mut messages = vec![
             Frame::Identity(IdentityEvent { seq: seq + 1, did, time: &time, handle }).encode(),

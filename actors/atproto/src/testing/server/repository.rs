@@ -78,7 +78,8 @@ impl Repository {
         envelope: Envelope<'_>,
     ) -> Result<(Vec<u8>, usize), MstError> {
         let mut tree = Tree::stored(self.data);
-        let (mut new, mut ops) = (BTreeMap::new(), Vec::new());
+        let mut new = BTreeMap::new();
+        let mut ops = Vec::new();
         for (path, record) in writes {
             let cid = record.as_ref().map(|record| Cid::of_cbor(record));
             let prev = get(&self.blocks, &self.data, path)?;
@@ -106,9 +107,10 @@ impl Repository {
         let commit = Cid::of_cbor(&block);
         new.insert(commit, Blob::from(block));
         carried.insert(commit);
-        let (blocks, changes) = (Both(&new, &self.blocks), ops.len());
+        let blocks = Both(&new, &self.blocks);
+        let changes = ops.len();
         let archive = write_car(&commit, carried.iter().filter_map(|cid| Some((cid, blocks.block(cid)?))));
-        Ok((event(envelope, (rev, commit), Some((self.rev, self.data)), &archive, ops), changes))
+        Ok((event(envelope, rev, commit, Some(self), &archive, ops), changes))
     }
 
     /// Takes in a commit that [`Repository::prepare`] has made.
@@ -120,7 +122,9 @@ impl Repository {
         let Some((data, rev, blocks)) = found else { unreachable!("a server's own events are valid") };
         assert!(rev > self.rev, "revisions only grow");
         self.blocks.extend(blocks.iter().map(|(cid, block)| (cid, Blob::from(block))));
-        (self.commit, self.data, self.rev) = (event.commit, data, rev);
+        self.commit = event.commit;
+        self.data = data;
+        self.rev = rev;
     }
 
     /// The current commit, tree and records, as `getRepo` returns them.
@@ -136,7 +140,7 @@ impl Repository {
     /// The event of the first commit, which has nothing before it.
     pub fn first(&self, envelope: Envelope<'_>) -> Vec<u8> {
         let archive = write_car(&self.commit, self.blocks.iter().map(|(cid, block)| (cid, &block[..])));
-        event(envelope, (self.rev, self.commit), None, &archive, Vec::new())
+        event(envelope, self.rev, self.commit, None, &archive, Vec::new())
     }
 
     /// The event that says where the repository is now, for consumers who may have missed something.
@@ -147,15 +151,16 @@ impl Repository {
     }
 }
 
-/// A `#commit`; `before` is the last revision and its tree.
+/// A `#commit`; `before` is the repository without it.
 fn event(
     Envelope { seq, did, time }: Envelope<'_>,
-    (rev, commit): (Tid, Cid),
-    before: Option<(Tid, Cid)>,
+    rev: Tid,
+    commit: Cid,
+    before: Option<&Repository>,
     blocks: &[u8],
     ops: Vec<RecordOp<'_>>,
 ) -> Vec<u8> {
-    let since = before.map(|(rev, _)| rev.to_string());
+    let since = before.map(|before| before.rev.to_string());
     let event = CommitEvent {
         seq,
         repo: did,
@@ -164,7 +169,7 @@ fn event(
         commit,
         blocks,
         ops,
-        prev_data: before.map(|(_, data)| data),
+        prev_data: before.map(Repository::data),
         time,
         too_big: false,
         rebase: false,

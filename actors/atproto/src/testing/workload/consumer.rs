@@ -77,16 +77,15 @@ impl Service for Consumer {
         let feed = Feed::new(ctx.random(), config.feed_bytes);
         let feed_request = ctx.ask(config.relay, feed.request(), once(TIMEOUT));
         ctx.set_timer(Timer::OtherCursor, Duration::ZERO);
-        let (config, seqs) = (Arc::clone(config), vec![0]);
         Ok(Consumer {
-            config,
+            config: Arc::clone(config),
             feed,
             feed_request,
             session: None,
             session_request: None,
             connections: 0,
             cursor: None,
-            seqs,
+            seqs: vec![0],
         })
     }
 
@@ -94,7 +93,9 @@ impl Service for Consumer {
         let mut is_awaited = |id: u64| self.session_request.take_if(|request| *request == id).is_some();
         match (heard, &mut self.session) {
             (Heard::Relay(Answer { id, answer, .. }), _) if id == self.feed_request => {
-                answer.into_iter().for_each(|batch| self.feed.on_reply(batch));
+                if let Some(batch) = answer {
+                    self.feed.on_reply(batch);
+                }
                 self.feed_request = ctx.ask(self.config.relay, self.feed.request(), once(TIMEOUT));
             }
             (Heard::Relay(reply), Some(session)) if is_awaited(reply.id) => session.on_relay(reply.answer),
@@ -113,7 +114,8 @@ impl Service for Consumer {
                 1 => Some(0),
                 _ => Some(self.seqs[ctx.random_below(self.seqs.len() as u64) as usize]),
             };
-            (self.session, self.session_request) = (None, None);
+            self.session = None;
+            self.session_request = None;
             if is_last {
                 ctx.mark(mark!("workload.done", client = self.config.client));
             } else {
@@ -136,7 +138,9 @@ impl Consumer {
         });
         match session.step(&self.feed) {
             Step::Send(messages) => {
-                messages.iter().try_for_each(|message| self.read(message, ctx))?;
+                for message in &messages {
+                    self.read(message, ctx)?;
+                }
                 ctx.set_timer_about(Timer::Step, self.config.reads);
             }
             Step::AskRelay(request) => self.session_request = Some(ctx.ask(self.config.relay, request, once(TIMEOUT))),

@@ -65,7 +65,8 @@ impl Service for Watcher {
 
 impl Watcher {
     fn subscribe(&self, ctx: &mut Ctx<'_, Self>) {
-        let (connection, cursor) = (ctx.random(), Some(self.joiner.cursor(self.cursor)));
+        let connection = ctx.random();
+        let cursor = Some(self.joiner.cursor(self.cursor));
         ctx.ask(self.config.stream, Subscribe { server: String::new(), connection, cursor }, once(TIMEOUT));
     }
 }

@@ -181,7 +181,8 @@ fn join(
         (Some(left), Some(right)) => (left, right),
         (left, right) => return Ok(left.or(right)),
     };
-    let (mut node, right) = (read(left, store, height)?, read(right, store, height)?);
+    let mut node = read(left, store, height)?;
+    let right = read(right, store, height)?;
     let is_between = node.entries.last().is_none_or(|last| *last.key < *key)
         && right.entries.first().is_none_or(|first| *first.key > *key);
     if !is_between {

@@ -133,7 +133,9 @@ fn a_reader_that_pauses_learns_nothing_from_it() {
         pace.accepted(now, now);
     }
     let before = pace.due();
-    (0..100).for_each(|_| pace.sent(pace.due()));
+    for _ in 0..100 {
+        pace.sent(pace.due());
+    }
     let span = pace.due().since(before);
     assert!(span > Duration::from_millis(1_800), "100 requests in {span:?}");
 }

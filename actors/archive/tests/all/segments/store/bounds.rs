@@ -34,7 +34,9 @@ fn a_long_message_survives_a_crash_between_its_parts() {
 #[test]
 fn any_number_of_accounts_may_be_inactive() {
     let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
-    [DIDS[0], DIDS[4]].iter().for_each(|did| stream.commit(did, &[(PATH, Some("first"))]));
+    for did in &[DIDS[0], DIDS[4]] {
+        stream.commit(did, &[(PATH, Some("first"))]);
+    }
     archive.take(&stream.messages);
     let dids = (0..600).map(|nth| format!("did:web:{nth:02000}")).chain([DIDS[0], DIDS[4]].map(str::to_owned));
     let off = |(seq, did): (u64, String)| {

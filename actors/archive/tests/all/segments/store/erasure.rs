@@ -71,7 +71,9 @@ fn compaction_fails_until_it_can_remove_the_old_files() {
 fn a_trained_dictionary_is_never_served_and_compaction_removes_it() {
     let (stream, mut archive) = deleted();
     let mut builder = Builder::new((*Archive::config().segments).clone(), 1, 0);
-    (1..).zip(stream.messages).for_each(|(seq, message)| builder.add(Message { seq, ..message }).unwrap());
+    for (seq, message) in (1..).zip(stream.messages) {
+        builder.add(Message { seq, ..message }).unwrap();
+    }
     let disk = &mut Disk::new(&mut archive.disk);
     let (folder, _) = Folder::open("archive", Planted::default(), disk).unwrap();
     folder.write(&builder.seal(Dictionary::new(SECRET.into()).as_ref()).unwrap(), disk).unwrap();
@@ -88,9 +90,15 @@ fn a_trained_dictionary_is_never_served_and_compaction_removes_it() {
 #[test]
 fn tending_compacts_old_segments() {
     let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
-    DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, Some(SECRET))]));
-    (0..8).for_each(|_| stream.identity(DIDS[4]));
-    DIDS[..4].iter().for_each(|did| stream.commit(did, &[(PATH, None)]));
+    for did in &DIDS[..4] {
+        stream.commit(did, &[(PATH, Some(SECRET))]);
+    }
+    for _ in 0..8 {
+        stream.identity(DIDS[4]);
+    }
+    for did in &DIDS[..4] {
+        stream.commit(did, &[(PATH, None)]);
+    }
     archive.take(&stream.messages);
     assert!(archive.news.iter().any(|news| matches!(news, News::Compacted(id) if id.first_seq == 1)));
 }

@@ -138,7 +138,9 @@ fn a_released_log_migrates_once_and_listings_join_disk_and_memory() {
 #[test]
 fn accounts_that_are_only_read_do_not_fill_the_memory() {
     run(&mut FakeHost::default(), |intake, ctx| {
-        (0..CACHED_MAX).try_for_each(|number| intake.fetch(&number.to_string(), ctx))?;
+        for number in 0..CACHED_MAX {
+            intake.fetch(&number.to_string(), ctx)?;
+        }
         intake.fetch(DID, ctx)?;
         assert!(intake.is_unsettled());
         intake.trim(0, ctx)?;

@@ -204,7 +204,8 @@ impl Intake {
         status: Status,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Outcome, FetchError> {
-        let (did, address) = (&reply.question.did, &self.sources[server].address);
+        let did = &reply.question.did;
+        let address = &self.sources[server].address;
         let home = match &reply.answer {
             Some(None) => None,
             Some(Some(document)) if reply.question.is_answered_by(document) => reply.question.home(document),
@@ -264,7 +265,8 @@ impl Intake {
         outcome: Result<Outcome, FetchError>,
         ctx: &mut Ctx<'_, S>,
     ) {
-        let (source, backlog) = (&self.sources[server], self.resync.backlog(server));
+        let source = &self.sources[server];
+        let backlog = self.resync.backlog(server);
         let did = if let Task::Account(did) = &task { did.clone() } else { String::new() };
         match outcome {
             Ok(Outcome::Next(step)) => self.resync.checks.push(Check { server, task, step }),
@@ -301,7 +303,8 @@ fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, FetchError> {
 }
 
 fn sync_event(server: usize, export: &Export<'_>, key: String, time: &str) -> Arrival {
-    let (commit, did) = (export.blocks.root(), export.commit.did);
+    let commit = export.blocks.root();
+    let did = export.commit.did;
     let blocks = write_car(&commit, export.blocks.get(&commit).map(|block| (&commit, block)));
     let message = Frame::Sync(SyncEvent { seq: 1, did, blocks: &blocks, rev: export.commit.rev, time }).encode().into();
     let what = What::Commit(New { head: Head { rev: export.rev, commit, data: export.commit.data }, key });

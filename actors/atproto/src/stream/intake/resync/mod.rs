@@ -83,7 +83,8 @@ impl Backlog {
         if self.has_gap || self.scan_from.is_some() {
             return Marked::All;
         }
-        let (mut dids, mut bytes) = (Vec::new(), 0);
+        let mut dids = Vec::new();
+        let mut bytes = 0;
         for task in self.schedule.tasks() {
             let Task::Account(did) = task else { return Marked::All };
             bytes += did.len() + 2;
@@ -138,7 +139,11 @@ impl Intake {
             let stored = Marked::decode(&row)?;
             match &stored {
                 Marked::None => {}
-                Marked::Some(dids) => dids.iter().for_each(|did| self.resync.mark_account(server, did, ctx.now())),
+                Marked::Some(dids) => {
+                    for did in dids {
+                        self.resync.mark_account(server, did, ctx.now());
+                    }
+                }
                 Marked::All => self.resync.mark_server(server),
             }
             self.resync.backlog(server).stored = stored;
@@ -205,12 +210,8 @@ impl Intake {
                     self.resync.mark_account(*server as usize, did, ctx.now());
                 }
                 // Another server's finding may be older or newer than this one.
-                if self
-                    .resync
-                    .backlogs
-                    .iter()
-                    .any(|(other, it)| *other != *server as usize && it.findings.contains_key(did))
-                {
+                let mut others = self.resync.backlogs.iter().filter(|(other, _)| **other != *server as usize);
+                if others.any(|(_, backlog)| backlog.findings.contains_key(did)) {
                     self.resync.restart_checks(did, ctx.now());
                 }
             }
