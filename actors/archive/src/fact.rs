@@ -1,4 +1,4 @@
-//! What the archive and its readers state, for the judge.
+//! The facts that the archive and its readers state for the oracles.
 
 component::facts! {
     /// Facts about messages. After a restart, the archive states some of them again.

@@ -106,7 +106,7 @@ impl Keeper {
         match heard {
             Heard::Batch(answer) => self.on_batch(answer, ctx),
             Heard::Read(_) if self.store.is_behind() => {
-                // They ask again.
+                // The reader repeats its request.
                 ctx.mark(mark!("archive.behind"));
                 Ok(())
             }
@@ -135,7 +135,7 @@ impl Keeper {
         ctx.ask(self.config.relay, request, once(self.config.patience));
     }
 
-    /// The log may no longer have the messages after this, so tell of them first.
+    /// Sealing cuts the log, after which a restart cannot report its messages. So the caller reports them first.
     fn tend(&mut self, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         let news = self.store.tend(&mut ctx.disk())?;
         report(&news, ctx);
@@ -191,7 +191,7 @@ impl Keeper {
         report(&news, ctx);
         self.set_following(!is_refused, ctx);
         if !is_refused && !self.joiner.is_joining() {
-            // What was lost had come in one batch, and a later one with the same beginning is not shorter.
+            // The lost end of the log had come in one batch, and a later one with the same beginning is not shorter.
             self.store.has_caught_up(&mut ctx.disk());
         }
         self.tend(ctx)?;

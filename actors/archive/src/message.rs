@@ -1,11 +1,11 @@
-//! What readers ask the archive.
+//! Requests to the archive, and their replies.
 
 use crate::segment::Proof;
 use crate::segment::merkle::Hash;
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
-/// A question to the archive. Send it through a [`Pager`](crate::paging::Pager) if the answer may exceed 1 MiB.
+/// A request to the archive. Send it through a [`Pager`](crate::paging::Pager) if the reply may exceed 1 MiB.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Read {
     /// The commit that has written a record, if the record is still there.
@@ -19,10 +19,10 @@ pub enum Read {
     Stream {
         /// The number of the last message that the reader has.
         after: u64,
-        /// How many numbers the answer may cover, at most 1,000.
+        /// How many numbers the reply may cover, at most 1,000.
         count: u32,
     },
-    /// All messages about an account, compressed. None if the account is switched off.
+    /// All messages about an account, compressed. None if the account is inactive.
     Account {
         /// The account.
         did: String,
@@ -35,19 +35,19 @@ pub enum Read {
 }
 component::question!(Read => Shown = "archive.read/1");
 
-/// The answer to [`Read`].
+/// The reply to [`Read`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shown {
-    /// The last message that the archive had. The answer takes into account everything up to this one, and nothing later.
+    /// The last message that the archive had. The reply takes into account everything up to this one, and nothing later.
     pub as_of: u64,
-    /// The answer itself.
+    /// The reply itself.
     pub what: What,
-    /// Messages that might belong to the answer and cannot be read, as first and last numbers: their files are damaged, or
+    /// Messages that might belong to the reply and cannot be read, as first and last numbers: their files are damaged, or
     /// they do not fit into a single reply.
     pub missing: Vec<(u64, u64)>,
 }
 
-/// What a reader gets.
+/// The contents of a reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum What {
     /// A message, if there is one.

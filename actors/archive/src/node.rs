@@ -1,4 +1,4 @@
-//! The process of the role `archive`: a [`Keeper`] that also serves long answers, erases deleted records, and repairs accounts.
+//! The process of the role `archive`: a [`Keeper`] that also serves long replies, erases deleted records, and repairs accounts.
 
 use crate::inspect;
 use crate::keeper::{self, Keeper, Keeping};
@@ -36,7 +36,7 @@ component::hears! {
         Batch(Answer<Subscribe>),
         /// From readers.
         Read(Ask<Read>),
-        /// From readers of long answers.
+        /// From readers of long replies.
         Fetch(Ask<Fetch>),
         /// From the relay's fronts.
         Replay(Ask<Replay>),
@@ -144,7 +144,7 @@ component::config! {
     }
 }
 
-/// What the role runs. It has a type of its own, because programs construct [`Config`].
+/// The actor of the role `archive`. It has a type of its own, because programs construct [`Config`].
 #[derive(Clone, Debug)]
 pub(crate) struct RepairingNode {
     node: Node,

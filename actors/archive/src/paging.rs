@@ -1,6 +1,6 @@
 //! Answers of any length, in replies that fit into a message between nodes.
 //!
-//! An answer is divided into pages of whole messages or clusters. A page with one item that is still too long comes in parts.
+//! A reply is divided into pages of whole messages or clusters. A page with one item that is still too long comes in parts.
 //! The archive reads it again for each part, so it keeps no state and sends nothing that was deleted meanwhile.
 
 use crate::message::{Read, Shown, What};
@@ -14,7 +14,7 @@ const RANGES_MAX: usize = 32;
 /// An upper bound on a reply without its items.
 const REPLY_OVERHEAD: usize = 1_024;
 
-/// Requests a part of the answer to a [`Read`]. A [`Pager`] makes these requests.
+/// Requests a part of the reply to a [`Read`]. A [`Pager`] makes these requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fetch {
     read: Read,
@@ -30,7 +30,7 @@ pub struct Fetched {
     part: Option<Part>,
 }
 
-/// A page of an answer.
+/// A page of a reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Page {
@@ -65,7 +65,7 @@ impl Pager {
         Pager { request: Fetch { read, after: 0, resume: None }, received: Vec::new() }
     }
 
-    /// What it reads.
+    /// The read that is being paged.
     pub fn read(&self) -> &Read {
         &self.request.read
     }

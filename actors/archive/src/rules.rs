@@ -1,4 +1,4 @@
-//! What a message says about earlier ones.
+//! How a message hides earlier ones.
 //!
 //! | message | from then on, readers no longer see |
 //! |---|---|
@@ -18,7 +18,7 @@ pub fn is_repair(frame: &Frame<'_>) -> bool {
     frame.seq() == Some(REPAIR_SEQ)
 }
 
-/// What a message does to earlier messages of its account.
+/// The effect of a message on earlier messages of its account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Earlier versions of these records are out of date.
@@ -35,7 +35,7 @@ pub enum Effect {
     Nothing,
 }
 
-/// What a message does to earlier ones.
+/// The effect of a message on earlier ones.
 pub fn effect(frame: &Frame<'_>) -> Effect {
     match frame {
         Frame::Commit(event) => {
@@ -81,7 +81,7 @@ pub(crate) fn head_in(frame: &Frame<'_>, blocks: &Blocks<'_>) -> Option<Head> {
     Some(Head { rev: (*rev).to_owned(), commit: blocks.root(), tree })
 }
 
-/// Whether readers see a message although its account is switched off.
+/// Whether readers see a message although its account is inactive.
 pub fn is_about_the_account(frame: &Frame<'_>) -> bool {
     matches!(frame, Frame::Account(_))
 }

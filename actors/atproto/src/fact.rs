@@ -1,4 +1,4 @@
-//! What servers, relays, the mesh and the audit state, for the judges.
+//! The facts that servers, relays, the mesh and the audit state for the oracles.
 
 use crate::wire::Cid;
 
@@ -34,7 +34,7 @@ component::facts! {
         Barred { did: String, commit: u64, why: String } = "relay.barred",
         /// The audit may have missed a part of the relay's stream.
         Gap {} = "audit.gap",
-        /// The audit has made up its mind about a sighting.
+        /// The audit's verdict on a sighting.
         Verdict { commit: u64, verdict: String, after_us: u64 } = "audit.verdict",
     }
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Sightings in one answer.
+/// Sightings in one reply.
 const PAGE: usize = 100;
 /// Bytes of entries that are written at once.
 const WRITE_BYTES: usize = 256 * 1024;
@@ -37,7 +37,7 @@ component::hears! {
         Crawl(Ask<Crawl>),
         /// From readers.
         Follow(Ask<Follow>),
-        /// From those who want to know which servers it follows.
+        /// A request for the followed servers.
         Hosts(Ask<Hosts>),
         /// From servers.
         Batch(Answer<Subscribe>),
@@ -58,7 +58,7 @@ enum Entry {
         did: String,
         what: What,
     },
-    /// What has followed from earlier entries, as 0.1.0 wrote it.
+    /// A checkpoint of servers or accounts, as 0.1.0 wrote it.
     Recalled(Recalled),
     /// An event, and where its server is resumed after it.
     Passed { server: (String, u64), did: String, what: What, progress: Progress },
@@ -87,7 +87,7 @@ struct Waiting {
 impl Service for Mesh {
     type Config = Config;
     type Heard = Heard;
-    /// All events that were there are dealt with.
+    /// Time to write the queued events together.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -144,7 +144,7 @@ impl Service for Mesh {
                 return Ok(());
             }
             Heard::Follow(Ask { call, question }) => {
-                // It asks again if the answer takes long.
+                // A repeated request replaces the waiting one.
                 self.waiting.retain(|waiting| waiting.call.id != call.id);
                 self.waiting.push(Waiting { call, after: question.after });
                 self.reply_to_waiting(ctx);
@@ -217,6 +217,7 @@ impl Mesh {
         let oldest = self.sightings.front().map_or(next, |sighting| sighting.number);
         let needless = oldest - self.log.start();
         if needless > (next - oldest).max(self.config.sightings as u64) || needless > 0 && ctx.choose("mesh.cut_soon") {
+            // The cut removes events that a restart would otherwise replay into the accounts.
             self.intake.checkpoint(next - 1, ctx)?;
             ctx.mark(mark!("mesh.log_cut", start = oldest));
             self.log.cut_before(oldest, &mut ctx.disk())?;

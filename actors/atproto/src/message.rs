@@ -1,4 +1,4 @@
-//! What the processes ask each other.
+//! The requests between the processes, and their replies.
 //!
 //! Where the protocol has a form for it, messages carry exactly those bytes: only the WebSocket or HTTP request around them
 //! is missing.
@@ -16,14 +16,14 @@ use serde::{Deserialize, Serialize};
 pub struct Subscribe {
     /// The address of the server that is meant, for those who reach many. Others do not look at it.
     pub server: String,
-    /// The same number for all questions of one connection.
+    /// The same number for all requests of one connection.
     pub connection: u64,
     /// The last event that the consumer has. 0 asks for all that the server still has, `None` only for new ones.
     pub cursor: Option<u64>,
 }
 component::question!(Subscribe => Batch = "atproto.subscribe/1");
 
-/// What follows after a cursor.
+/// The events after a cursor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
     /// Messages as [`Frame`](crate::wire::Frame) reads them. None means that nothing has happened.
@@ -46,7 +46,7 @@ impl Resolve {
             || Operation::parse(reply).is_ok()
     }
 
-    /// The account's key and server, as [`Document::home`](crate::identity::document::Document::home), from the answer.
+    /// The account's key and server, as [`Document::home`](crate::identity::document::Document::home), from the reply.
     pub fn home(&self, answer: &[u8]) -> Option<(String, String)> {
         let did = Did::parse(&self.did).ok()?;
         match Operation::parse(answer) {
@@ -121,7 +121,7 @@ pub struct Export {
 }
 component::question!(Export => Exported = "atproto.export/1");
 
-/// The answer to [`Export`].
+/// The reply to [`Export`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exported {
     /// Lines as [`Entry`](crate::identity::directory::Entry) reads them.
@@ -160,7 +160,7 @@ pub struct Verify {
 }
 component::question!(Verify => Verified = "atproto.verify/1");
 
-/// The answer to [`Verify`].
+/// The reply to [`Verify`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verified {
     /// Everything is right. The tree of records has this root now.
@@ -171,7 +171,7 @@ pub enum Verified {
     Invalid(String),
 }
 
-/// Asks a relay how it stands to a server and an account (`getHostStatus`, `getRepoStatus`).
+/// Asks a relay for the status of a server and an account (`getHostStatus`, `getRepoStatus`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ask {
     /// The account.
@@ -181,10 +181,10 @@ pub struct Ask {
 }
 component::question!(Ask => Standing = "atproto.standing/1");
 
-/// The answer to [`Ask`].
+/// The reply to [`Ask`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// The server's last event that the relay has dealt with.
+    /// The server's last event that the relay has processed.
     pub server_seq: u64,
     /// Whether the server has to wait, because it sends more than the relay accepts.
     pub is_slowed: bool,
@@ -209,7 +209,7 @@ component::question!(Hosts => Vec<Host> = "atproto.hosts/1");
 pub struct Host {
     /// Its address.
     pub address: String,
-    /// The last event that was dealt with.
+    /// The last event that was processed.
     pub seq: u64,
     /// The accounts whose events were passed on.
     pub accounts: u64,
@@ -277,7 +277,7 @@ pub struct Findings {
 }
 component::question!(Findings => Found = "atproto.findings/1");
 
-/// The answer to [`Findings`].
+/// The reply to [`Findings`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
     /// The last sighting of the mesh that was compared.

@@ -30,7 +30,7 @@ use journal::Log;
 use std::sync::Arc;
 use window::{Recovered, Window};
 
-/// Accounts in one answer.
+/// Accounts in one reply.
 const PAGE: usize = 1_000;
 /// Servers, at most. Others are not followed.
 const SERVERS_MAX: usize = 200_000;
@@ -52,13 +52,13 @@ component::hears! {
     pub enum Heard {
         /// From consumers.
         Subscribe(Ask<Subscribe>),
-        /// From those who want to know why something does not come.
+        /// From the audit, about a missing commit.
         Standing(Ask<message::Ask>),
         /// From servers that want to be followed.
         Crawl(Ask<Crawl>),
-        /// From those who want to know which servers it follows.
+        /// A request for the followed servers.
         Hosts(Ask<Hosts>),
-        /// From those who want to know which accounts it has.
+        /// A request for the known accounts.
         Repos(Ask<Repos>),
         /// From servers.
         Batch(Answer<Subscribe>),
@@ -69,12 +69,12 @@ component::hears! {
     }
 }
 
-/// What a relay is woken for.
+/// The relay's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// Consumers get a sign of life.
+    /// Time for keep-alive replies and periodic maintenance.
     KeepAlive,
-    /// All events that were there are dealt with.
+    /// Time to write the queued events together.
     Write,
     /// A server had reached its limits, and may go on.
     GoOn(u32),
@@ -136,7 +136,7 @@ impl Service for Relay {
                 return Ok(());
             }
             Heard::Standing(Ask { call, question }) => {
-                // What the relay has dealt with is on its stream by then.
+                // The audit relies on every processed event being on the stream at or before the reply's `seq`.
                 self.write_all(ctx)?;
                 call.answer(self.standing(&question, ctx)?, ctx);
                 return Ok(());
@@ -282,9 +282,11 @@ impl Relay {
 
     /// Makes events durable, and tells consumers.
     fn write_all(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        // Keys and omissions first: once the events' cursors are durable, a restart does not read their causes again.
         self.intake.before_write(ctx)?;
         let events = std::mem::take(&mut self.unwritten);
         if !events.is_empty() {
+            // Consumers keep these numbers as cursors, so they see no event before it is durable.
             self.window.append(&events, ctx)?;
             for (event, _) in events {
                 state_relayed(event, ctx);
@@ -391,7 +393,7 @@ fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) 
     }
 }
 
-/// What the relay says about itself.
+/// Replies about servers and accounts.
 impl Relay {
     fn standing(&mut self, question: &message::Ask, ctx: &mut Ctx<'_, Self>) -> Result<Standing, Halt> {
         let commit = CommitRequest::of(question);

@@ -216,7 +216,7 @@ impl Folder {
         Ok(())
     }
 
-    /// What follows has numbers of its own: it is from another relay, or from one that has lost its numbers.
+    /// Declares that the next messages have new numbers: they are from another relay, or from one that has lost its numbers.
     pub fn begin_anew(&mut self) -> Result<(), Error> {
         Ok(self.store.begin_anew(&mut Disk::new(self.access.writer()?.storage()))?)
     }
@@ -297,7 +297,7 @@ impl Folder {
         Ok(self.store.verify_deletions(random, &mut self.access.disk())?)
     }
 
-    /// How much there is.
+    /// The archive's statistics.
     pub fn stats(&mut self) -> Result<Stats, Error> {
         self.query(Store::stats)
     }

@@ -61,12 +61,12 @@ impl IdentityFiles {
         IdentityFiles { table, folder: folder.to_owned(), number, newest }
     }
 
-    /// What is known about an account, unless it has expired.
+    /// An account's identity, unless it has expired.
     pub fn get(&self, name: Name, now: Wall) -> Option<Identity> {
         self.table.get(name, now)
     }
 
-    /// Stores what is known about an account. Every search that starts later finds it. A full table grows.
+    /// Stores an account's identity. Every search that starts later finds it. A full table grows.
     ///
     /// # Errors
     /// When the table has to grow, and the system refuses.
@@ -125,7 +125,7 @@ impl IdentityFiles {
 }
 
 impl IdentityReader {
-    /// What is known about an account, unless it has expired. Takes no lock, except when the table has just grown.
+    /// An account's identity, unless it has expired. Takes no lock, except when the table has just grown.
     pub fn get(&mut self, name: Name, now: Wall) -> Option<Identity> {
         loop {
             match self.reader.get(name, now) {

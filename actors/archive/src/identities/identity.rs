@@ -1,4 +1,4 @@
-//! What the table knows about an account, and how five words hold it.
+//! An account's entry in the table, and its encoding in five words.
 //!
 //! ```text
 //! words 0 to 3   the key's x coordinate
@@ -30,7 +30,7 @@ pub struct Key {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Server(u32);
 
-/// What the directory and the account's server say about the account.
+/// An account's status, according to the directory and its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     /// It can be used.
@@ -45,7 +45,7 @@ pub enum Status {
     NotFound,
 }
 
-/// What is known about an account.
+/// An account's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The key that signs its commits, if it has one.

@@ -147,7 +147,7 @@ impl<W: Words> Identities<W> {
         [&self.view.newest].into_iter().chain(&self.view.older).map(Table::memory)
     }
 
-    /// What is known about an account, unless it has expired.
+    /// An account's identity, unless it has expired.
     pub fn get(&self, name: Name, now: Wall) -> Option<Identity> {
         self.view.get(name, now)
     }
@@ -158,7 +158,7 @@ impl<W: Words> Identities<W> {
         self.view.get_many(names, now, found);
     }
 
-    /// Stores what is known about an account. Every search that starts later finds it.
+    /// Stores an account's identity. Every search that starts later finds it.
     ///
     /// # Errors
     /// When there is no room for another account.
@@ -261,7 +261,7 @@ impl<W: Words> Identities<W> {
             return;
         }
         let place = self.view.newest.place(name, |_| false);
-        // What the newest table has already is at least as new.
+        // A record in the newest table is at least as new.
         if !matches!(place, Place::Present(_)) {
             // `grow` makes sure that there is room. Only a program that crashes again and again while the table grows
             // may use it up. Then the directory is asked again.

@@ -12,7 +12,7 @@ use atproto::wire::{Cid, Frame, Store};
 use contract::{Blob, Wall};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a block needs in a message besides its bytes.
+/// The space that a block needs in a message besides its bytes.
 const BLOCK_OVERHEAD: usize = 64;
 /// A message ends before its blocks exceed this, unless it has a single record.
 const MESSAGE_BYTES: usize = 256 << 10;

@@ -39,7 +39,7 @@ pub struct Packed {
 /// A segment that can be written.
 #[derive(Clone, Debug)]
 pub struct Sealed {
-    /// What the files are. The store chooses the edition.
+    /// The list of the files. The store chooses the edition.
     pub manifest: Manifest,
     /// The place and hash of each message.
     pub messages: Vec<u8>,
@@ -217,7 +217,7 @@ fn parts(mut rest: &[Entry], len_min: usize) -> impl Iterator<Item = &[Entry]> {
     })
 }
 
-/// What the directory says about a cluster of these messages.
+/// The index's entry for a cluster of these messages.
 fn head(did: &str, entries: &[Entry]) -> Cluster {
     let first = &entries[0];
     let last = &entries[entries.len() - 1];

@@ -22,7 +22,7 @@ use zstd::dict::{DecoderDictionary, EncoderDictionary};
 pub const CLUSTER_BYTES_MAX: usize = 64 << 20;
 /// How much more than the compressed bytes is allocated at first, whatever the frame says about its contents.
 const GROWTH: usize = 16;
-/// What is allocated for even the shortest frame.
+/// The buffer size for even the shortest frame.
 const ALLOCATION_MIN: usize = 64 << 10;
 
 /// Why bytes are not a cluster.
@@ -34,7 +34,7 @@ pub enum ClusterError {
     /// It holds more than [`CLUSTER_BYTES_MAX`].
     #[error("the cluster holds more than {CLUSTER_BYTES_MAX} bytes")]
     Length,
-    /// What was compressed is no list of messages.
+    /// The decompressed bytes are not a list of messages.
     #[error("the cluster holds no valid list of messages")]
     Contents,
 }

@@ -15,7 +15,7 @@ use contract::Disk;
 const SERVING_LEVEL: i32 = 1;
 
 impl Segment {
-    /// What a reader gets of a cluster: a zstd frame for [`Unpacker::unpack`](super::Unpacker::unpack). It is the stored one
+    /// A cluster without its hidden records: a zstd frame for [`Unpacker::unpack`](super::Unpacker::unpack). It is the stored one
     /// if nothing in it is hidden. `None` if everything is.
     ///
     /// `is_hidden` is asked for the numbers of records.

@@ -33,7 +33,7 @@ const DRAFT: &str = "new";
 /// The files of one archive.
 #[derive(Clone, Debug)]
 pub struct Folder {
-    /// What their names begin with.
+    /// The prefix of the files' names.
     name: String,
     pub(super) planted: Planted,
 }

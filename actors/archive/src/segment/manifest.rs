@@ -12,7 +12,7 @@ use fastbloom::BloomFilter;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// What a manifest starts with. The digits are the version of all formats of a segment but clusters, which have their own.
+/// The first bytes of a manifest. The digits are the version of all formats of a segment but clusters, which have their own.
 const MAGIC: &[u8; 8] = b"SPSEGM01";
 /// The most shards of a segment.
 pub const SHARDS_MAX: usize = 256;
@@ -25,7 +25,7 @@ const HASHES: u32 = 7;
 /// The longest filter: with more accounts than that allows for, it rejects fewer unknown ones.
 const FILTER_BYTES_MAX: usize = 512 << 10;
 
-/// What a segment is called.
+/// The name of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SegmentId {
     /// The number of its first message.
@@ -54,7 +54,7 @@ pub struct ShardSums {
     pub index: Sum,
 }
 
-/// What a segment consists of.
+/// The description of a segment and its files.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Manifest {
     /// Its name.

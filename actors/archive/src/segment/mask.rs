@@ -1,4 +1,4 @@
-//! What readers get of a message when some of its records are deleted.
+//! Cuts deleted records out of a message.
 //!
 //! | deleted | the reader gets |
 //! |---|---|
@@ -16,7 +16,7 @@ use atproto::wire::frame::CommitEvent;
 use atproto::wire::{Blocks, Cid, Frame};
 use std::borrow::Cow;
 
-/// What is visible of a message. `hidden` has an entry for each of its records.
+/// The visible part of a message. `hidden` has an entry for each of its records.
 pub fn mask<'m>(message: &'m [u8], hidden: &[bool]) -> Option<Cow<'m, [u8]>> {
     if !hidden.contains(&true) {
         return Some(Cow::Borrowed(message));
@@ -61,7 +61,7 @@ fn replace(message: &[u8], old: &[u8], new: &[u8]) -> Vec<u8> {
     [&message[..start - head], &byte_string_head(new.len()), new, &message[start + old.len()..]].concat()
 }
 
-/// What precedes a byte string in CBOR: its type and length, in the shortest form.
+/// The head of a byte string in CBOR: its type and length, in the shortest form.
 fn byte_string_head(len: usize) -> Vec<u8> {
     let bytes = (len as u32).to_be_bytes();
     match len {

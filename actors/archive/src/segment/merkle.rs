@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 /// A BLAKE3 hash.
 pub type Hash = [u8; 32];
 
-/// What is hashed.
+/// The kind of input to a hash.
 #[derive(Clone, Copy)]
 enum Kind {
     Leaf = 0,

@@ -1,4 +1,4 @@
-//! What the archive keeps of a message, and what it must know about it.
+//! An archived message, and its account and paths.
 
 use atproto::wire::Frame;
 use atproto::wire::frame::FrameError;

@@ -104,7 +104,7 @@ pub enum SegmentError {
     Disk {
         /// The file.
         path: String,
-        /// What the disk said.
+        /// The disk's error.
         error: DiskError,
     },
 }

@@ -72,7 +72,7 @@ impl Segment {
         })
     }
 
-    /// What the segment consists of.
+    /// The segment's manifest.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }

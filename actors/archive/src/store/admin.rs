@@ -1,18 +1,18 @@
-//! What people want to know of a store, and do to it.
+//! Statistics and verification of a store, for its operator.
 
 use super::{Store, StoreError};
 use crate::segment::{Segment, SegmentError, SegmentId};
 use contract::Disk;
 use std::collections::BTreeMap;
 
-/// How much a store has.
+/// The size of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// The last event of the stream that the store has, by the stream's own number.
     pub cursor: u64,
     /// Sealed segments.
     pub segments: u64,
-    /// Those that cannot be read. They are not part of the other numbers.
+    /// Segments that cannot be read. They are not part of the other numbers.
     pub lost: u64,
     /// Messages in segments, also those that were removed.
     pub messages: u64,
@@ -20,7 +20,7 @@ pub struct Stats {
     pub waiting: u64,
     /// Records of the segments.
     pub records: u64,
-    /// Those that are hidden.
+    /// Records that are hidden.
     pub hidden: u64,
     /// The length of the segments' files.
     pub disk_bytes: u64,

@@ -1,8 +1,8 @@
 //! The segments, also those that cannot be read.
 //!
-//! A disk may destroy what it kept. A shard with a damaged file is *set aside*, and so is a whole segment if its manifest,
+//! A disk may destroy what it kept. A shard with a damaged file is *quarantined*, and so is a whole segment if its manifest,
 //! dictionary or list of messages is damaged: answers leave it out and
-//! say so, and everything else goes on. Once its files are there again, it is taken back ([`hiding`](super::hiding)).
+//! say so, and everything else goes on. Once its files are there again, it is reinstated ([`hiding`](super::hiding)).
 
 use super::News;
 use crate::segment::{Folder, Segment, SegmentError, SegmentId};
@@ -20,18 +20,18 @@ pub struct Catalog {
     news: Vec<News>,
 }
 
-/// One of them.
+/// A segment's entry in the catalog.
 #[derive(Clone, Debug)]
 struct Slot {
     id: SegmentId,
     /// The numbers of its first and last message.
     seqs: (u64, u64),
-    /// None if all of it is set aside.
+    /// None if all of it is quarantined.
     segment: Option<Segment>,
     lost: Option<Lost>,
 }
 
-/// Why a segment was set aside.
+/// Why a segment was quarantined.
 #[derive(Clone, Debug)]
 struct Lost {
     why: SegmentError,
@@ -39,7 +39,7 @@ struct Lost {
     since: u64,
 }
 
-/// What is set aside of a segment, as the log stores it.
+/// The quarantined part of a segment, as the log stores it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Loss {
     pub first_seq: u64,
@@ -86,7 +86,7 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// What has happened to them since the last call.
+    /// Segments that were quarantined or reinstated since the last call.
     pub fn news(&mut self) -> Vec<News> {
         std::mem::take(&mut self.news)
     }
@@ -96,12 +96,12 @@ impl Catalog {
         Lost { why, since }
     }
 
-    /// How many there are.
+    /// The number of segments.
     pub fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// Their names.
+    /// The ids of all segments.
     pub fn ids(&self) -> Vec<SegmentId> {
         self.slots.iter().map(|slot| slot.id).collect()
     }
@@ -116,12 +116,12 @@ impl Catalog {
         self.slots.last().map_or(0, |slot| slot.seqs.1)
     }
 
-    /// Those that can be read, at least in part.
+    /// The segments that can be read, at least in part.
     pub fn readable(&self) -> impl DoubleEndedIterator<Item = &Segment> {
         self.slots.iter().filter_map(|slot| slot.segment.as_ref())
     }
 
-    /// Reads something of a segment. None if any of it is set aside, or was now: `now` is the next message's number.
+    /// Runs `read` on a segment. `None` if any of it is or becomes quarantined. `now` is the next message's number.
     ///
     /// # Errors
     /// The disk refuses.
@@ -192,12 +192,12 @@ impl Catalog {
             Slot { id: segment.manifest().id, seqs: self.seqs(index), segment: Some(segment), lost: None };
     }
 
-    /// Why a segment was set aside, if it was.
+    /// Why a segment was quarantined, if it was.
     pub fn why(&self, index: usize) -> Option<&SegmentError> {
         self.slots[index].lost.as_ref().map(|lost| &lost.why)
     }
 
-    /// Everything that is set aside.
+    /// Everything that is quarantined.
     pub fn lost(&self) -> impl Iterator<Item = Loss> {
         self.slots.iter().filter_map(Slot::loss)
     }
@@ -208,7 +208,7 @@ impl Catalog {
         (seq <= self.seqs(index).1).then_some(index)
     }
 
-    /// Sets aside what lacks deletions.
+    /// Quarantines a segment or shards that lack deletions.
     pub fn quarantine(&mut self, Loss { first_seq, since, shards }: Loss) {
         if let Some(index) = self.find(first_seq) {
             self.slots[index].quarantine(
@@ -219,7 +219,7 @@ impl Catalog {
         }
     }
 
-    /// Reads all of a damaged segment. If everything is right, it is used again. Returns what was set aside.
+    /// Reads all of a damaged segment. If everything is right, it is used again. Returns what was quarantined.
     ///
     /// # Errors
     /// The disk refuses.

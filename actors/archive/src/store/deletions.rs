@@ -35,7 +35,7 @@ pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<V
     let mut later = Later::default();
     let mut verdict = Verdict::Complete;
     for id in store.segments().into_iter().rev() {
-        // A segment that is set aside gets its deletions when it is back.
+        // A segment that is quarantined gets its deletions when it is back.
         let segment = store.why(id.first_seq).cloned().map_or_else(|| Segment::open(&folder, id, disk), Err);
         match segment.and_then(|mut segment| later.is_applied_to_segment(&mut segment, &tombstones, disk)) {
             Ok(true) => {}
@@ -54,7 +54,7 @@ pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<V
     Ok(verdict)
 }
 
-/// What later messages have deleted, on the way from the newest message to the oldest.
+/// The deletions of later messages, collected on the way from the newest message to the oldest.
 #[derive(Default)]
 struct Later {
     /// The paths of each account.

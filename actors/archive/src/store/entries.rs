@@ -41,7 +41,7 @@ pub(super) enum Entry {
     Marked(Mark),
     /// It is no longer marked.
     Unmarked(String),
-    /// What remains to be compared with the relay. Checkpoints repeat it.
+    /// The pending comparison with the relay. Checkpoints repeat it.
     Survey(Survey),
 }
 

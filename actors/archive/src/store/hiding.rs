@@ -1,6 +1,6 @@
-//! What is deleted: which records each message makes out of date, in the window and in the segments.
+//! Hides the records that each message makes out of date, in the window and in the segments.
 //!
-//! Nothing can be hidden in a segment that is set aside. When it can be read again, all messages since then are gone through
+//! Nothing can be hidden in a segment that is quarantined. When it can be read again, all messages since then are gone through
 //! once more, as they say what they delete. Of several that delete the same record, the latest one always remains.
 
 use super::{News, PAGE, Store, StoreError};
@@ -101,7 +101,7 @@ impl Store {
         Ok(records.chunks(WORDS_MAX).try_for_each(|part| self.tombstones.hide(part.iter().copied(), disk))?)
     }
 
-    /// How an account stood before a message. `None` if it had written nothing, or if only a segment knows that is set aside.
+    /// An account's head before a message. `None` if it had written nothing, or if the head may be in a quarantined segment.
     pub(crate) fn head(&mut self, did: &str, before: u64, disk: &mut Disk<'_>) -> Result<Option<Head>, StoreError> {
         if let Some(head) = self.window.head(did, before) {
             return Ok(Some(head));
@@ -127,7 +127,7 @@ impl Store {
         self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| segment.account(did, disk))
     }
 
-    /// Reinstates a segment that was set aside, if it can be read again.
+    /// Reinstates a segment that was quarantined, if it can be read again.
     pub(super) fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         let Some(loss) = self.catalog.reinstate(&self.folder, index, disk)? else { return Ok(()) };
         // It may be damaged once more while it is read.

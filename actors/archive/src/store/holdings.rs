@@ -1,4 +1,4 @@
-//! What the store has of one account, and how a repair changes that.
+//! The stored records of one account, and how a repair adds to them.
 
 use super::entries::Entry;
 use super::{News, Store, StoreError};

@@ -22,7 +22,7 @@ pub(crate) struct Mark {
     pub is_urgent: bool,
 }
 
-/// What must be compared for all accounts of the relay.
+/// The comparison that is due for all accounts of the relay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Survey {
     #[default]
@@ -47,7 +47,7 @@ pub(crate) struct Marks {
     pub switched: Option<BTreeSet<String>>,
 }
 
-/// What the earlier messages of a batch will change once they are applied.
+/// The changes that the earlier messages of a batch will make once they are applied.
 #[derive(Default)]
 pub(super) struct Unapplied {
     heads: BTreeMap<String, Head>,

@@ -1,4 +1,4 @@
-//! What readers get: only what is visible, and whole clusters as they are stored wherever nothing in them is hidden.
+//! Serves reads: only visible records, and whole clusters as they are stored wherever nothing in them is hidden.
 
 use super::window::visible;
 use super::{Cache, PAGE, Recompressed, Store, StoreError};
@@ -34,7 +34,7 @@ pub struct Page {
     pub missing: Vec<(u64, u64)>,
 }
 
-/// Which part of an answer a reader wants.
+/// Which part of a reply a reader wants.
 #[derive(Clone, Copy)]
 pub(crate) struct Bounds {
     /// Skips the messages of a stream or account up to this one.
@@ -45,10 +45,10 @@ pub(crate) struct Bounds {
     pub as_stored: bool,
 }
 
-/// A part of an answer.
+/// A part of a reply.
 pub(crate) struct Bounded {
     pub shown: Shown,
-    /// The number after which the answer continues, if it does.
+    /// The number after which the reply continues, if it does.
     pub more_after: Option<u64>,
 }
 
@@ -68,7 +68,7 @@ impl Room {
 }
 
 impl Store {
-    /// Answers a reader, however long the answer is.
+    /// Answers a reader, however long the reply is.
     ///
     /// # Errors
     /// The disk refuses.
@@ -301,7 +301,7 @@ impl Store {
     }
 }
 
-/// What a reader gets of a cluster.
+/// A cluster without its hidden records.
 fn cluster(
     segment: &mut Segment,
     place: Place,

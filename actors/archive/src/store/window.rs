@@ -78,7 +78,7 @@ impl Window {
     }
 }
 
-/// What readers see of a message.
+/// The visible part of a message.
 pub fn visible<'m>(bytes: &'m [u8], hidden: &[bool], is_inactive: bool) -> Option<Cow<'m, [u8]>> {
     if is_inactive && !Frame::decode(bytes).is_ok_and(|frame| rules::is_about_the_account(&frame)) {
         return None;

@@ -24,7 +24,7 @@ component::config! {
     }
 }
 
-/// A reader. It has one open question at a time, and never gives up.
+/// A reader. It has one open request at a time, and never gives up.
 #[derive(Clone, Debug)]
 pub struct Reader {
     config: Arc<Config>,
@@ -117,7 +117,7 @@ impl Service for PagingReader {
 }
 
 impl PagingReader {
-    /// Sometimes, a question for a proof that the archive must refuse.
+    /// Sometimes, a request for a proof that the archive must refuse.
     fn proof(&mut self, ctx: &mut Ctx<'_, Self>) -> Option<Read> {
         let is_due = self.config.proofs > 0 && ctx.random_below(100) < self.config.proofs;
         self.unproven.pop_if(|_| is_due).map(|seq| Read::Proof { seq })
@@ -144,7 +144,7 @@ impl Reader {
         Reader { config: Arc::clone(config), asked: 0, after: 0, records: BTreeSet::new() }
     }
 
-    /// The number of the open question.
+    /// The number of the open request.
     fn id(&self) -> u64 {
         (u64::from(self.config.client) << 32) | u64::from(self.asked - 1)
     }
@@ -159,7 +159,7 @@ impl Reader {
         Some(self.question(ctx))
     }
 
-    /// States what a page shows. After the last one, schedules the next question.
+    /// States what a page shows. After the last one, schedules the next request.
     fn report(&mut self, question: Read, page: Page, ctx: &mut Ctx<'_, impl Service<Timer = ()>>) -> Result<(), Halt> {
         let Page { shown: Shown { as_of, what, missing }, after: skipped, more_after, .. } = page;
         let id = self.id();

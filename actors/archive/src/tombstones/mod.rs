@@ -5,9 +5,9 @@
 //! - No other record is ever hidden (B2).
 //!
 //! **When a deletion takes effect.** [`Tombstones::hide`] first makes the deletion durable, then sets the bits, one
-//! word after the other. A record is hidden from the moment its bit is set. An answer that was put together before
+//! word after the other. A record is hidden from the moment its bit is set. A reply that was put together before
 //! that, and is still being sent, may contain it. So look at the bits last, just before sending, and look again for
-//! each answer that was kept.
+//! each reply that was kept.
 //!
 //! **Durability.** The truth is an append-only log ([`journal`]) of words and the bits set in them. The bits themselves
 //! live in memory alone, and a restart sets them again. No bit is ever cleared, so it does not matter in which order
@@ -81,7 +81,7 @@ impl<E: Epochs> Tombstones<E> {
     /// `random` tells the files of this start from those of others, see [`Log::open`].
     ///
     /// # Errors
-    /// Those of the log. After [`Failure::Damaged`], nothing may be served before the log is restored: some deletions
+    /// The log's errors. After [`Failure::Damaged`], nothing may be served before the log is restored: some deletions
     /// are not known.
     pub fn open(config: Config, random: u64, mut epochs: E, disk: &mut Disk<'_>) -> Result<Self, Failure> {
         let mut pages = BTreeSet::new();
@@ -173,7 +173,7 @@ impl<E: Epochs> Tombstones<E> {
     /// shorter log makes the next start quicker.
     ///
     /// # Errors
-    /// Those of the log. All records that were hidden stay hidden.
+    /// The log's errors. All records that were hidden stay hidden.
     pub fn checkpoint(&mut self, disk: &mut Disk<'_>) -> Result<bool, Failure> {
         let begun = Checkpoint { cut: self.log.next(), next_page: 0 };
         let checkpoint = self.checkpoint.get_or_insert(begun);

@@ -1,6 +1,6 @@
-//! The process that stands for the directory of accounts in a cluster: it asks the public one.
+//! The gateway to the directory of accounts in a cluster: it asks the public one.
 //!
-//! What cannot be answered stays without an answer, and whoever has asked repeats it.
+//! A request that fails gets no reply, so its sender repeats it.
 
 use crate::admission::Pools;
 use crate::dial::Reach;
@@ -21,7 +21,7 @@ use serde_json::value::RawValue;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Questions that wait. Further ones are dropped, and come again.
+/// Requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 10_000;
 /// Requests of one kind that run at the same time.
 const AT_ONCE: usize = 64;
@@ -30,14 +30,14 @@ const SITES_AT_ONCE: usize = 256;
 /// The shortest time between two failures in the log.
 const LOG_EVERY: Duration = Duration::from_secs(1);
 
-/// Its configuration.
+/// Configuration of the gateway.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The address of the directory, as `https://plc.directory`, perhaps with options for TLS.
     pub address: String,
     /// Where connections may lead.
     pub reach: Reach,
-    /// The way back into the process.
+    /// Delivers the thread's results to the process.
     pub door: Door,
 }
 
@@ -46,7 +46,7 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
     cell::blueprint::<Gateway>(config)
 }
 
-/// What the thread passes to the process.
+/// A result that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// An account was looked up.
@@ -57,12 +57,12 @@ pub enum Done {
     Exported(Addr<Answered<Export>>, Answered<Export>),
     /// The directory could not be asked.
     Failed(String),
-    /// It can never be asked.
+    /// The configuration is unusable, so the process halts.
     Wrong(String),
 }
 message!(Done = "atproto.accounts/1");
 
-/// A question for the thread.
+/// A request for the thread.
 #[derive(Clone, Debug)]
 pub enum Waiting {
     /// See [`Inbox`].
@@ -75,11 +75,11 @@ pub enum Waiting {
 
 host::gateway! {
     thread accounts: Waiting, room OPEN_MAX, runs serve {
-        /// Who is this account?
+        /// Looks up an account's document.
         Resolve(Asked<Resolve>) => Waiting::Resolve,
-        /// What was it before?
+        /// Fetches an account's history.
         Operations(Asked<Operations>) => Waiting::Operations,
-        /// What has happened to all accounts?
+        /// Fetches a page of the export.
         Export(Asked<Export>) => Waiting::Export,
     }
     reports {

@@ -65,7 +65,7 @@ impl Target {
     /// Reads host and port of a URL with one of the schemes `http`, `https`, `ws` and `wss`.
     ///
     /// # Errors
-    /// Says how to write it.
+    /// If the address is malformed. The text shows the expected form.
     pub fn of(url: &Uri) -> Result<Target, String> {
         let wrong = || format!("{url}: write https://HOST or http://HOST:PORT");
         let is_secure = match url.scheme_str() {
@@ -146,7 +146,7 @@ fn is_public(address: IpAddr) -> bool {
             [0x2002, first, second, ..] => {
                 is_public_v4(Ipv4Addr::from_bits((u32::from(first) << 16) | u32::from(second)))
             }
-            // What is given out so far, without documentation and the ranges of protocols.
+            // The global unicast range, without documentation and the ranges of protocols.
             [0x2001, 0..0x200 | 0xdb8, ..] => false,
             [first, ..] => first >> 13 == 1,
         },

@@ -8,7 +8,7 @@ use atproto::identity::document::{DOCUMENT_BYTES_MAX, Document};
 use hyper::body::Bytes;
 use hyper::{StatusCode, Uri};
 
-/// The longest answer. A page of all operations has about 1 MB.
+/// The longest reply. A page of all operations has about 1 MB.
 const BYTES: usize = 8 << 20;
 
 /// A directory.
@@ -25,7 +25,7 @@ impl Directory {
     /// The directory at an address, as `https://plc.directory`.
     ///
     /// # Errors
-    /// Says how to write it.
+    /// If the address is malformed. The text shows the expected form.
     pub fn new(address: &str, dialer: Dialer) -> Result<Directory, String> {
         let address = Self::read(address)?;
         Ok(Directory { address, http: Http::new(dialer) })
@@ -34,7 +34,7 @@ impl Directory {
     /// Checks an address without using it.
     ///
     /// # Errors
-    /// Says how to write it.
+    /// If the address is malformed. The text shows the expected form.
     pub fn read(address: &str) -> Result<String, String> {
         let address = address.trim_end_matches('/');
         let url: Uri = address.parse().map_err(|error| format!("{address}: {error}"))?;
@@ -72,7 +72,7 @@ impl Directory {
         document.map_err(|error| error.to_string())
     }
 
-    /// What is at a path of the directory; `None` if there is nothing.
+    /// The body at a path of the directory; `None` if there is nothing.
     ///
     /// # Errors
     /// Same as [`Self::home`].

@@ -1,4 +1,4 @@
-//! Verifies what servers send. The events of an account are dealt with in order, those of different accounts at the same time.
+//! Verifies what servers send. The events of an account are processed in order, those of different accounts at the same time.
 
 use crate::directory::{Directory, Home};
 use crate::upstream::News;
@@ -25,7 +25,7 @@ const ACCOUNTS: usize = 50_000;
 const LOOKUP_ATTEMPTS: usize = 4;
 const LOOKUP_PAUSE: Duration = Duration::from_millis(500);
 
-/// What is told of an event, in the order in which events are done.
+/// The result for an event. Results come in the order in which events are done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Told {
     /// The server, by its place in the list.
@@ -71,7 +71,7 @@ pub enum Report {
     Event(Told),
 }
 
-/// What is known of an account.
+/// The cached state of an account.
 #[derive(Clone, Debug, Default)]
 struct Known {
     home: Option<Home>,

@@ -1,7 +1,7 @@
-//! The process that stands for a relay which somebody else runs: the audit finds out what that one leaves out.
+//! The gateway to a relay which somebody else runs: the audit finds out what that one leaves out.
 //!
-//! The relay's stream says what it passes on, and its answers about a server and an account say why something is missing. When the relay
-//! has dealt with an event, that event is on its stream before anything that comes from then on. So each answer is followed by a look at
+//! The relay's stream says what it passes on, and its replies about a server and an account say why something is missing. When the relay
+//! has processed an event, that event is on its stream before anything that comes from then on. So each reply is followed by a look at
 //! what comes next.
 
 use crate::admission::Pools;
@@ -26,21 +26,21 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// Questions that wait. Further ones are dropped, and come again.
+/// Requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 256;
 /// How long to wait for the relay's next event.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// What is said of accounts that the relay does not know. Nobody can tell why.
+/// The status of accounts that the relay does not know. Nobody can tell why.
 const UNKNOWN: &str = "unknown";
 
-/// Its configuration.
+/// Configuration of the gateway.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The address of the relay, as `https://bsky.network`, perhaps with options for TLS.
     pub address: String,
     /// Where connections may lead.
     pub reach: Reach,
-    /// The way back into the process.
+    /// Delivers the thread's results to the process.
     pub door: Door,
 }
 
@@ -49,19 +49,19 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
     cell::blueprint::<Gateway>(config)
 }
 
-/// What the thread passes to the process.
+/// A result that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
-    /// How the relay stands to an account.
+    /// The status of a server and an account.
     Answered(Addr<Answered<Ask>>, Answered<Ask>),
     /// The servers that it follows.
     Hosts(Addr<Answered<Hosts>>, Answered<Hosts>),
-    /// It has not said.
+    /// A request to the relay has failed.
     Failed(String),
 }
 message!(Done = "atproto.relays/1");
 
-/// A question about the relay.
+/// A request about the relay.
 #[derive(Clone, Debug)]
 pub enum Question {
     /// See [`Inbox`].
@@ -72,13 +72,13 @@ pub enum Question {
 
 host::gateway! {
     thread stream: Asked<Subscribe>, room OPEN_MAX, runs follow {
-        /// What does it pass on?
+        /// Reads the relay's stream.
         Subscribe(Asked<Subscribe>),
     }
     thread questions: Question, room OPEN_MAX, runs serve {
-        /// Why does it not pass something on?
+        /// Fetches the status of a server and an account.
         Ask(Asked<Ask>) => Question::Ask,
-        /// Which servers does it follow?
+        /// Lists the relay's servers.
         Hosts(Asked<Hosts>) => Question::Hosts,
     }
     reports {

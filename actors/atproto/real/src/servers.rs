@@ -1,4 +1,4 @@
-//! The process that stands for all servers of the network in a cluster: it holds a connection to each server that somebody follows.
+//! The gateway to all servers of the network in a cluster: it holds a connection to each server that somebody follows.
 //!
 //! Whoever follows a server asks for its events, some at a time ([`Subscribe`]). Only then are they read from the connection, so a
 //! slow reader slows the server down, and nothing piles up here.
@@ -27,21 +27,21 @@ use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::{Instant, sleep_until};
 
-/// Questions that wait. Further ones are dropped, and come again.
+/// Requests that wait. Further ones are dropped, and come again.
 const OPEN_MAX: usize = 100_000;
 /// Requests for the status of accounts that run at the same time, for each server.
 const STATUSES: usize = 4;
 /// The longest reply to one.
 const STATUS_BYTES: usize = 16 * 1024;
 
-/// Its configuration.
+/// Configuration of the gateway.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// Where connections may lead.
     pub reach: Reach,
     /// Whether it may be a relay, which passes on what others say. Two that follow each other would do that for ever.
     pub may_be_relay: bool,
-    /// The way back into the process.
+    /// Delivers the thread's results to the process.
     pub door: Door,
 }
 
@@ -50,10 +50,10 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
     cell::blueprint::<Gateway>(config)
 }
 
-/// What the thread passes to the process.
+/// A result that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
-    /// A question is answered.
+    /// A request is answered.
     Answered(Addr<Answered<Subscribe>>, Answered<Subscribe>),
     /// There is a connection to a server.
     Connected(String),
@@ -66,7 +66,7 @@ message!(Done = "atproto.servers/1");
 
 host::gateway! {
     thread servers: Asked<Subscribe>, room OPEN_MAX, runs serve {
-        /// A question.
+        /// A request.
         Asked(Asked<Subscribe>),
     }
     reports {
@@ -93,7 +93,7 @@ async fn serve(config: Config, requests: Requests<Asked<Subscribe>>) {
     }
 }
 
-/// Serves each question from the server that it names, or all from `only`.
+/// Serves each request from the server that it names, or all from `only`.
 pub(crate) async fn follow(
     Config { may_be_relay, door: mailbox, .. }: Config,
     dialer: Dialer,
@@ -160,7 +160,7 @@ async fn status(http: &Http, asked: &Asked<Subscribe>) -> Option<Done> {
     Some(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: request.reply(is_active, &time) }))
 }
 
-/// Somebody who follows a server.
+/// The connection of one process to one server.
 struct Reader {
     mailbox: Door,
     may_be_relay: bool,

@@ -41,7 +41,7 @@ pub struct Server {
 /// Where a server's stream of events is. Accounts state the address of their server with `https:`.
 ///
 /// # Errors
-/// Says how to write it.
+/// If the address is malformed. The text shows the expected form.
 pub fn stream(address: &str, cursor: Option<u64>) -> Result<Uri, String> {
     let socket = address.replacen("http", "ws", usize::from(address.starts_with("http")));
     let socket = socket.trim_end_matches('/');
@@ -51,7 +51,7 @@ pub fn stream(address: &str, cursor: Option<u64>) -> Result<Uri, String> {
     uri.ok_or_else(|| format!("{address}: write wss://HOST or ws://HOST:PORT"))
 }
 
-/// What comes from a server, which is named by its place in the list.
+/// An event on the connection to a server, which is named by its place in the list.
 #[derive(Debug)]
 pub enum News {
     /// There is a connection.
@@ -99,7 +99,7 @@ async fn read(place: usize, mut upstream: Upstream, cursor: &mut Option<u64>, ne
     loop {
         match upstream.next().await {
             Ok(payload) => {
-                // What cannot be read says nothing about where the stream is. Whoever receives it will notice.
+                // A malformed frame leaves the cursor alone. The receiver reports it.
                 *cursor = Frame::decode(&payload).ok().and_then(|frame| frame.seq()).or(*cursor);
                 news.send(News::Message(place, Instant::now(), payload)).await.ok()?;
             }
@@ -125,7 +125,7 @@ impl Backoff {
 
     pub(crate) fn next(&mut self, made_progress: bool) -> Duration {
         self.pause = if made_progress { PAUSE_MIN } else { PAUSE_MAX.min(self.pause * 2) };
-        // Between half and all of it: those who were lost together do not come back together.
+        // Jitter, so that connections that failed together do not return together.
         let random = (self.began.elapsed().subsec_nanos() / 64).wrapping_add(self.place.wrapping_mul(7_919)) % 500;
         self.pause * (500 + random) / 1_000
     }

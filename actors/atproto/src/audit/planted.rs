@@ -1,4 +1,4 @@
-//! What the audit's planted defects do. Nothing here is correct.
+//! The audit's planted defects. Nothing here is correct.
 
 use super::{Audit, Cid, OpenCommit};
 use component::Ctx;

@@ -1,4 +1,4 @@
-//! What the audit has found out since it started, for people.
+//! The audit's verdicts since its start.
 
 use crate::message::{Finding, Findings, Found, Sighting};
 use crate::stream::parts::fitting;
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// Missing commits that are kept. Of earlier ones, only their number remains.
 const KEPT: usize = 10_000;
-/// Findings in one answer.
+/// Findings in one reply.
 const PAGE: usize = 500;
 /// Stands for the servers that do not fit into a reply.
 const OTHERS: &str = "other servers";

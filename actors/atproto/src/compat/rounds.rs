@@ -17,7 +17,7 @@ pub struct Rounds {
 }
 
 impl Rounds {
-    /// What to write after so many events. `oldest` is the first entry that the owner still needs for itself, and `next` the one
+    /// The entries to write after so many events. `oldest` is the first entry that the owner still needs for itself, and `next` the one
     /// that follows.
     pub fn go_on<T>(&mut self, intake: &Intake, log: &Log<T>, oldest: u64, next: u64, events: usize) -> Vec<Recalled>
     where

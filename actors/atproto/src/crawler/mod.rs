@@ -66,13 +66,13 @@ pub struct Crawler {
     config: Arc<Config>,
     pace: Pace,
     backoff: Backoff,
-    /// When each open question was sent.
+    /// When each open request was sent.
     open: BTreeMap<u64, Time>,
     /// The place after which to go on. All before it was read, is being read, or is in `again`.
     next: u64,
     /// Places after which to ask again, each with the end of its page.
     again: BTreeMap<u64, u64>,
-    /// Whether the last answer was empty.
+    /// Whether the last reply was empty.
     is_at_end: bool,
     servers: BTreeSet<String>,
     /// Servers that the mesh has not confirmed.
@@ -150,7 +150,7 @@ impl Crawler {
         self.pace.sent(ctx.now());
     }
 
-    /// Sets the timer for the next question, unless an answer must come first.
+    /// Sets the timer for the next request, unless a reply must come first.
     fn schedule(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.open.len() >= self.config.window {
             return ctx.cancel_timer(Timer::Ask);

@@ -41,7 +41,7 @@ const STEADY_MIN: Duration = Duration::from_secs(10);
 /// By how many percent the rate falls when it is no longer allowed. Doubles until a rate is accepted.
 const CUT: u64 = 6;
 const CUT_MAX: u64 = 50;
-/// A reader that is later than this does not use its rate, so the answers say nothing about the limit.
+/// A reader that is later than this does not use its rate, so the replies say nothing about the limit.
 const LATE: Duration = Duration::from_millis(50);
 
 /// When to send the next request.
@@ -137,7 +137,7 @@ impl Pace {
         let refused = self.rate;
         match self.phase {
             Phase::Climbing { began, accepted, .. } => {
-                // What was saved up explains a second's requests, but no more.
+                // A token bucket's savings explain a second's requests, but no more.
                 let span = (now.since(began) + WINDOW).as_millis() as u64;
                 let certain = accepted * 1_000 * PER_SECOND / span;
                 self.allowed = self.allowed.max(certain.min(percent(refused, 95)));

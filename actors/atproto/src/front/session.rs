@@ -13,7 +13,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// So many of those waits end a connection.
 const PAUSES_MAX: u32 = 100;
 
-/// What the owner of a [`Session`] does next.
+/// The next action of a [`Session`]'s owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Writes these messages to the consumer. The session reads nothing ahead, so this may take long.

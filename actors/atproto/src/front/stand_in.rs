@@ -28,7 +28,7 @@ struct StandIn<'a> {
     partial_commit: &'a [u8],
 }
 
-/// What a consumer gets of an event. An account's first commit is left out if none of its records remains.
+/// An event in a form that a consumer can verify. An account's first commit is left out if none of its records remains.
 pub(super) fn verifiable(message: &Blob) -> Option<Blob> {
     let unchanged = Some(message.clone());
     let Ok(Frame::Commit(event)) = Frame::decode(message) else { return unchanged };

@@ -38,12 +38,12 @@ pub(super) struct Event {
     pub(super) message: Blob,
 }
 
-/// What the remaining entries do not tell.
+/// The state that the entries after a cut cannot rebuild.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Base {
     /// Events up to this one have left the window.
     pub(super) gone: u64,
-    /// What events up to this one have deleted is in no file.
+    /// Records that events up to this one have deleted are in no file.
     pub(super) erased: u64,
     /// The time of the last restore that was handled.
     pub(super) restored: Option<i64>,

@@ -67,7 +67,7 @@ struct Erasure {
     last_deletion: u64,
 }
 
-/// What the log tells the intake.
+/// An entry that the intake replays at a start.
 pub(super) enum Recovered {
     Event(Box<Event>, Option<Progress>),
     Recalled(Recalled),
@@ -263,6 +263,7 @@ impl Window {
             self.cut = Some(self.start_file(ctx)?);
         }
         let Some(cut) = self.cut.take_if(|cut| cut.copied.max(gone) >= cut.seq) else { return Ok(()) };
+        // The accounts and the base must be durable before the entries that could rebuild them are cut.
         checkpoint(ctx)?;
         self.write_base(ctx)?;
         self.log.cut_before(cut.entry, &mut ctx.disk())?;

@@ -21,7 +21,7 @@ const BYTES_PER_SECOND: usize = 64 << 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ChunkRequest<'a> {
-    /// What is downloaded.
+    /// The URL to download.
     pub url: &'a str,
     /// How many bytes the sender has.
     pub offset: usize,

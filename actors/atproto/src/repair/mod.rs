@@ -1,4 +1,4 @@
-//! What the relay and the archive share to repair an account that is out of step.
+//! Downloads and schedules with which the relay and the archive repair an account that is out of step.
 
 mod download;
 mod export;

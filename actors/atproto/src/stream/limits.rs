@@ -16,7 +16,7 @@ component::config! {
     }
 }
 
-/// What a server has used up.
+/// A server's use of its limits.
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
     /// How many accounts the server has.

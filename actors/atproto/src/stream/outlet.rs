@@ -1,4 +1,4 @@
-//! What a server or a relay keeps for its consumers.
+//! The window of events that a server or a relay keeps for its consumers.
 //!
 //! | cursor | the consumer gets |
 //! |---|---|
@@ -30,7 +30,7 @@ pub const ARCHIVE: &str = "#archive";
 pub(crate) const TOO_OLD: &str = "the events after this cursor are no longer kept";
 const UNDONE: &str = "the relay was restored from a backup: events may come again under new numbers";
 
-/// Messages in one answer.
+/// Messages in one reply.
 pub const BATCH: usize = 500;
 /// The kept events may have so many bytes on average, or [`WINDOW_BYTES`] in all if that is more.
 const EVENT_BYTES: usize = 8 << 10;
@@ -164,7 +164,7 @@ impl Outlet {
         }
     }
 
-    /// Tells those who wait what has happened.
+    /// Sends new events to the waiting consumers.
     pub fn tell<S: Service>(&mut self, _before: u64, ctx: &mut Ctx<'_, S>) {
         self.keep_alive(ctx);
     }
@@ -200,7 +200,7 @@ impl Outlet {
     }
 }
 
-/// What only a relay needs.
+/// Replays, restores and back-pressure, which only a relay needs.
 impl Outlet {
     pub(crate) fn gone(&self) -> u64 {
         self.gone

@@ -15,9 +15,9 @@ use std::sync::Arc;
 component::config! {
     /// Configuration of a worker.
     pub struct Config {
-        /// To read one takes a fifth of the time of a signature.
+        /// Parsing a key takes a fifth of the time of checking a signature.
         keys: usize = count(10_000, 1..=10_000_000, "accounts' keys that a worker remembers"),
-        /// Real relays still do.
+        /// Real relays still accept them.
         lenient: bool = flag(false, "accept commits without proof of what they change, as servers sent them before 2025"),
     }
 }
@@ -74,7 +74,7 @@ impl Worker {
 /// Verifies a `#commit` or a `#sync`; `is_lenient` accepts commits without a proof of their changes.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The reason why the event is invalid.
 pub fn check<'a>(message: &'a [u8], key: &PublicKey, is_lenient: bool) -> Result<Commit<'a>, Rejection> {
     match Frame::decode(message) {
         Ok(Frame::Commit(event @ CommitEvent { since: None, prev_data: None, .. })) if event.ops.is_empty() => {

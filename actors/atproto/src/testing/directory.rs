@@ -18,15 +18,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Lines in one answer, at most, as in the public directory.
+/// Lines in one reply, at most, as in the public directory.
 const LINES_MAX: usize = 1_000;
-/// An answer ends with the line that exceeds this. A message holds twice as much.
+/// A reply ends with the line that exceeds this. A message holds twice as much.
 const REPLY_BYTES: usize = 512 * 1024;
 /// Longer texts are refused before they are read. Valid operations are much shorter.
 const SUBMITTED_BYTES_MAX: usize = 64 * 1024;
 /// Requests are counted in windows of this length.
 const WINDOW: Duration = Duration::from_secs(1);
-/// What a proxy may send in place of a document.
+/// Error pages that a proxy may send in place of a document.
 const ERROR_PAGES: [&str; 4] =
     ["", "<html>Back soon</html>", r#"{"message":"busy"}"#, r#"{"id":"did:web:other.test"}"#];
 
@@ -87,7 +87,7 @@ struct Usage {
     requests: u64,
 }
 
-/// What the workload `mishaps` has ordered.
+/// The active faults of the workload `mishaps`.
 #[derive(Clone, Debug, Default)]
 struct Faults {
     /// Until then, replies to lookups are kept back.

@@ -16,7 +16,7 @@ const TEXT: u8 = 3;
 const ARRAY: u8 = 4;
 /// Stands where a link may be absent.
 const NULL: u8 = 0xf6;
-/// What precedes the 36 bytes of every link: tag 42, a string of 37 bytes, and its first byte.
+/// The prefix of the 36 bytes of every link: tag 42, a string of 37 bytes, and its first byte.
 const LINK: [u8; 5] = [0xd8, 0x2a, 0x58, 0x25, 0x00];
 
 /// Reads items from the front of a slice. `None` means that the bytes are not the canonical form of the expected item.

@@ -71,7 +71,7 @@ pub struct CommitEvent<'a> {
     pub blobs: NoBlobs,
 }
 
-/// What a commit did to one record.
+/// A commit's change to one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the lexicon names and explains the fields")]
 pub struct RecordOp<'a> {
@@ -180,7 +180,7 @@ pub enum FrameError {
     Ops,
 }
 
-/// What a message starts with. Canonical order puts `t` first.
+/// The header of a message. Canonical order puts `t` first.
 #[derive(Serialize, Deserialize)]
 struct Header<'a> {
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! What servers send. Everything here is pure: bytes in, values or a typed error out.
+//! The protocol's wire formats. Everything here is pure: bytes in, values or a typed error out.
 //!
 //! - [`cid`]: identifiers of blocks
 //! - [`car`]: archives of blocks

@@ -43,7 +43,7 @@ struct Counts {
     skipped: u64,
 }
 
-/// What even a line with an unreadable operation must have.
+/// The field that even a line with an unreadable operation must have.
 #[derive(serde::Deserialize)]
 struct Subject {
     did: atproto::identity::syntax::Did,

@@ -1,4 +1,4 @@
-//! The commands that only look.
+//! The read-only commands.
 
 use super::{Common, Get, Outcome, Scan};
 use crate::folder::{Error, Folder};

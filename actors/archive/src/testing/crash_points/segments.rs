@@ -15,7 +15,7 @@ pub struct SegmentFiles {
     pub planted: Planted,
 }
 
-/// What is asked of the archive.
+/// An operation on the segments.
 #[derive(Clone, Copy, Debug)]
 pub enum Op {
     /// Write a segment that begins with this message.
@@ -36,7 +36,7 @@ pub struct Running {
 /// The messages of each segment, by the number of its first one.
 type Segments = BTreeMap<u64, Vec<u64>>;
 
-/// What a recovery must find, or may find instead.
+/// The segments that a recovery must find, or may find instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model {
     known: Segments,

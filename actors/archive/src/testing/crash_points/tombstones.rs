@@ -11,7 +11,7 @@ use std::ops::Range;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TombstoneFiles;
 
-/// What an archive does with its tombstones.
+/// An operation on the tombstones.
 #[derive(Clone, Debug)]
 pub enum Op {
     /// Hide these records.

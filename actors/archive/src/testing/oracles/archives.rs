@@ -1,10 +1,10 @@
 //! Compares what readers get with what the stream says.
 //!
 //! - **V1** A reader gets the exact record, or learns that there is none. **V2** Proofs lead to the root.
-//! - **V3** No answer lacks anything, unless faults have destroyed data.
-//! - **B1** Nothing that was deleted before the question is visible. **B2** Nothing else is hidden.
+//! - **V3** No reply lacks anything, unless faults have destroyed data.
+//! - **B1** Nothing that was deleted before the request is visible. **B2** Nothing else is hidden.
 //!
-//! Each answer says which message the archive had last. The judge works out what must be visible at that point, from all
+//! Each reply says which message the archive had last. The oracle works out what must be visible at that point, from all
 //! messages in order, and compares everything.
 
 use crate::fact::{Fact, REPAIRED_TO};
@@ -14,19 +14,19 @@ use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Archives {
     messages: BTreeMap<u64, Message>,
     accounts: BTreeMap<String, Account>,
-    /// What the archive had when each question was asked.
+    /// The archive's last message when each request was sent.
     asked: BTreeMap<u64, u64>,
     /// Commits that the relay has sent.
     relayed: BTreeMap<u64, Relayed>,
     /// Commits that the archive has.
     archived: BTreeSet<u64>,
     has_missed: bool,
-    /// What the last incomplete answer lacked.
+    /// The messages that the last incomplete reply lacked.
     missing: Option<String>,
 }
 
@@ -53,7 +53,7 @@ struct Account {
     /// When it was switched off (true) or on.
     switched: Vec<(u64, bool)>,
     tree: u64,
-    /// What came before this message may be hidden: damaged files have kept the archive from knowing better.
+    /// Messages before this one may be hidden: damaged files have kept the archive from knowing better.
     unsure: u64,
     /// A fetched repository stands for the commits up to this revision.
     repaired_to: String,
@@ -67,7 +67,7 @@ struct Record {
     replaced: Option<u64>,
 }
 
-/// Which messages an answer may lack, as `first-last,first-last`.
+/// Which messages a reply may lack, as `first-last,first-last`.
 type Missing<'m> = Option<&'m str>;
 
 impl Archives {
@@ -110,7 +110,7 @@ impl Archives {
         switched.rfind(|(seq, _)| *seq <= as_of).is_some_and(|(_, is_inactive)| *is_inactive)
     }
 
-    /// What is visible of a message: its records with contents. `None` if nothing is.
+    /// The visible records of a message that have contents. `None` if the whole message is hidden.
     fn visible(&self, message: &Message, as_of: u64) -> Option<BTreeSet<u64>> {
         let is_over = |since: Option<u64>| since.is_some_and(|since| since <= as_of);
         let mut current = message.records.iter().filter(|record| !is_over(record.replaced)).peekable();
@@ -122,7 +122,7 @@ impl Archives {
         Some(current.map(|record| record.cid).filter(|cid| *cid > 0).collect())
     }
 
-    /// An answer must take into account all that the archive had when the question was asked.
+    /// A reply must take into account all that the archive had when the request was asked.
     fn is_current(&self, id: u64, as_of: u64) -> Result<(), Violation> {
         let had = self.asked.get(&id).copied().unwrap_or(0);
         if as_of < had {
@@ -173,7 +173,7 @@ impl Archives {
         missing: Missing<'_>,
     ) -> Result<(), Violation> {
         let all = self.messages.range(seqs.start()..).take_while(|(seq, _)| seqs.contains(seq));
-        // Who asks for an account that is switched off gets nothing at all.
+        // The reply about an inactive account is empty.
         let is_inactive = did.is_some_and(|did| self.is_inactive(did, as_of));
         let of = all.filter(|(_, message)| !is_inactive && did.is_none_or(|did| message.did == did));
         let expected: BTreeSet<String> = of

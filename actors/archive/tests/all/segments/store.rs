@@ -1,4 +1,4 @@
-//! Nothing is lost in a crash. What a disk has destroyed is missing from the answers, and nothing else is. Once it is
+//! Nothing is lost in a crash. What a disk has destroyed is missing from the replies, and nothing else is. Once it is
 //! restored, it is as if nothing had happened.
 
 mod bounds;

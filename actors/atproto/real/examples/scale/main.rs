@@ -186,7 +186,7 @@ impl<'t> Run<'t> {
                 _ => {}
             }
             let replied = matches!(name, RELAY | ARCHIVE).then(|| format!("ready after {:.1?}, ", killed.elapsed()));
-            // Each server ends with a new commit, so the relay has dealt with the repeats once the burst is through.
+            // Each server ends with a new commit, so the relay has processed the repeats once the burst is through.
             self.network.publish(commits, (0..from).step_by(101).chain(from + burst - SERVERS..from + burst));
             self.wait_for_both(from + burst).await;
             println!("  {name} killed: {}caught up after {:.1?}", replied.unwrap_or_default(), killed.elapsed());

@@ -41,7 +41,7 @@ pub(super) struct FollowArgs {
     json: bool,
 }
 
-/// What became of a server's events.
+/// Counts of a server's events.
 #[derive(Clone, Debug, Default)]
 struct Tally {
     is_open: bool,

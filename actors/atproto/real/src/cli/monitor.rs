@@ -28,7 +28,7 @@ pub(super) async fn watch(common: &Common) -> Result<ExitCode, Failure> {
     .await
 }
 
-/// What the cluster says at a time.
+/// The cluster's replies to one poll.
 struct State {
     at: Instant,
     relay: Option<Result<Vec<Host>, AskError>>,

@@ -56,7 +56,7 @@ impl Consumer {
             Step::Close(End::Refused(why)) => return end(socket, CloseCode::POLICY_VIOLATION, why).await,
             Step::Close(End::Failed(why)) => return end(socket, CloseCode::INTERNAL_SERVER_ERROR, why).await,
         }
-        // What it sends counts only as a sign of life.
+        // The consumer's messages count only as a sign of life.
         match socket.next().now_or_never() {
             Some(None | Some(Err(_))) => None,
             _ => Some(()),

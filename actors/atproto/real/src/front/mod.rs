@@ -1,4 +1,4 @@
-//! What the world sees of a relay: its stream over WebSockets, and the questions of the protocol over HTTP.
+//! The public front of a relay: its stream over WebSockets, and the requests of the protocol over HTTP.
 //!
 //! The relay is a process of a cluster; this is a client of it. Several may serve one relay.
 //!
@@ -41,10 +41,10 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const BODY_BYTES: usize = 64 * 1024;
 /// The wait after a failed accept, for example when too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Part of the answer to a WebSocket's greeting (RFC 6455).
+/// Hashed with the client's key in the handshake (RFC 6455).
 const WEBSOCKET_GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-/// What a front needs.
+/// Configuration of a front.
 pub struct Config {
     /// The relay.
     pub relay: Client,

@@ -1,4 +1,4 @@
-//! The questions of the protocol that a relay answers (`com.atproto.sync.*`).
+//! The requests of the protocol that a relay answers (`com.atproto.sync.*`).
 
 use super::Config;
 use crate::dial::{Dialer, Target};

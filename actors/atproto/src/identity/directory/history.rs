@@ -137,12 +137,12 @@ impl History {
         self.last
     }
 
-    /// What the account declares now. `None` if it was deleted.
+    /// The account's current profile. `None` if it was deleted.
     pub fn profile(&self) -> Option<&Profile> {
         self.accepted.get(&self.last)?.profile.as_ref()
     }
 
-    /// What the account's DID document should say. `None` if the account was deleted.
+    /// The DID document that follows from the history. `None` if the account was deleted.
     pub fn document(&self) -> Option<Document> {
         Some(self.profile()?.document(self.did.clone()))
     }

@@ -38,7 +38,7 @@ pub struct Operation {
     profile: Option<Profile>,
 }
 
-/// What an operation declares about its account. Each operation replaces all of it.
+/// The keys, names and services that an operation declares for its account. Each operation replaces all of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Profile {
@@ -55,7 +55,7 @@ pub struct Profile {
 /// A server that works for an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    /// What the server does.
+    /// The type of the service.
     #[serde(rename = "type")]
     pub kind: String,
     /// Its address.
@@ -117,7 +117,7 @@ impl Operation {
         self.previous
     }
 
-    /// What the operation declares. `None` for a tombstone.
+    /// The declared profile. `None` for a tombstone.
     pub fn profile(&self) -> Option<&Profile> {
         self.profile.as_ref()
     }
@@ -160,7 +160,7 @@ impl Serialize for Operation {
 }
 
 impl Profile {
-    /// What the DID document of an account with this profile says.
+    /// The DID document of an account with this profile.
     pub fn document(&self, did: Did) -> Document {
         let key = self.verification_methods.get(KEY_NAME).ok_or(NoKey::Missing);
         Document {

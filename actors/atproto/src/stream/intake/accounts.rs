@@ -141,14 +141,14 @@ impl Intake {
         self.accounts.identify(did, None);
     }
 
-    /// What tells a worker the key: a reference into the key cache, unless the key is too new for that.
+    /// The key for a worker's request: a reference into the key cache, unless the key is too new for that.
     pub(super) fn worker_key(&self, did: &str, key: &str) -> String {
         let is_stored = self.accounts.known(did).is_some_and(|known| known.expires.is_some());
         if is_stored { keys::reference(did, key) } else { key.to_owned() }
     }
 }
 
-/// What the relay and the mesh call.
+/// Recovery and durability, for the relay and the mesh.
 impl Intake {
     /// Opens the store. The owner then replays its log, and calls [`Self::trim`].
     pub(crate) fn attach<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {

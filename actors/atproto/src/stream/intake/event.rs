@@ -55,7 +55,7 @@ pub(super) enum Kind {
     Other,
 }
 
-/// What the directory says about an account.
+/// The result of a lookup in the directory.
 #[derive(Clone, Debug)]
 pub(super) enum Resolved {
     /// The key is empty if there is no such account.
@@ -66,7 +66,7 @@ pub(super) enum Resolved {
     GivenUp,
 }
 
-/// What a server says about an account that was inactive.
+/// A server's reply about an account that was inactive.
 #[derive(Clone, Debug)]
 pub(super) enum Status {
     /// With the `#account` event that says so.

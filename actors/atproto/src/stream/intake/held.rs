@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Bytes of the durable form of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
 const STORED_BYTES: usize = 128 * 1024;
-/// What each takes besides its name.
+/// The stored bytes of a held account besides its name.
 const LANE_BYTES: usize = 32;
 /// With more changes than this, all held accounts are written.
 const CHANGES: usize = 32;
@@ -217,7 +217,7 @@ impl Held {
         Stored { is_partial: false, starts: self.lanes.iter().map(|(did, lane)| (did.clone(), lane.start())).collect() }
     }
 
-    /// What has changed since the last call.
+    /// The held accounts that have changed since the last call.
     pub(super) fn changes(&mut self) -> Stored {
         let Some(changed) = self.changed.replace(BTreeSet::new()) else { return self.all() };
         let start = |did: &String| (did.clone(), self.lanes.get(did).map(Lane::start).unwrap_or_default());

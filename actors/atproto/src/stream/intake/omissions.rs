@@ -1,4 +1,4 @@
-//! What a relay remembers about commits that it did not pass on, because its present state no longer explains them.
+//! A relay's record of commits that it did not pass on, because its present state no longer explains them.
 //!
 //! A move or a deletion makes room for an account that was throttled. And a server that deletes an account also removes the
 //! account's events from its stream, so a relay that lags passes their numbers without ever getting them.
@@ -69,7 +69,7 @@ impl Omissions {
     }
 }
 
-/// What the relay calls.
+/// Omissions, which only the relay records.
 impl Intake {
     /// Begins to record omissions, after [`Self::attach`]. `has_past` says whether the relay has ever passed on an event.
     pub(crate) fn record_omissions<S: Service>(&mut self, has_past: bool, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {

@@ -1,4 +1,4 @@
-//! What the intake's planted defects remember. Nothing here is correct.
+//! The state of the intake's planted defects. Nothing here is correct.
 
 use super::event::Event;
 use crate::wire::{Cid, Frame};

@@ -24,7 +24,7 @@ pub(super) enum Next {
     Check,
 }
 
-/// What the directory says about the account of an event.
+/// Where the directory places the account of an event.
 enum Home {
     /// It is on this server, and signs with this key.
     Here(String),
@@ -272,7 +272,7 @@ impl Intake {
     }
 
     /// Whether an account is on the server that speaks for it. What is known may be out of date, so the directory is asked
-    /// again before the answer is no.
+    /// again before the reply is no.
     fn home<S: Owner>(&mut self, server: usize, event: &Event, ctx: &mut Ctx<'_, S>) -> Home {
         let (key, home) = match (self.identity(&event.did), &event.resolved) {
             (Some((key, server)), _) | (None, Some(Resolved::Home { key, server })) => (&**key, &**server),

@@ -1,9 +1,9 @@
-//! What `#commit` and `#sync` have in common.
+//! The common fields of `#commit` and `#sync`.
 
 use crate::identity::syntax::Tid;
 use crate::wire::{Blocks, Cid, Frame};
 
-/// What `#commit` and `#sync` have in common.
+/// The common fields of `#commit` and `#sync`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Signed {
     pub(super) is_sync: bool,

@@ -47,7 +47,7 @@ pub(super) struct Source {
     pub(super) latest: Stamp,
     /// The last event that was queued.
     pub(super) queued: u64,
-    /// What that event was. After a restart, only `latest` can tell it from a new one.
+    /// The fingerprint of that event. After a restart, only `latest` can tell it from a new one.
     pub(super) last_queued: Option<Fingerprint>,
     pub(super) continuity: Continuity,
     /// Where the stream continues.

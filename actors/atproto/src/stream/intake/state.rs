@@ -8,13 +8,13 @@ use contract::Time;
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 
-/// Servers in one answer.
+/// Servers in one reply.
 const PAGE: usize = 1_000;
 
-/// A part of what is known, as it stands in the log.
+/// A part of an intake's checkpoint in its owner's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Recalled {
-    /// Servers, each with the last event that was dealt with.
+    /// Servers, each with the last event that was processed.
     Servers(Vec<(String, u64)>),
     /// Accounts.
     Accounts(Vec<Account>),
@@ -25,7 +25,7 @@ pub enum Recalled {
 pub struct Account {
     pub(crate) did: String,
     head: Option<Head>,
-    /// For each server whether events were passed on from there, and why the account is switched off there.
+    /// For each server whether events were passed on from there, and why the account is inactive there.
     places: Vec<(String, bool, Option<String>)>,
 }
 
@@ -75,7 +75,7 @@ impl Intake {
 
     /// Makes a server the account's own. A move or a deletion frees the place that it had.
     fn place(&mut self, server: u32, did: &str) {
-        // A known account is switched off even on a full server, which must not earn it a place there.
+        // A known account can be deactivated even on a full server, which must not earn it a place there.
         let is_newcomer = self.last_server(did).is_some() && !self.has_account(server, did);
         let account = self.accounts.change(did);
         let source = &mut self.sources[server as usize];

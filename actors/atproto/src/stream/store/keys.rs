@@ -28,7 +28,7 @@ pub(crate) fn fingerprint(key: &str) -> u64 {
     u64::from_le_bytes(Sha256::digest(key).as_chunks().0[0])
 }
 
-/// What a worker gets in place of a key that is in the cache.
+/// The reference that a worker gets in place of a key that is in the cache.
 pub(crate) fn reference(did: &str, key: &str) -> String {
     format!("{did}#{}", fingerprint(key))
 }
@@ -109,7 +109,7 @@ impl Keys {
         let newest = self.newest.as_mut().ok_or(DiskError::NotFound)?;
         newest.insert(&slot, true, disk)?;
         if let Some(older) = self.older {
-            // What cannot be read is dropped, so that a bad sector does not stop the growth.
+            // Unreadable slots are dropped, so that a bad sector does not stop the growth.
             for slot in older.read(newest.copied, GROUP, disk).unwrap_or_default().iter().filter(|it| is_intact(it)) {
                 newest.insert(slot, false, disk)?;
             }

@@ -1,4 +1,4 @@
-//! What a relay or the mesh keeps on disk about accounts: a log-structured merge tree, and [the key cache](keys).
+//! The accounts of a relay or the mesh on disk: a log-structured merge tree, and [the key cache](keys).
 //!
 //! `accounts.log` holds the manifest, which names the live runs, and the rows that could not wait for a checkpoint. A run is
 //! durable before a manifest names it, and is removed only after a durable manifest has dropped it. After any error the owner
@@ -84,7 +84,7 @@ impl Store {
         Ok(Store { log, manifest, memtable, runs, merges: Vec::new(), last_id: random })
     }
 
-    /// What the owner passed to the last checkpoint, or 0.
+    /// The position of the last checkpoint, or 0.
     pub fn position(&self) -> u64 {
         self.manifest.position
     }
@@ -147,6 +147,7 @@ impl Store {
         if manifest == self.manifest {
             return Ok(());
         }
+        // The names of new runs must survive a power loss before a manifest refers to them.
         disk.sync_dir(".")?;
         let number = self.log.append_all(&[Entry::Manifest(manifest.clone())], disk)?;
         self.log.cut_before(number, disk)?;

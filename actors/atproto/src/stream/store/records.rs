@@ -53,7 +53,7 @@ pub trait Record: Serialize + DeserializeOwned {
     }
 }
 
-/// What follows from an account's events.
+/// The state that follows from an account's events.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Account {
     pub head: Option<Head>,

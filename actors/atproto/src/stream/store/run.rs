@@ -32,7 +32,7 @@ pub(crate) struct Row {
     pub value: Vec<u8>,
 }
 
-/// What the manifest says about a run.
+/// A run's entry in the manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extent {
     pub id: u64,
@@ -106,7 +106,7 @@ impl Run {
         Some(self.index[..block].last().map_or(0, |before| before.end)..end)
     }
 
-    /// What `pick` selects from the rows of whole blocks.
+    /// The values that `pick` selects from the rows of whole blocks.
     fn read<T>(
         &self,
         span: Range<u64>,

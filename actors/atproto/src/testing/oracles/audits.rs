@@ -13,17 +13,17 @@ use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Audits {
-    /// What the mesh has seen, with its account.
+    /// The commits that the mesh has seen, each with its account.
     seen: BTreeMap<u64, String>,
     relayed: BTreeSet<u64>,
     hidden: BTreeSet<u64>,
     barred: BTreeSet<u64>,
     /// The barred commits for whose account there was no room.
     throttled: BTreeSet<u64>,
-    /// What servers have removed from their streams.
+    /// Commits that servers have removed from their streams.
     purged: BTreeSet<u64>,
     /// The last verdict on each commit, and the event that said so.
     verdicts: BTreeMap<u64, (String, u64)>,

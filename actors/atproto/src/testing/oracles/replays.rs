@@ -16,7 +16,7 @@ use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
-    /// What the relay, the operator and consumers state.
+    /// Facts of the relay, the operator and consumers.
     pub enum Fact {
         /// The relay passes a commit on.
         Relayed { seq: u64, commit: u64, rev: Option<String> } = "relay.sent",
@@ -52,7 +52,7 @@ pub struct Replays {
     relay: Option<ProcessId>,
     /// Every commit that ever had a number.
     commits: BTreeMap<u64, u64>,
-    /// Those that no restore has undone.
+    /// The numbers that no restore has undone.
     stream: BTreeSet<u64>,
     backup: BTreeSet<u64>,
     /// Deletions before this event may be undone.

@@ -14,14 +14,14 @@ use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
     /// The accounts, as the directory has them.
     identities: BTreeMap<String, Identity>,
     /// The directory's last operation. After a restart, it states the earlier ones again.
     operation: u64,
-    /// What servers have sent, by commit.
+    /// The commits that servers have sent.
     sent: BTreeMap<u64, Sent>,
     forged: BTreeSet<u64>,
     /// The commit of each number, by process.

@@ -16,32 +16,32 @@ pub type Secret = [u8; 32];
 /// An account.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Account {
-    /// Its name for good.
+    /// Its permanent identifier.
     pub did: String,
     /// The key that may change the directory's entry.
     pub master: Secret,
     /// The keys that have signed its commits. The last one does now.
     pub keys: Vec<Secret>,
-    /// Its name for people.
+    /// Its human-readable name.
     pub handle: String,
     /// Its last operation in the directory.
     pub operation: Cid,
     /// Its records.
     pub repository: Repository,
-    /// How it stands.
+    /// Its status on this server.
     pub status: Status,
     /// How often it has moved.
     pub moves: u32,
     /// The server to which it has moved from here.
     pub home: Option<u32>,
-    /// What the directory has to accept first.
+    /// The change that waits for the directory.
     pub plan: Option<Plan>,
     /// The last of the keys, ready for use, and its public half as text: to work them out takes as long as a signature.
     #[serde(skip)]
     ready: Option<(SigningKey, String)>,
 }
 
-/// How an account stands on this server.
+/// An account's status on this server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Status {
     /// It can be used.
@@ -63,11 +63,11 @@ pub struct Plan {
     pub operation: Vec<u8>,
     /// Its identifier.
     pub cid: Cid,
-    /// What changes with it.
+    /// Its effect.
     pub change: Change,
 }
 
-/// What changes when the directory has accepted an operation.
+/// The effect of an operation that the directory has accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// The account begins.
@@ -81,7 +81,7 @@ pub enum Change {
 }
 
 impl Account {
-    /// What a directory says about it, if its records are at this address.
+    /// Its DID document, if its records are at this address.
     pub fn document(&mut self, server: &str) -> Document {
         let key = self.signer().0.public();
         let did = Did::parse(&self.did);

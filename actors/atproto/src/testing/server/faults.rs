@@ -1,4 +1,4 @@
-//! What the workload `mishaps` does to a server, and what consumers need to recover from it.
+//! The faults that the workload `mishaps` injects into a server, and the replies that consumers need to recover.
 
 use super::account::Status;
 use super::repository::Envelope;
@@ -24,7 +24,7 @@ const LOST_SEQ: u64 = 1 << 40;
 /// Bad responses end after this time. Otherwise a client that backs off would draw them out beyond the end of the faults.
 const BAD_FOR: Duration = Duration::from_secs(10);
 
-/// What mishaps leave behind.
+/// The lasting effects of injected faults.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
     /// Connections that have ended in a rollback.
@@ -41,7 +41,7 @@ pub(super) struct Faults {
 }
 
 impl ServerV2 {
-    /// Returns the account that it has chosen.
+    /// Injects a fault into a random account, and returns that account; `None` if it is inactive or changing.
     pub(super) fn inject(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
         let account = ctx.random_below(self.accounts.len() as u64) as u32;
         let is_usable = |it: &&super::Account| it.status == Status::Active && it.plan.is_none();

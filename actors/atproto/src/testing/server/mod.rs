@@ -429,7 +429,7 @@ impl ServerV2 {
         Ok(true)
     }
 
-    /// The owner of an account that is switched off wants to write. A careless server sends that, though nobody must accept it.
+    /// The owner of an account that is inactive wants to write. A careless server sends that, though nobody must accept it.
     fn write_anyway(
         &mut self,
         did: &str,
@@ -451,7 +451,7 @@ impl ServerV2 {
         Ok(false)
     }
 
-    /// Tells consumers how an account stands.
+    /// Announces an account's status to consumers.
     fn announce(
         &mut self,
         did: &str,

@@ -20,7 +20,7 @@ pub struct Repository {
     rev: Tid,
 }
 
-/// What an event of the stream has beside its repository.
+/// The fields of an event that do not come from its repository.
 #[derive(Clone, Copy, Debug)]
 pub struct Envelope<'a> {
     /// Its number.

@@ -41,7 +41,7 @@ fn a_quiet_crawler_finds_every_server_and_is_hardly_refused() {
 }
 
 #[test]
-fn storms_lose_nothing_and_the_mesh_learns_of_every_server() {
+fn faults_lose_nothing_and_the_mesh_learns_of_every_server() {
     rig().storms(
         100,
         &["directory.clock_set_back", "directory.repeated", "directory.too_many", "crawler.unanswered"],

@@ -36,7 +36,7 @@ impl Fixture {
         json.map(|json| Operation::parse(&json).unwrap())
     }
 
-    /// The entries of the export, or `None` if there were too many questions.
+    /// The entries of the export, or `None` if there were too many requests.
     fn export(&mut self, after: u64, count: u32) -> Option<Vec<Entry>> {
         match self.directory.ask(Export { after, count }, &mut Disk::new(&mut self.disk)).unwrap().unwrap() {
             Exported::Lines(lines) => Some(lines.iter().map(|line| Entry::parse(line).unwrap()).collect()),

@@ -43,10 +43,10 @@ impl Limiter {
 struct Run {
     pace: Pace,
     limiter: Limiter,
-    /// The longest time until an answer, in milliseconds.
+    /// The longest time until a reply, in milliseconds.
     latency: u64,
     now: u64,
-    /// Requests on their way: when the answer comes, when they were sent, and whether they were accepted.
+    /// Requests on their way: when the reply comes, when they were sent, and whether they were accepted.
     open: BTreeSet<(u64, u64, bool)>,
     random: u64,
 }

@@ -19,7 +19,7 @@ component::roles! {
 }
 
 component::facts! {
-    /// What the judge reads.
+    /// What the oracle reads.
     pub enum Fact {
         /// From the directory.
         Key { did: String, key: String, server: String, seq: u64 } = "directory.key",
@@ -205,7 +205,7 @@ impl Judge for Discovery {
     }
 }
 
-/// The judge, for a rig.
+/// The oracle, for a rig.
 pub fn judges() -> Vec<OracleKind> {
     vec![component::judge::judge::<Discovery>()]
 }

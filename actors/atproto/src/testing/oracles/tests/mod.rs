@@ -1,4 +1,4 @@
-//! What each judge must reject and accept, and what it waits for.
+//! What each oracle must reject and accept, and what it waits for.
 
 mod accounts;
 mod audits;
