@@ -30,8 +30,8 @@ pub fn registry() -> Registry {
             intake::judges(),
             workspace::judges(),
             dss::judges(),
-            archive::judges(),
-            atproto::judges(),
+            archive::oracles(),
+            atproto::oracles(),
             names::judges(),
             oracles::all(),
         ]
@@ -41,8 +41,8 @@ pub fn registry() -> Registry {
         #[cfg(not(feature = "planted"))]
         defects: Vec::new(),
         file_protocols: vec![
-            Arc::new(archive::segment::files::SegmentFiles::default()),
-            Arc::new(archive::tombstones::files::TombstoneFiles),
+            Arc::new(archive::testing::crash_points::segments::SegmentFiles::default()),
+            Arc::new(archive::testing::crash_points::tombstones::TombstoneFiles),
             Arc::new(journal::files::LogFiles::Log),
             Arc::new(journal::files::LogFiles::Guarded),
             Arc::new(consensus::files::WalFiles),

@@ -3,8 +3,8 @@
 use crate::program::{Background, command};
 use crate::running::{Running, certificate};
 use atproto::identity::syntax::Tid;
-use atproto::server::account::Account;
-use atproto::server::repository::Envelope;
+use atproto::testing::server::account::Account;
+use atproto::testing::server::repository::Envelope;
 use atproto::wire::Frame;
 use futures_util::{SinkExt, StreamExt};
 use host::ReservedPort;

@@ -1,8 +1,8 @@
 //! Runs the file protocols of the log, the consensus, the edge, the object store and the workspace through all short
 //! sequences and all crashes, and checks that each of their syncs is needed.
 
-use archive::segment::files::SegmentFiles;
-use archive::tombstones::files::TombstoneFiles;
+use archive::testing::crash_points::segments::SegmentFiles;
+use archive::testing::crash_points::tombstones::TombstoneFiles;
 use consensus::files::WalFiles;
 use contract::disk::{Stat, Storage};
 use contract::file_protocol::Event;
