@@ -1,10 +1,10 @@
 //! A hosted program as a process of a plan.
 
 use crate::machine::Process;
-use crate::os::net::Packet;
 use crate::os::{End, Os};
 use crate::outside::{DIVERGED, Input, Outside, Tape};
-use crate::role::Setup;
+use crate::packet::Packet;
+use crate::setup::Setup;
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;

@@ -35,6 +35,8 @@
 // system calls. `outside` connects that to the simulator, and `cell` makes the whole a process of a plan.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+#[allow(unsafe_code, reason = "it reads and writes a program's memory")]
+mod abi;
 mod addresses;
 mod cell;
 #[allow(unsafe_code, reason = "it implements functions of the C library")]
@@ -43,7 +45,9 @@ mod guest;
 mod machine;
 mod os;
 mod outside;
+mod packet;
 mod role;
+mod setup;
 mod sim;
 pub mod store;
 

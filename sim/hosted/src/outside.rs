@@ -3,7 +3,7 @@
 //! A running program cannot be cloned. So its inputs and the host's answers are recorded, and a clone replays them.
 
 use crate::machine::host::Lent;
-use crate::os::net::Packet;
+use crate::packet::Packet;
 use contract::disk::{Stat, Storage};
 use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};

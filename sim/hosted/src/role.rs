@@ -1,13 +1,11 @@
 //! Roles whose nodes run a function.
 
 use crate::cell::Program;
+use crate::setup::Setup;
 use component::Settings;
 use component::config::Place;
-use contract::ProcessId;
 use contract::cell::Blueprint;
-use contract::knobs::Knobs;
-use contract::plan::{self, Core, Directory, PlanError, Role, RoleKind, Site};
-use std::collections::BTreeSet;
+use contract::plan::{Core, Directory, PlanError, Role, RoleKind, Site};
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -119,24 +117,6 @@ fn block_on(main: impl Future<Output: Outcome>) -> Result<(), String> {
     let runtime = builder.build().map_err(|error| format!("cannot start tokio: {error}"))?;
     let tasks = tokio::task::LocalSet::new();
     tasks.block_on(&runtime, main).into_result()
-}
-
-/// The main function of a process.
-pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
-
-/// All that the plan says about a process. The process reads it across copies, and so must keep no part of it.
-pub(crate) struct Setup {
-    pub main: Entry,
-    pub kind: RoleKind,
-    pub me: ProcessId,
-    pub role: &'static str,
-    /// Of its node.
-    pub name: String,
-    pub processes: Vec<plan::Entry>,
-    index: usize,
-    knobs: Knobs,
-    defects: BTreeSet<String>,
-    requests: u64,
 }
 
 fn build<F: Main<K>, K>(site: &Site<'_>, kind: RoleKind) -> Result<Arc<dyn Blueprint>, PlanError> {

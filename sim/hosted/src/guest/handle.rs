@@ -1,7 +1,7 @@
 //! What hosted code can ask of the simulator, and tell it.
 
-use crate::os::call::private;
-use crate::role::Setup;
+use crate::abi::private;
+use crate::setup::Setup;
 use component::Facts;
 use contract::{Mark, ProcessId};
 use std::hash::{BuildHasher, RandomState};

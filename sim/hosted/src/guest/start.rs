@@ -1,8 +1,8 @@
 //! The start and the end of a process.
 
 use super::{call, environment, handle, heap, threads};
-use crate::os::call::private;
-use crate::role::{Entry, Setup};
+use crate::abi::private;
+use crate::setup::{Entry, Setup};
 use libc::c_char;
 use std::ffi::CString;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! POSIX threads and their keys. Mutexes and condition variables are glibc's own, whose futex calls are trapped.
 
 use super::call;
-use crate::os::call::private;
+use crate::abi::private;
 use libc::{c_char, pthread_attr_t};
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;

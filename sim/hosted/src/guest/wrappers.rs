@@ -1,8 +1,8 @@
 //! Functions of the C library that make one system call, or none.
 
 use super::{call, with_errno};
-use crate::os::PROCESSORS;
-use crate::os::call::private;
+use crate::abi::PROCESSORS;
+use crate::abi::private;
 use libc::timespec;
 
 /// A function that is its system call. Registers without an argument are passed on too, and are ignored.

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "it maps the program's own file")]
 
 use super::Unsupported;
-use super::pages::PAGE;
+use crate::abi::PAGE;
 use crate::guest::imports::{self, Import};
 use libc::{Elf64_Phdr, Elf64_Sym, c_void, dl_phdr_info};
 use std::ffi::CStr;

@@ -1,8 +1,8 @@
 //! A simulated thread: its stack, its thread-local variables, and the switch to it and back.
 
 use super::gate::{self, Port};
-use super::pages::PAGE;
 use super::slot::Slot;
+use crate::abi::PAGE;
 use crate::os::threads::Start;
 use libc::c_void;
 use std::arch::{asm, naked_asm};

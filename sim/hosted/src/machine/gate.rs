@@ -2,13 +2,11 @@
 
 use super::fiber::{self, PORT};
 use super::trap::Watch;
+use crate::abi::Registers;
 use crate::os::call::Call;
 use crate::os::{End, Next, Os};
 use std::arch::asm;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-
-/// The number of a system call and its six arguments.
-pub type Registers = [usize; 7];
 
 /// What the threads of one process need to reach the host.
 pub struct Port {

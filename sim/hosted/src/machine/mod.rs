@@ -8,7 +8,6 @@ mod elf;
 mod fiber;
 pub mod gate;
 pub mod host;
-pub mod memory;
 pub mod pages;
 mod process;
 mod slot;
@@ -16,7 +15,6 @@ mod trap;
 mod unwind;
 
 pub use process::Process;
-pub use trap::SPIN_SECONDS;
 pub use unwind::raise_exception;
 
 /// Why this machine or this build cannot host programs, with the remedy.

@@ -1,9 +1,8 @@
 //! Anonymous memory that a process maps for itself. It is real, and is unmapped when the process ends.
 
+use crate::abi::PAGE;
 use libc::c_void;
 use std::ops::Range;
-
-pub const PAGE: usize = 4096;
 
 /// The mappings of one process. An error is an error number.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use crate::guest::start::{self, Launch};
 use crate::os::Os;
 use crate::os::threads::{Start, ThreadId};
 use crate::outside::Input;
-use crate::role::Setup;
+use crate::setup::Setup;
 use contract::{Host, Time};
 use std::sync::Arc;
 

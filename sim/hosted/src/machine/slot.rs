@@ -2,7 +2,7 @@
 
 use super::elf::{self, IMAGE_MAX, Program};
 use super::fiber::Stack;
-use super::pages::PAGE;
+use crate::abi::PAGE;
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, c_void};
 use scenario::program::{COPIES, COPY_SPACING, ON_COPY};
 use std::ops::Range;

@@ -1,15 +1,13 @@
 //! Catches what does not go through the C library: `syscall` instructions, and loops that make no call at all.
 
 use super::{Unsupported, gate};
-use crate::os::call::private;
+use crate::abi::{SPIN_SECONDS, private};
 use libc::{REG_RAX, REG_RCX, REG_RIP, SIGSYS, c_void, siginfo_t, ucontext_t};
 use std::arch::naked_asm;
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 
-/// Seconds of processor time that a thread may compute without a system call.
-pub const SPIN_SECONDS: u8 = 5;
 // From linux/prctl.h and asm-generic/siginfo.h.
 const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
 const DISPATCH_OFF: usize = 0;

@@ -1,21 +1,16 @@
 //! File descriptors, and the calls that work on all kinds of them.
 
 use super::call::{Call, Reply, Stop, Wait, errno, refuse};
-use super::files::FileId;
-use super::net::SocketId;
+use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
 use super::{Os, UNLISTED};
-use crate::machine::memory::Buffers;
+use crate::abi::memory::Buffers;
 
 /// The usual soft limit of Linux.
 pub const DESCRIPTORS_MAX: usize = 1024;
 pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
 pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
-
-/// Identifies an open file description, which duplicated descriptors share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Handle(usize);
 
 #[derive(Debug)]
 pub enum Object {

@@ -2,11 +2,12 @@
 
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
-use super::call::{Call, Refusal, Reply, Stop, Wait, private, refuse};
+use super::call::{Call, Refusal, Reply, Stop, Wait, refuse};
 use super::threads::ThreadId;
 use super::{Next, Os, system};
+use crate::abi::{SPIN_SECONDS, private};
 use crate::guest::imports::STUBS;
-use crate::machine::{SPIN_SECONDS, raise_exception};
+use crate::machine::raise_exception;
 use kernel::Origin;
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};

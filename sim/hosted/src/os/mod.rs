@@ -4,25 +4,26 @@ pub mod call;
 mod descriptors;
 mod failure;
 mod files;
+mod ids;
 pub mod net;
 mod poll;
 mod system;
 pub mod threads;
 mod time;
 
+use crate::abi::private;
 use crate::machine::pages::Pages;
 use crate::outside::{Input, Outside, Random};
-use crate::role::Setup;
-use call::{Call, Reply, Stop, Wait, private};
+use crate::setup::Setup;
+use call::{Call, Reply, Stop, Wait};
 use contract::{Duration, Time};
-use descriptors::{Descriptors, Handle, Object};
+use descriptors::{Descriptors, Object};
+use ids::Handle;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
 pub use failure::End;
 
-/// How many processors a node reports.
-pub const PROCESSORS: usize = 2;
 const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
 const IDLE_CALLS: u32 = 256;

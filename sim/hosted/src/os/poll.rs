@@ -2,7 +2,8 @@
 
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno};
-use super::descriptors::{DESCRIPTORS_MAX, Handle, Object};
+use super::descriptors::{DESCRIPTORS_MAX, Object};
+use super::ids::Handle;
 use contract::{Duration, Time};
 use libc::{epoll_event, pollfd};
 

@@ -4,8 +4,8 @@ use super::call::{Call, Reply, Stop, errno, refuse};
 use super::descriptors::{DESCRIPTORS_MAX, Object};
 use super::poll::Epoll;
 use super::threads::ThreadId;
-use super::{Os, PROCESSORS, UNLISTED};
-use crate::machine::pages::PAGE;
+use super::{Os, UNLISTED};
+use crate::abi::{PAGE, PROCESSORS};
 
 /// Linux returns no more from one `getrandom`.
 const RANDOM_MAX: usize = (32 << 20) - 1;

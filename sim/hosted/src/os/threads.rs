@@ -1,7 +1,7 @@
 //! Which thread runs next, and futexes. Threads change only at system calls, and the seed decides.
 
 use super::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
-use super::descriptors::Handle;
+use super::ids::Handle;
 use super::{Os, UNLISTED};
 use crate::outside::Random;
 use contract::{Duration, Time};

@@ -3,14 +3,14 @@
 //! One thread commits random batches, abandons some, and reopens the store now and then. After each start it reads every
 //! key, and [`Commits`] checks that against what was acknowledged.
 
-mod judge;
-mod work;
+mod oracle;
+mod workload;
 
 use crate::Result;
 use contract::plan::Role;
 use std::path::Path;
 
-pub use judge::Commits;
+pub use oracle::Commits;
 
 /// A key-value store under test. Any call may fail while a fault lasts.
 pub trait Store: Sized + 'static {
@@ -60,5 +60,5 @@ pub struct Change {
 
 /// The system role `store`. Its scenarios need the oracle [`Commits`], and no workload.
 pub fn role<S: Store>() -> Role {
-    crate::system("store", "commits batches to a store, reopens it, and reads it back", work::run::<S>)
+    crate::system("store", "commits batches to a store, reopens it, and reads it back", workload::run::<S>)
 }

@@ -1,11 +1,12 @@
 //! The contents of an open file: reading, writing, seeking, resizing and syncing.
 
 use super::paths::Named;
-use super::{Descriptor, FileId, Kind};
-use crate::machine::memory::Buffers;
+use super::{Descriptor, Kind};
+use crate::abi::memory::Buffers;
 use crate::os::Os;
 use crate::os::call::{Call, Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
+use crate::os::ids::FileId;
 use contract::disk::Storage;
 use contract::{File, Open};
 use std::ops::Range;

@@ -1,7 +1,8 @@
 //! Advisory locks: `flock`, and the ranges of `fcntl`. A node has one process, so they end with it.
 
-use super::{Descriptor, FileId, Kind};
+use super::{Descriptor, Kind};
 use crate::os::call::{Call, Reply, Stop, Wait, errno, refuse};
+use crate::os::ids::FileId;
 use crate::os::threads::ThreadId;
 use crate::os::{Os, UNLISTED};
 use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_RDLCK, F_SETLK, F_SETLKW, F_UNLCK, F_WRLCK};

@@ -5,7 +5,7 @@
 //! Modes are reported but not enforced, and reading changes no time.
 
 use super::paths::{NAME_MAX, Named, device, parent};
-use crate::machine::memory::Pointer;
+use crate::abi::memory::Pointer;
 use crate::os::Os;
 use crate::os::call::{Call, Reply, Stop, duration, errno};
 use crate::os::descriptors::Object;

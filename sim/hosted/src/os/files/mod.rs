@@ -13,14 +13,12 @@ mod paths;
 
 use super::Os;
 use super::call::{Call, Reply, Stop, errno, refuse};
-use super::descriptors::{Handle, Object};
-use crate::machine::memory::Buffers;
+use super::descriptors::Object;
+use super::ids::{FileId, Handle};
+use crate::abi::memory::Buffers;
 use contract::DiskError;
 use paths::Named;
 use std::fmt;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileId(usize);
 
 #[derive(Default)]
 pub struct Files {

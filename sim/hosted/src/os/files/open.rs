@@ -1,10 +1,11 @@
 //! `open` and its flags.
 
 use super::paths::{Location, Named, Target, device};
-use super::{FileId, Kind, OpenFile};
+use super::{Kind, OpenFile};
 use crate::os::Os;
 use crate::os::call::{Reply, Stop, errno};
 use crate::os::descriptors::Object;
+use crate::os::ids::FileId;
 use contract::Open;
 use contract::disk::{Stat, Storage};
 use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};

@@ -1,6 +1,6 @@
 //! From the paths of a program to those of the disk, which have no leading slash and no dots.
 
-use crate::machine::memory::Pointer;
+use crate::abi::memory::Pointer;
 use crate::os::Os;
 use crate::os::call::{Call, Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;

@@ -1,14 +1,15 @@
 //! The system calls that make, name, connect and shut sockets.
 
+use super::Kind;
 use super::connection::State;
 use super::options::{Key, Options};
 use super::pair::Style;
 use super::udp::Udp;
-use super::{Kind, SocketId};
+use crate::abi::memory::Pointer;
 use crate::addresses;
-use crate::machine::memory::Pointer;
 use crate::os::call::{Call, Reply, Stop, errno, refuse};
-use crate::os::descriptors::{Handle, Object};
+use crate::os::descriptors::Object;
+use crate::os::ids::{Handle, SocketId};
 use crate::os::{Os, UNLISTED};
 use std::net::SocketAddr;
 

@@ -1,12 +1,12 @@
 //! One end of a TCP connection: its states, its answers to packets, and its timers.
 
-use super::options::Tuning;
-use super::packet::{Body, Content, Flag, Hosts, NAMELESS, Names, Packet, Ports, Segment};
 use super::receiver::{Arrival, Receiver};
 use super::sender::{Piece, Sender};
+use super::tuning::Tuning;
 use super::{ERROR, HUNG_UP, READ_CLOSED, when};
 use crate::os::descriptors::{READABLE, WRITABLE};
 use crate::outside::Outside;
+use crate::packet::{Body, Content, Flag, Hosts, NAMELESS, Names, Packet, Ports, Segment};
 use contract::{Duration, ProcessId, Time};
 use std::net::SocketAddr;
 

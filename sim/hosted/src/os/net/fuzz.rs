@@ -2,10 +2,11 @@
 
 use super::connection::State;
 use super::options::Options;
-use super::packet::{Body, HEADER_BYTES, Names, Packet, Segment};
 use super::udp::Udp;
-use super::{Kind, Net, Socket, SocketId};
+use super::{Kind, Net, Socket};
+use crate::os::ids::SocketId;
 use crate::outside::{Outside, Tape};
+use crate::packet::{Body, HEADER_BYTES, Names, Packet, Segment};
 use contract::{Duration, ProcessId, codec};
 use std::net::SocketAddr;
 
@@ -89,9 +90,9 @@ fn act(net: &mut Net, outside: &mut Outside) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::super::packet::{Content, Flag, Hosts, Ports};
     use super::*;
     use crate::outside::Random;
+    use crate::packet::{Content, Flag, Hosts, Ports};
 
     /// Mostly a small number, which has a chance to fit the state of a connection.
     fn number(random: &mut Random, bound: usize) -> u64 {

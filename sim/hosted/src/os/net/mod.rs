@@ -8,7 +8,6 @@ mod calls;
 mod connection;
 pub mod fuzz;
 mod options;
-mod packet;
 mod pair;
 mod ports;
 mod queue;
@@ -16,23 +15,24 @@ mod receiver;
 mod sender;
 mod tcp;
 mod transfer;
+mod tuning;
 mod udp;
 
 use super::Os;
 use super::call::{Stop, errno};
-use super::descriptors::{Handle, READABLE, WRITABLE};
+use super::descriptors::{READABLE, WRITABLE};
+use super::ids::{Handle, SocketId};
 use crate::outside::Outside;
-use crate::role::Setup;
+use crate::packet::{Body, Packet};
+use crate::setup::Setup;
 use connection::{Connection, State};
 use contract::cell::Farewell;
 use contract::{ProcessId, Time};
-use options::{Options, Profile};
-use packet::Body;
+use options::Options;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
-
-pub use packet::Packet;
+use tuning::Profile;
 
 /// The most sockets of a process, with those that are half open, not yet accepted, or closing.
 const SOCKETS_MAX: usize = 1 << 16;
@@ -50,9 +50,6 @@ type Changed = Vec<Handle>;
 fn when(holds: bool, events: u32) -> u32 {
     if holds { events } else { 0 }
 }
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SocketId(usize);
 
 pub struct Socket {
     /// `AF_INET`, `AF_INET6` or `AF_UNIX`.

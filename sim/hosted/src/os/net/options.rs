@@ -1,73 +1,18 @@
-//! Socket options, and the sizes that the seed draws for a process.
+//! Socket options.
 
-use super::packet::HEADER_BYTES;
 use super::pair::Style;
 use super::ports::UNICAST;
-use super::{Kind, Net, Socket, SocketId};
+use super::tuning::{Keepalive, LARGE, Tuning};
+use super::{Kind, Net, Socket};
 use crate::os::UNLISTED;
 use crate::os::call::{Stop, errno, refuse};
-use crate::outside::Outside;
+use crate::os::ids::SocketId;
 use contract::{Duration, ProcessId};
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use std::collections::BTreeMap;
 
 /// `rmem_default` and `rmem_max`, and the same for writing.
 pub const BUFFER_BYTES: usize = 212_992;
-/// What Linux grows the buffers to, and its segments on loopback.
-const LARGE: Sizes = Sizes { send_bytes: 4 << 20, receive_bytes: 2 << 20, segment_bytes: 65_483 };
-/// What a new connection over Ethernet has on Linux. No program that works there needs more.
-const SMALL: Sizes = Sizes { send_bytes: 87_040, receive_bytes: 131_072, segment_bytes: 1_448 };
-/// In a process that has short reads and writes, one in so many is short.
-const SHORT_ONE_IN: usize = 16;
-
-#[derive(Clone, Copy)]
-struct Sizes {
-    send_bytes: usize,
-    receive_bytes: usize,
-    segment_bytes: usize,
-}
-
-/// How the network of one incarnation behaves.
-pub struct Profile {
-    /// For connections to other nodes.
-    sizes: Sizes,
-    /// The most data in a packet.
-    pub payload_bytes: usize,
-    has_short_calls: bool,
-}
-
-impl Profile {
-    pub fn draw(outside: &mut Outside) -> Profile {
-        let mut sizes = || if outside.random.one_in(4) { SMALL } else { LARGE };
-        let sizes = Sizes { segment_bytes: sizes().segment_bytes, ..sizes() };
-        let payload_bytes = outside.message_bytes.saturating_sub(HEADER_BYTES).max(1);
-        Profile { sizes, payload_bytes, has_short_calls: outside.random.one_in(2) }
-    }
-
-    /// How many of `count` bytes a read or write transfers.
-    #[inline]
-    pub fn shorten(&self, count: usize, outside: &mut Outside) -> usize {
-        let is_short = self.has_short_calls && count > 1 && outside.random.one_in(SHORT_ONE_IN);
-        if is_short { 1 + outside.random.below(count - 1) } else { count }
-    }
-}
-
-/// What a connection needs to know of the profile and the options.
-#[derive(Clone, Copy)]
-pub struct Tuning {
-    pub send_bytes: usize,
-    pub receive_bytes: usize,
-    pub segment_bytes: usize,
-    pub keepalive: Option<Keepalive>,
-    pub user_timeout: Option<Duration>,
-}
-
-#[derive(Clone, Copy)]
-pub struct Keepalive {
-    pub idle: Duration,
-    pub interval: Duration,
-    pub probes: u32,
-}
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {

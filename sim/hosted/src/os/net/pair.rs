@@ -2,10 +2,11 @@
 
 use super::options::{BUFFER_BYTES, Options};
 use super::queue::{Datagram, Datagrams, Queue};
-use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, SocketId, when};
-use crate::machine::memory::Buffers;
+use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, when};
+use crate::abi::memory::Buffers;
 use crate::os::call::{Reply, Stop, errno};
-use crate::os::descriptors::{Handle, READABLE, WRITABLE};
+use crate::os::descriptors::{READABLE, WRITABLE};
+use crate::os::ids::{Handle, SocketId};
 
 const PIPE_BYTES: usize = 65_536;
 

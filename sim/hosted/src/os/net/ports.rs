@@ -2,9 +2,10 @@
 
 use super::connection::{Path, State};
 use super::udp::Udp;
-use super::{Kind, Net, Socket, SocketId};
+use super::{Kind, Net, Socket};
 use crate::addresses;
 use crate::os::call::{Stop, errno, refuse};
+use crate::os::ids::SocketId;
 use crate::outside::Random;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;

@@ -1,6 +1,6 @@
 //! What waits to be read: a stream of bytes, or datagrams.
 
-use crate::machine::memory::Buffers;
+use crate::abi::memory::Buffers;
 use crate::os::call::Reply;
 use contract::Blob;
 use std::collections::VecDeque;

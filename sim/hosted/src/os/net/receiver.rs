@@ -1,9 +1,9 @@
 //! The receiving half of a TCP connection: it puts segments in order, and offers a window.
 
-use super::options::Tuning;
-use super::packet::Content;
 use super::queue::Queue;
 use super::sender::FLIGHT_MAX;
+use super::tuning::Tuning;
+use crate::packet::Content;
 use std::collections::BTreeMap;
 
 #[derive(Default)]

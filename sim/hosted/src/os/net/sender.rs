@@ -1,7 +1,7 @@
 //! The sending half of a TCP connection: what may be sent, and what has to be sent again.
 
-use super::options::Tuning;
-use super::packet::{Content, Flag};
+use super::tuning::Tuning;
+use crate::packet::{Content, Flag};
 use contract::{Blob, Duration, Time};
 use std::collections::VecDeque;
 

@@ -1,12 +1,12 @@
 //! TCP sockets: listening, connecting, and finding the connection that a packet belongs to.
 
 use super::connection::{Connection, Path, State};
-use super::packet::{Body, NAMELESS, Names, Packet, Segment};
 use super::ports::Transport;
-use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, SocketId, turn_away};
+use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, turn_away};
 use crate::os::call::{Stop, errno};
-use crate::os::descriptors::Handle;
+use crate::os::ids::{Handle, SocketId};
 use crate::outside::{Outside, Random};
+use crate::packet::{Body, NAMELESS, Names, Packet, Segment};
 use contract::ProcessId;
 use std::collections::VecDeque;
 use std::net::SocketAddr;

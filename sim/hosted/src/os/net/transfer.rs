@@ -1,13 +1,13 @@
 //! The system calls that read and write, and how they wait.
 
+use super::Kind;
 use super::calls::{Target, store};
 use super::connection::State;
 use super::pair::Style;
 use super::queue::Datagram;
-use super::{Kind, SocketId};
-use crate::machine::memory::{Buffers, Pointer};
+use crate::abi::memory::{Buffers, Pointer};
 use crate::os::call::{Call, Reply, Stop, Wait, errno, refuse};
-use crate::os::descriptors::Handle;
+use crate::os::ids::{Handle, SocketId};
 use crate::os::{Os, UNLISTED};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, msghdr};

@@ -1,14 +1,15 @@
 //! UDP sockets. A datagram is one message of the simulator, and shares its fate.
 
 use super::connection::Path;
-use super::packet::{Body, Hosts, Packet, Ports};
 use super::ports::Transport;
 use super::queue::{Datagram, Datagrams};
-use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, SocketId, turn_away, when};
-use crate::machine::memory::Buffers;
+use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, turn_away, when};
+use crate::abi::memory::Buffers;
 use crate::os::call::{Reply, errno};
 use crate::os::descriptors::{READABLE, WRITABLE};
+use crate::os::ids::SocketId;
 use crate::outside::Outside;
+use crate::packet::{Body, Hosts, Packet, Ports};
 use contract::ProcessId;
 use std::net::SocketAddr;
 

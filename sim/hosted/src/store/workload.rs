@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it runs in a hosted process")]
 
-use super::judge::Fact;
+use super::oracle::Fact;
 use super::{Batch, Change, Store};
 use crate::guest::handle::random;
 use crate::outside::Random;

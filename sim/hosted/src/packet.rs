@@ -14,8 +14,8 @@ const SHOWN_BYTES: usize = 100;
 /// A TCP segment, a UDP datagram, or the refusal of one.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Packet {
-    pub(super) ports: Ports,
-    pub(super) body: Body,
+    pub(crate) ports: Ports,
+    pub(crate) body: Body,
 }
 contract::message!(Packet = "ip.packet/1");
 
