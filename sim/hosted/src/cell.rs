@@ -126,13 +126,13 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Ok(caught) => panic!("{caught}"),
             Err(payload) => resume_unwind(payload),
         },
-        (End::Exited(Ok(())), RoleKind::System) => {}
-        (End::Exited(Ok(())), RoleKind::Workload) => host.mark(Mark::new("workload.done")),
-        (End::Exited(Err(why)), RoleKind::System) => {
+        (End::Succeeded, RoleKind::System) => {}
+        (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
+        (End::Failed(why), RoleKind::System) => {
             os.farewells().into_iter().for_each(|Farewell { to, payload }| host.send(to, payload));
             return Err(Halt::new(why));
         }
-        (End::Exited(Err(why)), RoleKind::Workload) => {
+        (End::Failed(why), RoleKind::Workload) => {
             let caught =
                 Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
             return ended(End::Unwound(Box::new(caught)), os, host);

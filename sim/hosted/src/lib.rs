@@ -31,8 +31,8 @@
 //! library and its system calls go to a simulated Linux. This needs Linux 5.11 with glibc on x86-64; elsewhere the
 //! crate is empty.
 
-// `machine` makes the copies and switches between them, `guest` is the C library inside a copy, and `os` answers its
-// system calls. `outside` connects that to the simulator, and `cell` makes the whole a process of a plan.
+// `machine` makes the copies and switches between them, `guest` is the C library inside a copy, `abi` decodes its
+// system calls, and `os` answers them. `outside` connects that to the simulator, and `cell` makes it a process of a plan.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 #[allow(unsafe_code, reason = "it reads and writes a program's memory")]
@@ -43,6 +43,7 @@ mod cell;
 mod guest;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks and handles signals")]
 mod machine;
+#[forbid(unsafe_code)]
 mod os;
 mod outside;
 mod packet;

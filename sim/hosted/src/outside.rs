@@ -107,7 +107,7 @@ impl Random {
 
 pub struct Outside {
     /// Absent during a replay.
-    pub host: Lent,
+    host: Lent,
     pub tape: Tape,
     /// How many entries have been replayed.
     replayed: usize,
@@ -124,6 +124,12 @@ impl Outside {
     pub fn new(seed: u64, message_bytes: usize, tape: Tape) -> Outside {
         let tape = Tape { digest: Digest::default(), ..tape };
         Outside { host: Lent::default(), tape, replayed: 0, now: Time::ZERO, random: Random(seed), message_bytes }
+    }
+
+    /// Drops the previous loan. Nothing else moves a loan, so none outlasts its turn.
+    #[inline]
+    pub fn set_host(&mut self, host: Lent) {
+        self.host = host;
     }
 
     /// The next turn of a replay; `None` at its end.

@@ -151,5 +151,8 @@ fn enter<F: Main<K>, K>(setup: &Setup) -> Result<(), String> {
         requests,
     };
     let config = F::Config::read(&Place { site: &site, role, number: 0, each: 1 }).map_err(|error| error.0)?;
-    crate::guest::start::conjure::<F>().run(config)
+    #[allow(unsafe_code, reason = "`Role::build` is a plain function, which cannot capture the main function")]
+    // SAFETY: only `role` leads here. It was given a value of `F`, which is `Copy`, and has checked that it has no bytes.
+    let main: F = unsafe { std::mem::zeroed() };
+    main.run(config)
 }

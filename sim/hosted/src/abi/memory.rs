@@ -1,114 +1,231 @@
-//! The memory that the arguments of a system call point to.
+//! Access to the memory that the arguments of a system call point to.
 //!
-//! A program makes a system call in an `unsafe` block, and vouches for its pointers there. That is the argument for
-//! every block of this file. Unlike Linux, we notice only null pointers.
+//! Each type here is a permission: to read or to write one range, until the call `'c` returns. Only the decoder creates
+//! them. Every access checks its bounds and copies, so no handler ever holds a reference into the program's memory, and
+//! ranges may overlap. A null pointer gives `EFAULT`; an access out of bounds is a defect of the handler, and panics.
 
-use crate::os::call::Stop;
+use super::Errno;
+use super::plain::{Plain, zeroed};
 use contract::Mark;
+use std::arch::asm;
 use std::borrow::Cow;
-use std::ffi::CStr;
+use std::marker::PhantomData;
 
 /// `IOV_MAX`.
-const PARTS_MAX: usize = 1024;
+const PARTS_MAX: i32 = 1024;
 
-/// An argument that is an address. Use it only until the call returns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pointer(pub usize);
+/// Values that the call may read.
+#[derive(Clone, Copy)]
+pub(crate) struct In<'c, T> {
+    at: *const T,
+    len: usize,
+    call: PhantomData<&'c ()>,
+}
 
-impl Pointer {
-    pub fn is_null(self) -> bool {
-        self.0 == 0
+impl<T: Plain> In<'_, T> {
+    /// # Safety
+    /// `at` is null, or `len` values there are readable during the call. They need not be aligned or initialised.
+    #[inline]
+    pub(super) unsafe fn new(at: usize, len: usize) -> Self {
+        In { at: at as *const T, len, call: PhantomData }
     }
 
-    /// The address of element `index` of an array.
-    pub fn nth<T>(self, index: usize) -> Pointer {
-        Pointer(self.0 + index * size_of::<T>())
+    pub fn len(self) -> usize {
+        self.len
+    }
+
+    /// The first `most` values, or all if there are fewer.
+    pub fn truncated(self, most: usize) -> Self {
+        In { len: self.len.min(most), ..self }
     }
 
     #[inline]
-    fn checked<T>(self) -> Result<*mut T, Stop> {
-        if self.is_null() { Err(Stop::Errno(libc::EFAULT)) } else { Ok(self.0 as *mut T) }
-    }
-
-    /// `T` is an integer or a structure of the C library.
-    #[inline]
-    pub fn read<T: Copy>(self) -> Result<T, Stop> {
-        // SAFETY: see the top of the file.
-        Ok(unsafe { self.checked::<T>()?.read_unaligned() })
+    pub fn read(self) -> Result<T, Errno> {
+        assert!(self.len > 0, "a call reads only within its argument");
+        check_null(self.at, 1)?;
+        let mut value = zeroed();
+        // SAFETY: the range has a first value, `value` is a local variable, and all bytes are valid for a `Plain` type.
+        unsafe { copy_in(self.at, &raw mut value, 1) };
+        Ok(value)
     }
 
     /// `None` for a null pointer.
-    pub fn optional<T: Copy>(self) -> Option<T> {
+    pub fn read_optional(self) -> Option<T> {
         self.read().ok()
     }
 
+    pub fn to_vec(self) -> Result<Vec<T>, Errno> {
+        let mut values = Vec::new();
+        self.append_to(&mut values)?;
+        Ok(values)
+    }
+
     #[inline]
-    pub fn write<T: Copy>(self, value: T) -> Result<(), Stop> {
-        // SAFETY: see the top of the file.
-        unsafe { self.checked::<T>()?.write_unaligned(value) };
+    fn append_to(self, values: &mut Vec<T>) -> Result<(), Errno> {
+        check_null(self.at, self.len)?;
+        values.reserve(self.len);
+        // SAFETY: the range is readable, and the copy initialises exactly the values for which room was just reserved.
+        unsafe {
+            copy_in(self.at, values.as_mut_ptr().add(values.len()), self.len);
+            values.set_len(values.len() + self.len);
+        }
         Ok(())
     }
+}
 
-    /// Clears a structure of the C library, and lets `fill` set its fields.
-    pub fn fill<T: Copy>(self, fill: impl FnOnce(&mut T)) -> Result<(), Stop> {
-        self.bytes_mut(size_of::<T>())?.fill(0);
-        let mut value = self.read()?;
-        fill(&mut value);
-        self.write(value)
+/// Room for values that the call may write, but not read.
+#[derive(Clone, Copy)]
+pub(crate) struct Out<'c, T> {
+    at: *mut T,
+    len: usize,
+    call: PhantomData<&'c ()>,
+}
+
+impl<T: Plain> Out<'_, T> {
+    /// Stands for an output that this form of a call does not have.
+    pub(super) const ABSENT: Self = Out { at: std::ptr::null_mut(), len: 1, call: PhantomData };
+
+    /// # Safety
+    /// `at` is null, or `len` values there are writable during the call. They need not be aligned or initialised.
+    #[inline]
+    pub(super) unsafe fn new(at: usize, len: usize) -> Self {
+        Out { at: at as *mut T, len, call: PhantomData }
+    }
+
+    pub fn is_null(self) -> bool {
+        self.at.is_null()
+    }
+
+    pub fn len(self) -> usize {
+        self.len
     }
 
     #[inline]
-    pub fn bytes<'c>(self, len: usize) -> Result<&'c [u8], Stop> {
-        // SAFETY: see the top of the file.
-        Ok(if len == 0 { &[] } else { unsafe { std::slice::from_raw_parts(self.checked()?, len) } })
+    pub fn write(self, value: T) -> Result<(), Errno> {
+        self.write_at(0, &[value])
     }
 
-    /// The bytes may be uninitialised: write them, but do not read them.
+    /// Does nothing for a null pointer.
     #[inline]
-    pub fn bytes_mut<'c>(self, len: usize) -> Result<&'c mut [u8], Stop> {
-        // SAFETY: see the top of the file.
-        Ok(if len == 0 { &mut [] } else { unsafe { std::slice::from_raw_parts_mut(self.checked()?, len) } })
+    pub fn write_optional(self, value: T) {
+        let _ = self.write(value);
     }
 
-    /// The bytes before the first zero.
-    pub fn string<'c>(self) -> Result<&'c [u8], Stop> {
-        // SAFETY: see the top of the file.
-        Ok(unsafe { CStr::from_ptr(self.checked()?) }.to_bytes())
-    }
-
-    /// A copy of a mark that shares no memory with the process, whose `'static` ends when it dies.
-    pub fn mark(self) -> Result<Mark, Stop> {
-        // SAFETY: only `guest::handle::mark` makes this call, with a reference.
-        let Mark { kind, facts } = unsafe { &*self.checked::<Mark>()? };
-        let owned = |name: &str| Cow::Owned(name.to_owned());
-        Ok(Mark { kind: owned(kind), facts: facts.iter().map(|(name, value)| (owned(name), value.clone())).collect() })
+    #[inline]
+    pub fn write_at(self, index: usize, values: &[T]) -> Result<(), Errno> {
+        assert!(index <= self.len && values.len() <= self.len - index, "a call writes only within its argument");
+        check_null(self.at, values.len())?;
+        let to = self.at.wrapping_add(index).cast::<u8>();
+        // SAFETY: the destination is within the writable range. `values` cannot overlap it, because the host has no
+        // reference into the program's memory, and all its bytes are initialised, because `Plain` types have no padding.
+        unsafe { to.copy_from_nonoverlapping(values.as_ptr().cast(), size_of_val(values)) };
+        Ok(())
     }
 }
 
-/// The buffer of `read` or `write`, or the buffers of their vectored forms.
-#[derive(Clone, Copy, Debug)]
-pub enum Buffers {
-    One { at: Pointer, len: usize },
-    Many { at: Pointer, count: usize },
+/// A buffer whose length is a value-result argument, as for `getsockname`.
+#[derive(Clone, Copy)]
+pub(crate) struct ValueResult<'c> {
+    /// Its length is read only once, because [`ValueResult::store`] may replace it with a larger one.
+    buffer: Result<Out<'c, u8>, Errno>,
+    len: Out<'c, u32>,
 }
 
-impl Buffers {
-    /// From an array of `iovec`.
-    pub fn vectored(at: Pointer, count: usize) -> Result<Buffers, Stop> {
-        match count {
-            0 => Ok(Buffers::One { at, len: 0 }),
-            1..=PARTS_MAX => at.checked::<u8>().map(|_| Buffers::Many { at, count }),
-            _ => Err(Stop::Errno(libc::EINVAL)),
+impl ValueResult<'_> {
+    /// # Safety
+    /// `len` is null or points to a writable `socklen_t`, and `at` is null or points to that many writable bytes.
+    pub(super) unsafe fn new(at: usize, len: usize) -> Self {
+        // SAFETY: these are the two ranges that the caller guarantees, and a negative length gives no buffer.
+        unsafe {
+            let room = In::new(len, 1).read().and_then(length);
+            ValueResult { buffer: room.map(|room| Out::new(at, room)), len: Out::new(len, 1) }
         }
     }
 
+    pub fn room(self) -> Result<usize, Errno> {
+        Ok(self.buffer?.len)
+    }
+
+    /// Stores as many of the bytes as fit, and reports their full number.
+    pub fn store(self, bytes: &[u8]) -> Result<(), Errno> {
+        self.buffer?.write_at(0, &bytes[..bytes.len().min(self.room()?)])?;
+        self.len.write(bytes.len() as u32)
+    }
+}
+
+/// A C string.
+#[derive(Clone, Copy)]
+pub(crate) struct Text<'c>(In<'c, u8>);
+
+impl Text<'_> {
+    /// # Safety
+    /// `at` is null, or is readable during the call up to the first zero byte or for `most` bytes, whichever is less.
+    pub(super) unsafe fn new(at: usize, most: usize) -> Self {
+        // SAFETY: `strnlen` stops where the caller's guarantee ends, and the range is the bytes that it has passed.
+        Text(unsafe { In::new(at, if at == 0 { 0 } else { libc::strnlen(at as *const _, most) }) })
+    }
+
+    pub fn is_null_or_empty(self) -> bool {
+        self.0.len == 0
+    }
+
+    /// The bytes before the zero.
+    pub fn to_vec(self) -> Result<Vec<u8>, Errno> {
+        check_null(self.0.at, 1)?;
+        self.0.to_vec()
+    }
+
+    pub fn to_string_lossy(self) -> Result<String, Errno> {
+        Ok(String::from_utf8_lossy(&self.to_vec()?).into_owned())
+    }
+}
+
+/// A mark in the program's memory. Handlers must not clone it: its `'static` names end when the process dies.
+#[derive(Clone, Copy)]
+pub(crate) struct GuestMark<'c>(pub(super) &'c Mark);
+
+impl GuestMark<'_> {
+    /// A copy that shares no memory with the process.
+    pub fn to_mark(self) -> Mark {
+        let Mark { kind, facts } = self.0;
+        let owned = |name: &str| Cow::Owned(name.to_owned());
+        Mark { kind: owned(kind), facts: facts.iter().map(|(name, value)| (owned(name), value.clone())).collect() }
+    }
+}
+
+/// The data of `write`, `writev` and similar calls.
+pub(crate) type Source<'c> = Buffers<In<'c, u8>>;
+/// The room for the data of `read`, `readv` and similar calls.
+pub(crate) type Sink<'c> = Buffers<Out<'c, u8>>;
+
+/// One or more buffers, each of which grants the permission `P`.
+#[derive(Clone, Copy)]
+pub(crate) struct Buffers<P>(Parts, PhantomData<P>);
+
+#[derive(Clone, Copy)]
+enum Parts {
+    One(libc::iovec),
+    Many { at: *const libc::iovec, count: usize },
+}
+
+impl<P: Copy> Buffers<P> {
+    /// # Safety
+    /// The range meets the conditions of `P::new`.
     #[inline]
-    fn parts(self) -> impl Iterator<Item = libc::iovec> {
-        let count = if let Buffers::Many { count, .. } = self { count } else { 1 };
-        (0..count).filter_map(move |nth| match self {
-            Buffers::One { at, len } => Some(libc::iovec { iov_base: at.0 as *mut _, iov_len: len }),
-            Buffers::Many { at, .. } => at.nth::<libc::iovec>(nth).optional(),
-        })
+    pub(super) unsafe fn new(at: usize, len: usize) -> Self {
+        Buffers(Parts::One(libc::iovec { iov_base: at as *mut _, iov_len: len }), PhantomData)
+    }
+
+    /// # Safety
+    /// `at` is null or points to `count` initialised `iovec`s, which stay unchanged during the call. Each of their ranges
+    /// meets the conditions of `P::new`.
+    pub(super) unsafe fn vectored(at: usize, count: i32) -> Result<Self, Errno> {
+        if !(0..=PARTS_MAX).contains(&count) {
+            return Err(Errno(libc::EINVAL));
+        }
+        let at = at as *const libc::iovec;
+        check_null(at, count as usize)?;
+        Ok(Buffers(Parts::Many { at, count: count as usize }, PhantomData))
     }
 
     #[inline]
@@ -116,34 +233,115 @@ impl Buffers {
         self.parts().map(|part| part.iov_len).sum()
     }
 
-    /// At most `most` bytes, after the first `skip`.
     #[inline]
-    pub fn gather<'c>(self, mut skip: usize, most: usize) -> Result<Cow<'c, [u8]>, Stop> {
-        let mut all: Cow<'c, [u8]> = Cow::Borrowed(&[]);
-        for part in self.parts() {
-            let bytes = Pointer(part.iov_base as usize).bytes(part.iov_len)?;
-            let rest = bytes.get(skip..).unwrap_or_default();
-            let rest = &rest[..rest.len().min(most - all.len())];
-            skip = skip.saturating_sub(bytes.len());
-            if all.is_empty() {
-                all = Cow::Borrowed(rest);
-            } else if !rest.is_empty() {
-                all.to_mut().extend_from_slice(rest);
-            }
-        }
-        Ok(all)
+    fn parts(self) -> impl Iterator<Item = libc::iovec> {
+        let count = if let Parts::Many { count, .. } = self.0 { count } else { 1 };
+        (0..count).map(move |nth| match self.0 {
+            Parts::One(part) => part,
+            // SAFETY: `nth` is within the initialised array that `vectored` was given, which is not null.
+            Parts::Many { at, .. } => unsafe { at.add(nth).read_unaligned() },
+        })
     }
+}
 
+impl Source<'_> {
+    /// Copies at most `most` bytes, after the first `skip`.
+    #[inline]
+    pub fn gather(self, mut skip: usize, most: usize) -> Result<Vec<u8>, Errno> {
+        let mut bytes = Vec::with_capacity(self.len().saturating_sub(skip).min(most));
+        for part in self.parts() {
+            check_null(part.iov_base, part.iov_len)?;
+            let skipped = skip.min(part.iov_len);
+            skip -= skipped;
+            // SAFETY: each part of a source is readable, and this is the end of one.
+            let rest = unsafe { In::new(part.iov_base as usize + skipped, part.iov_len - skipped) };
+            rest.truncated(most - bytes.len()).append_to(&mut bytes)?;
+        }
+        Ok(bytes)
+    }
+}
+
+impl Sink<'_> {
     /// Stores as many of `bytes` as fit after the first `skip`, and returns their number.
     #[inline]
-    pub fn scatter(self, mut skip: usize, bytes: &[u8]) -> Result<usize, Stop> {
+    pub fn scatter(self, mut skip: usize, bytes: &[u8]) -> Result<usize, Errno> {
         let mut stored = 0;
         for part in self.parts() {
-            let room = Pointer(part.iov_base as usize).bytes_mut(part.iov_len)?.get_mut(skip..).unwrap_or_default();
-            let count = room.len().min(bytes.len() - stored);
-            room[..count].copy_from_slice(&bytes[stored..stored + count]);
-            (stored, skip) = (stored + count, skip.saturating_sub(part.iov_len));
+            check_null(part.iov_base, part.iov_len)?;
+            let skipped = skip.min(part.iov_len);
+            skip -= skipped;
+            let count = (part.iov_len - skipped).min(bytes.len() - stored);
+            // SAFETY: each part of a sink is writable.
+            let room = unsafe { Out::new(part.iov_base as usize, part.iov_len) };
+            room.write_at(skipped, &bytes[stored..stored + count])?;
+            stored += count;
         }
         Ok(stored)
+    }
+}
+
+/// Converts a length that Linux takes as an `int`.
+pub(super) fn length(len: i32) -> Result<usize, Errno> {
+    usize::try_from(len).or(Err(Errno(libc::EINVAL)))
+}
+
+#[inline]
+fn check_null<T>(at: *const T, len: usize) -> Result<(), Errno> {
+    if at.is_null() && len > 0 { Err(Errno(libc::EFAULT)) } else { Ok(()) }
+}
+
+/// Copies as Linux does: the result is initialised even where the source is not, such as the unused fields of a structure
+/// or the padding that a C program writes to a file. A copy in Rust would leave those bytes uninitialised.
+///
+/// # Safety
+/// `count` values are readable at `from` and writable at `to`.
+#[inline]
+unsafe fn copy_in<T>(from: *const T, to: *mut T, count: usize) {
+    // SAFETY: the direction flag is clear in Rust code, so the instruction accesses only the caller's two ranges.
+    unsafe {
+        asm!(
+            "rep movsb",
+            inout("rsi") from => _, inout("rdi") to => _, inout("rcx") count * size_of::<T>() => _,
+            options(nostack, preserves_flags),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "only within its argument")]
+    fn a_write_beyond_the_length_that_the_program_gave_panics() {
+        let mut memory = [0_u8; 8];
+        // SAFETY: the array is longer than the range, and outlives it.
+        let _ = unsafe { Out::new(&raw mut memory as usize, 4) }.write_at(2, b"abc");
+    }
+
+    #[test]
+    fn a_reported_length_does_not_enlarge_the_buffer() {
+        let mut memory = *b"....";
+        let mut len = 2_u32;
+        // SAFETY: the array has more than `len` bytes, and both outlive the buffer.
+        let buffer = unsafe { ValueResult::new(&raw mut memory as usize, &raw mut len as usize) };
+        buffer.store(b"abcd").unwrap();
+        buffer.store(b"efgh").unwrap();
+        assert_eq!((&memory, len), (b"ef..", 4));
+    }
+
+    #[test]
+    fn vectored_buffers_may_overlap_and_may_be_null_only_if_empty() {
+        let mut memory = *b"....";
+        let at = &raw mut memory as usize;
+        let parts = [[at, 3], [0, 0], [at + 2, 2], [0, 1]];
+        let parts = &raw const parts as usize;
+        // SAFETY: each pair has the layout of an `iovec`, and is null or within the array.
+        unsafe {
+            assert_eq!(Sink::vectored(parts, 3).unwrap().scatter(1, b"abcdef"), Ok(4));
+            assert_eq!(Source::vectored(parts, 3).unwrap().gather(1, 3).unwrap(), b"acc");
+            assert_eq!(Source::vectored(parts, 4).unwrap().gather(0, 9), Err(Errno(libc::EFAULT)));
+        }
+        assert_eq!(&memory, b".acd");
     }
 }

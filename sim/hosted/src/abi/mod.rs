@@ -1,6 +1,28 @@
 //! The interface between a hosted program and its simulated Linux.
+//!
+//! [`decode()`] turns registers into a [`syscall::Syscall`], whose pointers are the permissions of [`memory`]. The handlers
+//! in `os` get nothing else. So they cannot forge a pointer, choose its type, length or direction, or keep it after they
+//! return; and threads are switched only after that.
+//!
+//! # What is trusted
+//!
+//! A hosted program shares the simulator's address space: this is no sandbox. It must keep these promises, as safe Rust does:
+//!
+//! 1. Each pointer argument is null, or valid until the call returns for the whole access that Linux documents. Where
+//!    Linux would answer `EFAULT` for another address, or ignore it, the behaviour here is undefined.
+//! 2. An array of `iovec` does not change during its call, neither by another thread nor as the call's own output.
+//! 3. It makes no [`private`] call itself, and calls the C library with the documented preconditions.
+//! 4. It does not write to memory that it does not own, or change its thread pointer.
+//!
+//! The program in turn trusts the results of `os`, as it would trust a kernel: that `read` has stored as many bytes as it
+//! reports, or that a thread starts once. Types cannot ensure that; the conformance tests compare the results with Linux.
 
+mod decode;
 pub mod memory;
+pub mod plain;
+pub mod syscall;
+
+pub use decode::decode;
 
 /// Seconds of processor time that a thread may compute without a system call.
 pub const SPIN_SECONDS: u8 = 5;
@@ -11,6 +33,16 @@ pub const PAGE: usize = 4096;
 /// The number of a system call and its six arguments.
 pub type Registers = [usize; 7];
 
+/// The host's function that answers a call. A negative result is an error number.
+pub type Serve = unsafe extern "C" fn(&Registers) -> isize;
+/// The offset of that function's address from a simulated thread's thread pointer, beyond glibc's `struct pthread`. A copy
+/// of the program that called it by name would get its own.
+pub const SERVE: usize = PAGE - 16;
+
+/// An error number of Linux.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Errno(pub i32);
+
 /// Calls that Linux does not have, from our C library and our signal handler.
 pub mod private {
     /// Starts a thread: its function, its argument and the size of its stack.
@@ -20,7 +52,7 @@ pub mod private {
     pub const MARK: i64 = 0x5002;
     /// A message and a place. Returns only if the scenario expects the panic.
     pub const PANIC: i64 = 0x5003;
-    /// A panic is about to unwind.
+    /// A panic is about to unwind. Returns only if the scenario expects it.
     pub const UNWIND: i64 = 0x5004;
     pub const ABORT: i64 = 0x5005;
     /// The function with this stub was called.

@@ -15,7 +15,8 @@ pub mod start;
 mod threads;
 mod wrappers;
 
-use crate::machine::gate;
+use crate::abi::{SERVE, Serve};
+use std::arch::asm;
 
 /// Makes a system call. A negative result is an error number.
 ///
@@ -26,8 +27,12 @@ unsafe fn call<const N: usize>(number: i64, arguments: [usize; N]) -> isize {
     let mut registers = [0; 7];
     registers[0] = number as usize;
     registers[1..=N].copy_from_slice(&arguments);
-    // SAFETY: see above.
-    unsafe { gate::call(&registers) }
+    let serve: Serve;
+    // SAFETY: in guest mode the thread pointer is a fiber's, above which `Fiber::new` has stored the function.
+    unsafe {
+        asm!("mov {}, fs:{SERVE}", out(reg) serve, SERVE = const SERVE, options(nostack, readonly, preserves_flags));
+        serve(&registers)
+    }
 }
 
 /// Converts the result of a system call to that of the C library.

@@ -6,7 +6,7 @@ use crate::setup::{Entry, Setup};
 use libc::c_char;
 use std::ffi::CString;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// What the host tells a process. The process only reads it.
 pub struct Launch {
@@ -18,8 +18,13 @@ pub struct Launch {
     pub constructors: Range<usize>,
     /// The host's coverage counters, which an instrumented process does write to.
     pub probes: probe::Link,
+    /// libgcc's `_Unwind_RaiseException`. In a copy that name means [`raise`].
+    pub raise: Raise,
 }
 
+static RAISE: OnceLock<Raise> = OnceLock::new();
+
+type Raise = unsafe extern "C-unwind" fn(usize) -> i32;
 type Constructor = unsafe extern "C" fn(i32, *const *const c_char, *const *mut c_char);
 
 /// The main thread.
@@ -29,6 +34,7 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
         heap::begin(&launch.heap);
         threads::begin();
         launch.probes.adopt();
+        RAISE.get_or_init(|| launch.raise);
         let mut name = [0; 256];
         let given = launch.setup.name.as_bytes();
         name.iter_mut().zip(given).take(255).for_each(|(to, byte)| *to = *byte as c_char);
@@ -65,10 +71,10 @@ fn on_panic(info: &std::panic::PanicHookInfo<'_>) {
 
 /// `_Unwind_RaiseException`, which every panic calls, even if the program has replaced our hook.
 pub(super) unsafe extern "C-unwind" fn raise(exception: usize) -> i32 {
-    // SAFETY: the host answers with the address of the original, or not at all.
+    // SAFETY: the call has no arguments, and the exception goes unchanged to the function that it was made for.
     unsafe {
-        let real = call(private::UNWIND, []);
-        std::mem::transmute::<isize, unsafe extern "C-unwind" fn(usize) -> i32>(real)(exception)
+        call(private::UNWIND, []);
+        RAISE.get().expect("the process has started")(exception)
     }
 }
 
@@ -81,11 +87,4 @@ pub(super) extern "C" fn no_backtrace() -> i32 {
 pub(super) unsafe extern "C" fn abort() {
     // SAFETY: it has no arguments.
     unsafe { call(private::ABORT, []) };
-}
-
-/// The function that a role was made with. `Role::build` cannot capture it.
-pub fn conjure<F: Copy>() -> F {
-    assert!(size_of::<F>() == 0, "the function captures nothing");
-    // SAFETY: the type has no bytes and may be copied, and `role` was given a value of it.
-    unsafe { std::mem::zeroed() }
 }

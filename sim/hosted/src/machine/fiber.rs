@@ -2,18 +2,20 @@
 
 use super::gate::{self, Port};
 use super::slot::Slot;
-use crate::abi::PAGE;
-use crate::os::threads::Start;
+use crate::abi::syscall::Start;
+use crate::abi::{PAGE, SERVE};
 use libc::c_void;
 use std::arch::{asm, naked_asm};
 
 /// Every stack has at least as much as a main thread's on Linux. Only the pages that are used take memory.
 const STACK: usize = 8 << 20;
+/// More than Linux can map, but little enough that adding to it cannot overflow.
+const STACK_MAX: usize = 1 << 60;
 /// System calls are answered on the caller's stack.
 const HOST_FRAMES: usize = 1 << 20;
 const GUARD: usize = 64 << 10;
 /// Where the port is stored above the thread pointer, beyond glibc's `struct pthread`.
-pub const PORT: usize = PAGE - 8;
+pub const PORT: usize = SERVE + 8;
 // Words of glibc's `tcbhead_t` and `struct pthread`. Its mutexes use the thread id.
 const SELF: [usize; 2] = [0, 0x10];
 const MULTIPLE_THREADS: usize = 0x18;
@@ -57,12 +59,13 @@ impl Fiber {
     /// A thread that will call `start` in guest mode.
     pub fn new(slot: &mut Slot, port: *mut Port, id: u32, start: &Start) -> Fiber {
         let program = slot.program;
-        let len = (GUARD + start.stack.max(STACK) + HOST_FRAMES + program.tls.len() + PAGE).next_multiple_of(PAGE);
+        let len = (GUARD + start.stack_bytes.clamp(STACK, STACK_MAX) + HOST_FRAMES + program.tls.len() + PAGE)
+            .next_multiple_of(PAGE);
         let stack = slot.stacks.pop_if(|stack| stack.len >= len).unwrap_or_else(|| Stack::new(len));
         let pointer = stack.start + stack.len - PAGE;
         let tls = pointer - program.tls.len();
         // What `switch` pops: r15 to r12, rbx, rbp and the return address. The stack is then aligned for a call.
-        let frame = [start.argument, start.entry, pointer, port as usize, 0, 0, begin as *const () as usize];
+        let frame = [start.argument(), start.entry(), pointer, port as usize, 0, 0, begin as *const () as usize];
         let resume = tls / 16 * 16 - size_of_val(&frame);
         // SAFETY: all writes are inside the mapping, and the image is in the slot's copy.
         unsafe {
@@ -75,6 +78,7 @@ impl Fiber {
             GUARDS.into_iter().for_each(|offset| *word(offset) = *((thread_pointer() + offset) as *const usize));
             *word(MULTIPLE_THREADS) = 1;
             *word(THREAD_ID) = id as usize;
+            *word(SERVE) = gate::serve as *const () as usize;
             *word(PORT) = port as usize;
             (resume as *mut [usize; 7]).write(frame);
         }

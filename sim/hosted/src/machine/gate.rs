@@ -1,8 +1,10 @@
 //! The way from guest mode to the simulated Linux and back.
 
 use super::fiber::{self, PORT};
+use super::pages::Pages;
 use super::trap::Watch;
-use crate::abi::Registers;
+use crate::abi::syscall::Syscall;
+use crate::abi::{Registers, decode};
 use crate::os::call::Call;
 use crate::os::{End, Next, Os};
 use std::arch::asm;
@@ -10,9 +12,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// What the threads of one process need to reach the host.
 pub struct Port {
-    /// [`serve`] in the program itself. A copy that called it by name would get its own.
-    serve: unsafe extern "C" fn(*mut Port, &Registers) -> isize,
     pub os: *mut Os,
+    pub pages: Pages,
     /// Of the real thread that runs the process now.
     pub thread_pointer: usize,
     pub watch: *const Watch,
@@ -23,21 +24,7 @@ pub struct Port {
 
 impl Port {
     pub fn new(os: *mut Os) -> Port {
-        Port { serve, os, thread_pointer: 0, watch: std::ptr::null(), scheduler: 0, thread: 0 }
-    }
-}
-
-/// Makes a system call. A negative result is an error number.
-///
-/// # Safety
-/// The thread is in guest mode, and the arguments are as Linux requires.
-#[inline]
-pub unsafe extern "C" fn call(registers: &Registers) -> isize {
-    let port: *mut Port;
-    // SAFETY: `Fiber::new` stored the port there, and it outlives the process's threads.
-    unsafe {
-        asm!("mov {}, fs:{PORT}", out(reg) port, PORT = const PORT, options(nostack, readonly, preserves_flags));
-        ((*port).serve)(port, registers)
+        Port { os, pages: Pages::default(), thread_pointer: 0, watch: std::ptr::null(), scheduler: 0, thread: 0 }
     }
 }
 
@@ -67,13 +54,21 @@ unsafe fn to_guest(port: *mut Port, pointer: usize) {
     }
 }
 
-unsafe extern "C" fn serve(port: *mut Port, registers: &Registers) -> isize {
+/// Answers a system call. A negative result is an error number.
+///
+/// # Safety
+/// The thread is in guest mode, and the program keeps the promises of [`crate::abi`].
+pub unsafe extern "C" fn serve(registers: &Registers) -> isize {
     const CLOCK: [usize; 2] = [libc::SYS_clock_gettime as usize, libc::CLOCK_MONOTONIC as usize];
-    if [registers[0], registers[1] as u32 as usize] == CLOCK && registers[2] != 0 {
-        // SAFETY: nothing else refers to the `Os` while a thread runs, and the caller vouches for its pointer.
+    let port: *mut Port;
+    // SAFETY: `Fiber::new` stored the port above this thread's pointer.
+    unsafe { asm!("mov {}, fs:{PORT}", out(reg) port, PORT = const PORT, options(nostack, readonly, preserves_flags)) };
+    let [number, clock, into, ..] = *registers;
+    if [number, clock as u32 as usize] == CLOCK && into != 0 {
+        // SAFETY: nothing else refers to the `Os` while a thread runs, and `clock_gettime` may write one `timespec`.
         unsafe {
             if let Some(reading) = (*(*port).os).quick_clock() {
-                (registers[2] as *mut libc::timespec).write_unaligned(reading);
+                (into as *mut libc::timespec).write_unaligned(reading);
                 return 0;
             }
         }
@@ -93,11 +88,18 @@ unsafe extern "C" fn serve(port: *mut Port, registers: &Registers) -> isize {
 /// Tries the call until it has a result. A process that dies is never resumed, so this frame owns nothing.
 #[inline(never)]
 unsafe fn answer(port: *mut Port, registers: &Registers) -> isize {
-    let mut call = Call::new(registers);
+    let mut call = Call::new(registers[0] as i64);
+    // SAFETY: the program has made this call, which returns only after this function. No other thread uses the port now.
+    let syscall = unsafe {
+        match (*port).pages.answer(registers) {
+            Some(result) => Syscall::Mapped(result),
+            None => decode(registers),
+        }
+    };
     loop {
         // SAFETY: the scheduler holds no reference to the `Os` while a thread runs, and resumes each thread once.
         unsafe {
-            let next = attempt(&mut *(*port).os, &mut call);
+            let next = attempt(&mut *(*port).os, &mut call, &syscall);
             if !matches!(next, Next::Return(_)) {
                 fiber::switch(&raw mut (*port).thread, (*port).scheduler);
             }
@@ -110,8 +112,8 @@ unsafe fn answer(port: *mut Port, registers: &Registers) -> isize {
 
 /// Not inlined, so that no address of a thread-local variable is kept across a switch.
 #[inline(never)]
-fn attempt(os: &mut Os, call: &mut Call) -> Next {
-    catch_unwind(AssertUnwindSafe(|| os.attempt(call))).unwrap_or_else(|payload| {
+fn attempt(os: &mut Os, call: &mut Call, syscall: &Syscall<'_>) -> Next {
+    catch_unwind(AssertUnwindSafe(|| os.attempt(call, syscall))).unwrap_or_else(|payload| {
         os.end = Some(End::Unwound(payload));
         Next::Retry
     })

@@ -6,16 +6,15 @@
 
 mod elf;
 mod fiber;
-pub mod gate;
+mod gate;
 pub mod host;
-pub mod pages;
+mod pages;
 mod process;
 mod slot;
 mod trap;
 mod unwind;
 
 pub use process::Process;
-pub use unwind::raise_exception;
 
 /// Why this machine or this build cannot host programs, with the remedy.
 #[derive(Clone, Debug)]

@@ -1,15 +1,15 @@
 //! Anonymous memory that a process maps for itself. It is real, and is unmapped when the process ends.
 
-use crate::abi::PAGE;
+use crate::abi::{Errno, PAGE, Registers};
 use libc::c_void;
 use std::ops::Range;
 
-/// The mappings of one process. An error is an error number.
+/// The mappings of one process.
 #[derive(Default)]
 pub struct Pages(Vec<Range<usize>>);
 
-fn checked(result: isize) -> Result<usize, i32> {
-    usize::try_from(result).map_err(|_| std::io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM))
+fn checked(result: isize) -> Result<usize, Errno> {
+    usize::try_from(result).map_err(|_| Errno(std::io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM)))
 }
 
 fn span(at: usize, len: usize) -> Range<usize> {
@@ -17,17 +17,41 @@ fn span(at: usize, len: usize) -> Range<usize> {
 }
 
 impl Pages {
+    /// Carries out a call that changes anonymous mappings; `None` for any other call.
+    ///
+    /// # Safety
+    /// The program has made this call, and so no longer relies on the memory that it gives up.
+    #[inline]
+    pub unsafe fn answer(
+        &mut self,
+        &[number, at, len, argument, flags, ..]: &Registers,
+    ) -> Option<Result<usize, Errno>> {
+        let flags = flags as i32;
+        Some(match number as i64 {
+            libc::SYS_mmap if flags & libc::MAP_ANONYMOUS != 0 => self.map(at, len, argument as i32, flags),
+            libc::SYS_munmap => self.unmap(at, len),
+            libc::SYS_mremap => self.remap(at, len, argument, flags),
+            libc::SYS_mprotect => self.protect(at, len, argument as i32),
+            libc::SYS_madvise => match argument as i32 {
+                libc::MADV_DONTNEED => self.discard(at, len),
+                0..=libc::MADV_PAGEOUT => Ok(0),
+                _ => Err(Errno(libc::EINVAL)),
+            },
+            _ => return None,
+        })
+    }
+
     /// Whether the process has mapped all of these bytes.
-    pub fn owns(&self, at: usize, len: usize) -> bool {
+    fn owns(&self, at: usize, len: usize) -> bool {
         let wanted = span(at, len);
         let overlap = |it: &Range<usize>| it.end.min(wanted.end).saturating_sub(it.start.max(wanted.start));
         self.0.iter().map(overlap).sum::<usize>() == wanted.len()
     }
 
-    pub fn map(&mut self, at: usize, len: usize, protection: i32, flags: i32) -> Result<usize, i32> {
+    fn map(&mut self, at: usize, len: usize, protection: i32, flags: i32) -> Result<usize, Errno> {
         let is_fixed = flags & libc::MAP_FIXED != 0;
         if is_fixed && !self.owns(at, len) {
-            return Err(libc::ENOMEM);
+            return Err(Errno(libc::ENOMEM));
         }
         // A hint could take an address that is kept for copies.
         let at = if is_fixed { at } else { 0 };
@@ -39,9 +63,9 @@ impl Pages {
         Ok(at)
     }
 
-    pub fn unmap(&mut self, at: usize, len: usize) -> Result<usize, i32> {
+    fn unmap(&mut self, at: usize, len: usize) -> Result<usize, Errno> {
         if !self.owns(at, len) {
-            return Err(libc::EINVAL);
+            return Err(Errno(libc::EINVAL));
         }
         // SAFETY: it is the process's own memory.
         checked(unsafe { libc::munmap(at as *mut c_void, len) } as isize)?;
@@ -50,9 +74,9 @@ impl Pages {
     }
 
     /// Always moves, because whether it could grow in place depends on other runs.
-    pub fn remap(&mut self, at: usize, len: usize, new_len: usize, flags: i32) -> Result<usize, i32> {
+    fn remap(&mut self, at: usize, len: usize, new_len: usize, flags: i32) -> Result<usize, Errno> {
         if !self.owns(at, len) || flags != libc::MREMAP_MAYMOVE {
-            return Err(libc::ENOMEM);
+            return Err(Errno(libc::ENOMEM));
         }
         // SAFETY: it is the process's own memory.
         let moved = checked(unsafe { libc::mremap(at as *mut c_void, len, new_len, flags) } as isize)?;
@@ -61,18 +85,18 @@ impl Pages {
         Ok(moved)
     }
 
-    pub fn protect(&self, at: usize, len: usize, protection: i32) -> Result<usize, i32> {
+    fn protect(&self, at: usize, len: usize, protection: i32) -> Result<usize, Errno> {
         if !self.owns(at, len) {
-            return Err(libc::ENOMEM);
+            return Err(Errno(libc::ENOMEM));
         }
         // SAFETY: it is the process's own memory.
         checked(unsafe { libc::mprotect(at as *mut c_void, len, protection) } as isize)
     }
 
     /// Of all advice, only this one changes what a program reads.
-    pub fn discard(&self, at: usize, len: usize) -> Result<usize, i32> {
+    fn discard(&self, at: usize, len: usize) -> Result<usize, Errno> {
         if !self.owns(at, len) {
-            return Err(libc::ENOMEM);
+            return Err(Errno(libc::ENOMEM));
         }
         // SAFETY: it is the process's own memory.
         checked(unsafe { libc::madvise(at as *mut c_void, len, libc::MADV_DONTNEED) } as isize)

@@ -3,11 +3,13 @@
 use super::fiber::{self, Fiber};
 use super::gate::Port;
 use super::host::Lent;
+use super::pages::Pages;
 use super::slot::{Slot, in_copy};
-use super::trap;
+use super::{trap, unwind};
+use crate::abi::syscall::Start;
 use crate::guest::start::{self, Launch};
 use crate::os::Os;
-use crate::os::threads::{Start, ThreadId};
+use crate::os::threads::ThreadId;
 use crate::outside::Input;
 use crate::setup::Setup;
 use contract::{Host, Time};
@@ -38,10 +40,12 @@ impl Process {
             heap: slot.heap(),
             constructors: slot.base + constructors.start..slot.base + constructors.end,
             probes: probe::Link::to_this_thread(),
+            raise: unwind::_Unwind_RaiseException,
         }));
         os.refused = &slot.program.refused;
         let entry = in_copy(slot.base, start::main as *const () as usize);
-        os.threads.spawn(Start { entry, argument: launch as usize, stack: 0 });
+        // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
+        os.threads.spawn(unsafe { Start::new(entry, launch as usize, 0) });
         let port = Box::into_raw(Box::new(Port::new(Box::into_raw(Box::new(os)))));
         Process { port, launch, slot: Some(slot), fibers: Vec::new() }
     }
@@ -58,12 +62,12 @@ impl Process {
         struct Turn<'p>(&'p mut Process);
         impl Drop for Turn<'_> {
             fn drop(&mut self) {
-                self.0.os().outside.host = Lent::default();
+                self.0.os().outside.set_host(Lent::default());
             }
         }
         let turn = Turn(self);
         // SAFETY: `turn` drops it.
-        turn.0.os().outside.host = host.map(|host| unsafe { Lent::new(host) }).unwrap_or_default();
+        turn.0.os().outside.set_host(host.map(|host| unsafe { Lent::new(host) }).unwrap_or_default());
         turn.0.os().begin(now, input);
         while let Some(thread) = turn.0.os().next_thread() {
             turn.0.run(thread);
@@ -102,6 +106,8 @@ impl Process {
         let Some(mut slot) = self.slot.take() else { return };
         slot.stacks.extend(self.fibers.drain(..).rev().flatten().map(|fiber| fiber.stack));
         slot.give_back();
+        // SAFETY: the port lives as long as `self`, and no thread that could use it or the mappings runs again.
+        unsafe { (*self.port).pages = Pages::default() };
     }
 }
 

@@ -168,6 +168,6 @@ unsafe extern "C" fn trapped() {
         "lea rsp, [rsp + 128]",
         "jmp rcx",
         ".cfi_endproc",
-        call = sym gate::call,
+        call = sym gate::serve,
     )
 }

@@ -42,10 +42,7 @@ unsafe extern "C" fn _Unwind_Find_FDE(address: usize, bases: *mut Bases) -> usiz
     }
 }
 
-/// The address of the function that begins to unwind.
-pub fn raise_exception() -> usize {
-    unsafe extern "C" {
-        fn _Unwind_RaiseException();
-    }
-    _Unwind_RaiseException as *const () as usize
+unsafe extern "C-unwind" {
+    /// Begins to unwind.
+    pub fn _Unwind_RaiseException(exception: usize) -> i32;
 }

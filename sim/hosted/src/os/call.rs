@@ -1,15 +1,13 @@
 //! A system call and its outcomes.
 
 use super::ids::Handle;
-use crate::abi::Registers;
-use crate::abi::memory::Pointer;
+use crate::abi::Errno;
 use contract::{Duration, Time};
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
 #[derive(Clone, Copy, Debug)]
 pub struct Call {
     pub number: i64,
-    arguments: [usize; 6],
     /// When it was first attempted.
     pub began: Time,
     /// Whether this is a later attempt.
@@ -20,28 +18,8 @@ pub struct Call {
 
 impl Call {
     #[inline]
-    pub fn new(&[number, ref arguments @ ..]: &Registers) -> Call {
-        Call { number: number as i64, arguments: *arguments, began: Time::ZERO, has_waited: false, progress: 0 }
-    }
-
-    #[inline]
-    pub fn int(&self, nth: usize) -> i32 {
-        self.arguments[nth] as i32
-    }
-
-    #[inline]
-    pub fn long(&self, nth: usize) -> i64 {
-        self.arguments[nth] as i64
-    }
-
-    #[inline]
-    pub fn size(&self, nth: usize) -> usize {
-        self.arguments[nth]
-    }
-
-    #[inline]
-    pub fn pointer(&self, nth: usize) -> Pointer {
-        Pointer(self.arguments[nth])
+    pub fn new(number: i64) -> Call {
+        Call { number, began: Time::ZERO, has_waited: false, progress: 0 }
     }
 }
 
@@ -56,6 +34,12 @@ pub enum Stop {
     Wait { on: Wait, until: Option<Time> },
     /// It is not simulated, and the run ends.
     Refused(Box<Refusal>),
+}
+
+impl From<Errno> for Stop {
+    fn from(Errno(number): Errno) -> Stop {
+        Stop::Errno(number)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,8 @@ use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
 use super::{Os, UNLISTED};
-use crate::abi::memory::Buffers;
+use crate::abi::memory::{Sink, Source};
+use crate::abi::syscall::DescriptorCall;
 
 /// The usual soft limit of Linux.
 pub const DESCRIPTORS_MAX: usize = 1024;
@@ -120,24 +121,37 @@ impl std::ops::IndexMut<Handle> for Descriptors {
 }
 
 impl Os {
-    pub(super) fn descriptor_call(&mut self, call: &mut Call) -> Reply {
-        let handle = self.descriptors.handle(call.int(0))?;
-        let one = Buffers::One { at: call.pointer(1), len: call.size(2) };
-        match call.number {
-            libc::SYS_read => self.read(call, handle, one),
-            libc::SYS_write => self.write(call, handle, one),
-            libc::SYS_readv => self.read(call, handle, Buffers::vectored(call.pointer(1), call.int(2) as usize)?),
-            libc::SYS_writev => self.write(call, handle, Buffers::vectored(call.pointer(1), call.int(2) as usize)?),
-            libc::SYS_close => self.close(call.int(0)),
-            libc::SYS_dup => self.descriptors.duplicate(handle, 0),
-            libc::SYS_fcntl => self.fcntl(call, handle),
-            libc::SYS_ioctl => self.ioctl(call, handle),
-            _ if call.int(0) == call.int(1) => Ok(call.int(1) as usize),
-            // `dup2` and `dup3`.
-            _ => {
-                let _ = self.close(call.int(1));
-                self.descriptors.duplicate(handle, call.int(1) as usize)
+    pub(super) fn descriptor_call(&mut self, call: &mut Call, descriptor: i32, operation: DescriptorCall<'_>) -> Reply {
+        let handle = self.descriptors.handle(descriptor)?;
+        let description = &mut self.descriptors[handle];
+        match operation {
+            DescriptorCall::Read { into } => self.read(call, handle, into?),
+            DescriptorCall::Write { from } => self.write(call, handle, from?),
+            DescriptorCall::Close => self.close(descriptor),
+            DescriptorCall::Duplicate => self.descriptors.duplicate(handle, 0),
+            DescriptorCall::DuplicateTo { new } if new == descriptor => Ok(new as usize),
+            DescriptorCall::DuplicateTo { new } => {
+                let _ = self.close(new);
+                self.descriptors.duplicate(handle, new as usize)
             }
+            DescriptorCall::Lock { command, request, conflict } => match description.object {
+                Object::File(_) => self.lock_range(descriptor, command, request, conflict),
+                _ => refuse_fcntl(command),
+            },
+            DescriptorCall::Fcntl { command, argument } => self.fcntl(handle, command, argument),
+            DescriptorCall::SetNonblocking { flag } => {
+                let flag = if flag.read()? == 0 { 0 } else { libc::O_NONBLOCK };
+                description.flags = description.flags & !libc::O_NONBLOCK | flag;
+                Ok(0)
+            }
+            DescriptorCall::CountUnread { into } => {
+                let Object::Socket(socket) = description.object else { return refuse_ioctl(libc::FIONREAD) };
+                into.write(self.net.unread(socket) as i32)?;
+                Ok(0)
+            }
+            DescriptorCall::Ioctl { request: libc::FIOCLEX | libc::FIONCLEX } => Ok(0),
+            DescriptorCall::Ioctl { request: libc::TCGETS | libc::TIOCGWINSZ } => errno(libc::ENOTTY),
+            DescriptorCall::Ioctl { request } => refuse_ioctl(request),
         }
     }
 
@@ -149,12 +163,12 @@ impl Os {
         }
     }
 
-    fn read(&mut self, call: &mut Call, handle: Handle, into: Buffers) -> Reply {
+    fn read(&mut self, call: &mut Call, handle: Handle, into: Sink<'_>) -> Reply {
         let count = match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
             &mut Object::File(file) => return self.file_read(handle, file, into),
             Object::Null | Object::Output => return Ok(0),
-            Object::Random => return into.scatter(0, &self.entropy(into.len())),
+            Object::Random => return Ok(into.scatter(0, &self.entropy(into.len()))?),
             Object::Epoll(_) => return errno(libc::EINVAL),
             _ if into.len() < size_of::<u64>() => return errno(libc::EINVAL),
             Object::Timer(timer) => std::mem::take(&mut timer.expirations),
@@ -164,10 +178,10 @@ impl Os {
                 taken
             }
         };
-        if count == 0 { self.block(handle) } else { into.scatter(0, &count.to_ne_bytes()) }
+        if count == 0 { self.block(handle) } else { Ok(into.scatter(0, &count.to_ne_bytes())?) }
     }
 
-    fn write(&mut self, call: &mut Call, handle: Handle, from: Buffers) -> Reply {
+    fn write(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
         match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
             &mut Object::File(file) => self.file_write(handle, file, from),
@@ -203,38 +217,23 @@ impl Os {
         Ok(0)
     }
 
-    fn fcntl(&mut self, call: &mut Call, handle: Handle) -> Reply {
+    fn fcntl(&mut self, handle: Handle, command: i32, argument: i32) -> Reply {
         const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND;
         let description = &mut self.descriptors[handle];
-        match (call.int(1), &description.object) {
-            (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => self.descriptors.duplicate(handle, call.int(2) as usize),
+        match command {
+            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.descriptors.duplicate(handle, argument as usize),
             // No process starts another.
-            (libc::F_GETFD, _) => Ok(libc::FD_CLOEXEC as usize),
-            (libc::F_SETFD, _) => Ok(0),
-            (libc::F_GETFL, _) => Ok(description.flags as usize),
-            (libc::F_SETFL, _) => {
-                description.flags = description.flags & !CHANGEABLE | call.int(2) & CHANGEABLE;
+            libc::F_GETFD => Ok(libc::FD_CLOEXEC as usize),
+            libc::F_SETFD => Ok(0),
+            libc::F_GETFL => Ok(description.flags as usize),
+            libc::F_SETFL => {
+                description.flags = description.flags & !CHANGEABLE | argument & CHANGEABLE;
                 Ok(0)
             }
-            (_, &Object::File(file)) => self.file_fcntl(call, handle, file),
-            (command, _) => refuse(format!("the command {command} of `fcntl`"), UNLISTED),
-        }
-    }
-
-    fn ioctl(&mut self, call: &Call, handle: Handle) -> Reply {
-        let description = &mut self.descriptors[handle];
-        match (libc::Ioctl::from(call.int(1) as u32), &description.object) {
-            (libc::FIONBIO, _) => {
-                let flag = if call.pointer(2).read::<i32>()? == 0 { 0 } else { libc::O_NONBLOCK };
-                description.flags = description.flags & !libc::O_NONBLOCK | flag;
-                Ok(0)
+            _ if matches!(description.object, Object::File(file) if self.files[file].is_path_only()) => {
+                errno(libc::EBADF)
             }
-            (libc::FIOCLEX | libc::FIONCLEX, _) => Ok(0),
-            (libc::FIONREAD, &Object::Socket(socket)) => {
-                call.pointer(2).write(self.net.unread(socket) as i32).map(|()| 0)
-            }
-            (libc::TCGETS | libc::TIOCGWINSZ, _) => errno(libc::ENOTTY),
-            (request, _) => refuse(format!("the request {request:#x} of `ioctl`"), UNLISTED),
+            _ => refuse_fcntl(command),
         }
     }
 
@@ -250,4 +249,12 @@ impl Os {
             Object::File(_) | Object::Output | Object::Null | Object::Random => READABLE | WRITABLE,
         }
     }
+}
+
+fn refuse_fcntl(command: i32) -> Reply {
+    refuse(format!("the command {command} of `fcntl`"), UNLISTED)
+}
+
+fn refuse_ioctl(request: libc::Ioctl) -> Reply {
+    refuse(format!("the request {request:#x} of `ioctl`"), UNLISTED)
 }

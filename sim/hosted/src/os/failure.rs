@@ -2,12 +2,12 @@
 
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
-use super::call::{Call, Refusal, Reply, Stop, Wait, refuse};
+use super::call::{Refusal, Reply, Stop, Wait, refuse};
 use super::threads::ThreadId;
 use super::{Next, Os, system};
-use crate::abi::{SPIN_SECONDS, private};
+use crate::abi::SPIN_SECONDS;
+use crate::abi::syscall::EndCall;
 use crate::guest::imports::STUBS;
-use crate::machine::raise_exception;
 use kernel::Origin;
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
@@ -21,8 +21,10 @@ const LAST_WORDS: usize = 300;
 const FRAMES_SHOWN: usize = 4;
 
 pub enum End {
-    /// The main function has returned, or called `exit`.
-    Exited(Result<(), String>),
+    /// The main function has returned `Ok`, or the program has exited with code 0.
+    Succeeded,
+    /// The program has exited with this error.
+    Failed(String),
     /// The run ends, with this as the payload of a panic.
     Unwound(Box<dyn Any + Send>),
 }
@@ -78,36 +80,35 @@ impl Os {
         Next::Retry
     }
 
-    pub(super) fn ending_call(&mut self, call: &Call) -> Reply {
-        let text = |nth| call.pointer(nth).string().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-        match call.number {
-            libc::SYS_exit => self.threads.end_current(),
-            libc::SYS_exit_group if call.int(0) == 0 => self.end = Some(End::Exited(Ok(()))),
-            libc::SYS_exit_group => self.end = Some(End::Exited(Err(format!("exit code {}", call.int(0))))),
-            private::FAIL => self.end = Some(End::Exited(Err(text(0)?))),
-            private::PANIC if self.outside.expects_panic(&text(0)?) => {
+    pub(super) fn end_call(&mut self, operation: EndCall<'_>) -> Reply {
+        match operation {
+            EndCall::ExitThread => self.threads.end_current(),
+            EndCall::Exit { code: 0 } => self.end = Some(End::Succeeded),
+            EndCall::Exit { code } => self.end = Some(End::Failed(format!("exit code {code}"))),
+            EndCall::Fail { error } => self.end = Some(End::Failed(error.to_string_lossy()?)),
+            EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
                 self.failure.expected += 1;
                 return Ok(0);
             }
-            private::PANIC => {
-                let place = text(1)?;
+            EndCall::Panic { message, place } => {
+                let place = place.to_string_lossy()?;
                 let file = place.rsplit_once(':').map_or("", |(file, _)| file);
                 let caller = if places::is_component(file.as_ref()) { None } else { caller() };
-                self.fail(Caught { message: text(0)?, place: portable(&place).to_owned(), caller });
+                self.fail(Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller });
             }
-            private::UNWIND if self.failure.expected > 0 => {
+            EndCall::Unwind if self.failure.expected > 0 => {
                 self.failure.expected -= 1;
-                return Ok(raise_exception());
+                return Ok(0);
             }
-            private::UNWIND => self.fail_here(self.with_last_words("a panic went to the program's own hook")),
-            private::ABORT => self.fail_here(self.with_last_words("the program aborted")),
-            private::REFUSE => {
-                let name = self.refused.get(call.int(0) as usize).filter(|_| (call.int(0) as usize) < STUBS - 1);
+            EndCall::Unwind => self.fail_here(self.with_last_words("a panic went to the program's own hook")),
+            EndCall::Abort => self.fail_here(self.with_last_words("the program aborted")),
+            EndCall::Refuse { stub } => {
+                let name = self.refused.get(stub).filter(|_| stub < STUBS - 1);
                 let what =
                     name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
                 return refuse(what, system::remedy(name.map_or("", |name| name)));
             }
-            _ => self.fail_here(format!(
+            EndCall::Spin => self.fail_here(format!(
                 "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
                  end the loop, or call `thread::yield_now` in it"
             )),

@@ -1,4 +1,6 @@
-//! The Linux of one process: its descriptors, sockets, files, threads and clocks. It has no `unsafe` code.
+//! The Linux of one process: its descriptors, sockets, files, threads and clocks.
+//!
+//! It has no `unsafe` code, and reaches the program's memory only through the arguments that [`crate::abi`] has decoded.
 
 pub mod call;
 mod descriptors;
@@ -11,8 +13,7 @@ mod system;
 pub mod threads;
 mod time;
 
-use crate::abi::private;
-use crate::machine::pages::Pages;
+use crate::abi::syscall::Syscall;
 use crate::outside::{Input, Outside, Random};
 use crate::setup::Setup;
 use call::{Call, Reply, Stop, Wait};
@@ -60,7 +61,6 @@ pub struct Os {
     timers: Vec<Handle>,
     net: net::Net,
     files: files::Files,
-    pages: Pages,
     /// For the program. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
     failure: failure::Evidence,
@@ -93,7 +93,6 @@ impl Os {
             entropy: Random(outside.random.bits()),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
-            pages: Pages::default(),
             failure: failure::Evidence::default(),
             idle_calls: 0,
             turn_calls: 0,
@@ -145,14 +144,13 @@ impl Os {
         if self.turn_calls > 0 {
             self.busy_until = self.outside.now + self.busy_for;
         }
-        if let Some(End::Exited(_)) = self.end {
+        if let Some(End::Succeeded | End::Failed(_)) = self.end {
             let open: Vec<usize> = self.descriptors.all().map(|(descriptor, _)| descriptor).collect();
             open.into_iter().for_each(|descriptor| drop(self.close(descriptor as i32)));
             self.changed.clear();
         }
         if self.end.is_some() {
             self.threads.end_all();
-            self.pages = Pages::default();
         }
         self.end.is_some()
     }
@@ -169,7 +167,7 @@ impl Os {
     }
 
     #[inline]
-    pub fn attempt(&mut self, call: &mut Call) -> Next {
+    pub fn attempt(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Next {
         if self.failure.is_deadlocked {
             return self.show_stack();
         }
@@ -177,7 +175,7 @@ impl Os {
         if !call.has_waited {
             call.began = before;
         }
-        let reply = self.dispatch(call);
+        let reply = self.dispatch(call, syscall);
         if self.outside.now != before {
             self.expire();
         }
@@ -229,30 +227,25 @@ impl Os {
     }
 
     #[inline]
-    fn dispatch(&mut self, call: &mut Call) -> Reply {
-        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
-        use libc::*;
-        #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-        match call.number {
-            SYS_clock_gettime => call.pointer(1).write(call::timespec(self.clock(call.int(0)))).map(|()| 0),
-            SYS_epoll_wait | SYS_epoll_pwait => self.epoll_wait(call),
-            SYS_epoll_ctl => self.epoll_ctl(call),
-            SYS_poll | SYS_ppoll => self.poll(call),
-            SYS_futex => self.futex(call),
-            SYS_read | SYS_write | SYS_readv | SYS_writev | SYS_close | SYS_dup | SYS_dup2 | SYS_dup3 | SYS_fcntl
-            | SYS_ioctl => self.descriptor_call(call),
-            SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_nanosleep | SYS_clock_nanosleep | SYS_pause
-            | SYS_timerfd_create | SYS_timerfd_settime => self.time_call(call),
-            private::SPAWN => self.spawn(call),
-            private::MARK => {
-                self.outside.mark(call.pointer(0).mark()?);
+    fn dispatch(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Reply {
+        match *syscall {
+            Syscall::Descriptor { descriptor, operation } => self.descriptor_call(call, descriptor, operation),
+            Syscall::Socket { descriptor, operation } => self.socket_call(call, descriptor, operation),
+            Syscall::NewSocket(operation) => self.new_socket(operation),
+            Syscall::Poll(operation) => self.poll_call(call, operation),
+            Syscall::Thread(operation) => self.thread_call(call, operation),
+            Syscall::Time(operation) => self.time_call(call, operation),
+            Syscall::Name(operation) => self.name_call(operation),
+            Syscall::Data { descriptor, operation } => self.data_call(descriptor, operation),
+            Syscall::Metadata { file, operation } => self.metadata_call(file, operation),
+            Syscall::System(operation) => self.system_call(operation),
+            Syscall::End(operation) => self.end_call(operation),
+            Syscall::Mark(mark) => {
+                self.outside.mark(mark.to_mark());
                 Ok(0)
             }
-            SYS_exit | SYS_exit_group | private::FAIL..=private::SPIN => self.ending_call(call),
-            _ => match self.socket_call(call).or_else(|| self.file_call(call)) {
-                Some(reply) => reply,
-                None => self.system_call(call),
-            },
+            Syscall::Mapped(result) => Ok(result?),
+            Syscall::Other => self.other_call(call.number),
         }
     }
 }

@@ -4,6 +4,8 @@ use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno};
 use super::descriptors::{DESCRIPTORS_MAX, Object};
 use super::ids::Handle;
+use crate::abi::memory::{In, Out};
+use crate::abi::syscall::PollCall;
 use contract::{Duration, Time};
 use libc::{epoll_event, pollfd};
 
@@ -34,6 +36,23 @@ pub struct Interest {
 }
 
 impl Os {
+    #[inline]
+    pub(super) fn poll_call(&mut self, call: &Call, operation: PollCall<'_>) -> Reply {
+        match operation {
+            PollCall::EpollCtl { epoll, operation, descriptor, event } => {
+                self.epoll_ctl(self.epoll(epoll)?, operation, descriptor, event)
+            }
+            PollCall::EpollWait { epoll, into, millis } => {
+                self.epoll_wait(self.epoll(epoll)?, into, after_millis(call.began, millis))
+            }
+            PollCall::Poll { requests, into, millis } => self.poll(requests, into, after_millis(call.began, millis)),
+            PollCall::Ppoll { requests, into, timeout } => {
+                let timeout = timeout.read_optional().map(duration).transpose()?;
+                self.poll(requests, into, timeout.map(|span| call.began + span))
+            }
+        }
+    }
+
     /// Tells threads and epoll instances what has changed.
     #[inline]
     pub(super) fn announce(&mut self) {
@@ -62,8 +81,7 @@ impl Os {
         if let Object::Epoll(_) = self.descriptors[handle].object { Ok(handle) } else { errno(libc::EINVAL) }
     }
 
-    pub(super) fn epoll_ctl(&mut self, call: &Call) -> Reply {
-        let (epoll, descriptor) = (self.epoll(call.int(0))?, call.int(2));
+    fn epoll_ctl(&mut self, epoll: Handle, operation: i32, descriptor: i32, event: In<'_, epoll_event>) -> Reply {
         let handle = self.descriptors.handle(descriptor)?;
         let description = &mut self.descriptors[handle];
         if handle == epoll {
@@ -74,16 +92,18 @@ impl Os {
         let interests = &mut description.interests;
         let known = interests.iter().position(|it| it.epoll == epoll && it.descriptor == descriptor);
         let interest = || -> Result<Interest, Stop> {
-            let epoll_event { events, u64: token } = call.pointer(3).read()?;
+            let epoll_event { events, u64: token } = event.read()?;
             Ok(Interest { epoll, descriptor, events: events | ALWAYS, token, is_queued: false })
         };
-        match (call.int(1), known) {
+        match (operation, known) {
             (libc::EPOLL_CTL_ADD, None) => interests.push(interest()?),
             (libc::EPOLL_CTL_ADD, Some(_)) => return errno(libc::EEXIST),
             (libc::EPOLL_CTL_MOD, Some(at)) => {
                 interests[at] = Interest { is_queued: interests[at].is_queued, ..interest()? };
             }
-            (libc::EPOLL_CTL_DEL, Some(at)) => drop(interests.remove(at)),
+            (libc::EPOLL_CTL_DEL, Some(at)) => {
+                interests.remove(at);
+            }
             (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, None) => return errno(libc::ENOENT),
             _ => return errno(libc::EINVAL),
         }
@@ -91,21 +111,22 @@ impl Os {
         Ok(0)
     }
 
-    pub(super) fn epoll_wait(&mut self, call: &Call) -> Reply {
-        let epoll = self.epoll(call.int(0))?;
-        let Ok(most @ 1..) = usize::try_from(call.int(2)) else { return errno(libc::EINVAL) };
+    fn epoll_wait(&mut self, epoll: Handle, into: Out<'_, epoll_event>, until: Option<Time>) -> Reply {
+        if into.len() == 0 {
+            return errno(libc::EINVAL);
+        }
         let mut count = 0;
-        while count < most
+        while count < into.len()
             && let waiting @ 1.. = self.candidates(epoll).len()
         {
             let drawn = if waiting == 1 { 0 } else { self.outside.random.below(waiting) };
             let candidate = self.candidates(epoll).swap_remove(drawn);
             if let Some(event) = self.event(epoll, candidate) {
-                call.pointer(1).nth::<epoll_event>(count).write(event)?;
+                into.write_at(count, &[event])?;
                 count += 1;
             }
         }
-        self.found(count, Wait::Description(epoll), after_millis(call.began, call.int(3)))
+        self.found(count, Wait::Description(epoll), until)
     }
 
     /// Takes the event of a candidate, unless it has been closed, removed or drained meanwhile.
@@ -127,23 +148,18 @@ impl Os {
         Some(event)
     }
 
-    pub(super) fn poll(&mut self, call: &Call) -> Reply {
-        let until = match call.number {
-            libc::SYS_poll => after_millis(call.began, call.int(2)),
-            _ => call.pointer(2).optional().map(duration).transpose()?.map(|span| call.began + span),
-        };
-        if call.size(1) > DESCRIPTORS_MAX {
+    fn poll(&mut self, requests: In<'_, pollfd>, into: Out<'_, pollfd>, until: Option<Time>) -> Reply {
+        if requests.len() > DESCRIPTORS_MAX {
             return errno(libc::EINVAL);
         }
         let mut count = 0;
-        for at in (0..call.size(1)).map(|nth| call.pointer(0).nth::<pollfd>(nth)) {
-            let asked: pollfd = at.read()?;
+        for (nth, asked) in requests.to_vec()?.into_iter().enumerate() {
             let revents = match self.descriptors.handle(asked.fd) {
                 Ok(handle) => (self.readiness(handle) & (u32::from(asked.events as u16) | ALWAYS)) as i16,
                 Err(_) if asked.fd < 0 => 0,
                 Err(_) => libc::POLLNVAL,
             };
-            at.write(pollfd { revents, ..asked })?;
+            into.write_at(nth, &[pollfd { revents, ..asked }])?;
             count += usize::from(revents != 0);
         }
         self.found(count, Wait::Descriptions, until)

@@ -1,17 +1,17 @@
-//! The remaining system calls: identity, limits, memory and random bytes. Any other is refused.
+//! The remaining system calls: identity, limits and random bytes. Any other is refused.
 
-use super::call::{Call, Reply, Stop, errno, refuse};
+use super::call::{Reply, Stop, Wait, errno, refuse};
 use super::descriptors::{DESCRIPTORS_MAX, Object};
 use super::poll::Epoll;
 use super::threads::ThreadId;
 use super::{Os, UNLISTED};
+use crate::abi::memory::Sink;
+use crate::abi::plain::{SystemInfo, zeroed};
+use crate::abi::syscall::SystemCall;
 use crate::abi::{PAGE, PROCESSORS};
 
 /// Linux returns no more from one `getrandom`.
 const RANDOM_MAX: usize = (32 << 20) - 1;
-
-/// From linux/prctl.h.
-const PR_GET_AUXV: i32 = 0x4155_5856;
 
 /// Names for the calls that programs are known to make and we refuse.
 const NAMES: &[(i64, &str)] = {
@@ -19,10 +19,9 @@ const NAMES: &[(i64, &str)] = {
         ($($call:ident)+) => { &[$((libc::$call, stringify!($call))),+] };
     }
     names! {
-        SYS_brk SYS_chmod SYS_chown SYS_clone SYS_clone3 SYS_execve SYS_fchown SYS_fork SYS_getxattr SYS_inotify_init1
-        SYS_io_setup SYS_io_uring_setup SYS_kill SYS_memfd_create SYS_mount SYS_msync SYS_openat2 SYS_pidfd_open
-        SYS_pselect6 SYS_recvmmsg SYS_select SYS_sendfile SYS_sendmmsg SYS_setuid SYS_signalfd4 SYS_splice SYS_symlink
-        SYS_symlinkat SYS_tgkill SYS_timer_create SYS_utimensat SYS_vfork SYS_wait4 SYS_waitid
+        SYS_brk SYS_clone SYS_clone3 SYS_execve SYS_fork SYS_getxattr SYS_inotify_init1 SYS_io_setup SYS_io_uring_setup
+        SYS_kill SYS_memfd_create SYS_mount SYS_msync SYS_pidfd_open SYS_pselect6 SYS_recvmmsg SYS_select SYS_sendmmsg
+        SYS_setuid SYS_signalfd4 SYS_tgkill SYS_timer_create SYS_vfork SYS_wait4 SYS_waitid
     }
 };
 
@@ -45,48 +44,57 @@ impl Os {
         std::iter::repeat_with(|| self.entropy.bits().to_le_bytes()).flatten().take(len.min(RANDOM_MAX)).collect()
     }
 
+    pub(super) fn system_call(&mut self, operation: SystemCall<'_>) -> Reply {
+        match operation {
+            SystemCall::Random { into } => {
+                let bytes = self.entropy(into.len());
+                into.write_at(0, &bytes)?;
+                return Ok(bytes.len());
+            }
+            SystemCall::EventFd { value, flags } => {
+                let counter = Object::Counter { value: value.into(), is_semaphore: flags & libc::EFD_SEMAPHORE != 0 };
+                return Ok(self.descriptors.open(counter, flags & libc::O_NONBLOCK | libc::O_RDWR)?.descriptor);
+            }
+            SystemCall::Uname { into } => into.write(self.system_names())?,
+            SystemCall::Affinity { into } => {
+                into.write_at(0, &vec![0; into.len()])?;
+                into.write_at(0, &((1_u64 << PROCESSORS) - 1).to_ne_bytes())?;
+                return Ok(size_of::<u64>());
+            }
+            SystemCall::Processor { processor, node } => {
+                processor.write_optional(0);
+                node.write_optional(0);
+            }
+            SystemCall::Usage { into } => into.write(zeroed())?,
+            SystemCall::Info { into } => {
+                into.write(SystemInfo { totalram: 4 << 30, freeram: 2 << 30, mem_unit: 1, ..zeroed() })?;
+            }
+            SystemCall::Limit { resource, into } => into.write(limit(resource))?,
+            SystemCall::AuxiliaryVector { into } => return auxiliary_vector(into),
+        }
+        Ok(0)
+    }
+
+    /// Answers or refuses a call whose arguments do not matter.
     #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-    pub(super) fn system_call(&mut self, call: &Call) -> Reply {
+    pub(super) fn other_call(&mut self, number: i64) -> Reply {
         #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
         use libc::*;
-        let open = |os: &mut Os, object, flags| Ok(os.descriptors.open(object, flags | O_RDWR)?.descriptor);
-        match call.number {
-            SYS_getrandom => {
-                let bytes = self.entropy(call.size(1));
-                call.pointer(0).bytes_mut(bytes.len())?.copy_from_slice(&bytes);
-                Ok(bytes.len())
+        match number {
+            SYS_epoll_create | SYS_epoll_create1 => {
+                Ok(self.descriptors.open(Object::Epoll(Epoll::default()), O_RDWR)?.descriptor)
             }
-            SYS_epoll_create | SYS_epoll_create1 => open(self, Object::Epoll(Epoll::default()), 0),
-            SYS_eventfd2 => {
-                let (value, flags) = (u64::from(call.int(0) as u32), call.int(1));
-                open(self, Object::Counter { value, is_semaphore: flags & EFD_SEMAPHORE != 0 }, flags & O_NONBLOCK)
-            }
-            SYS_mmap | SYS_munmap | SYS_mremap | SYS_mprotect | SYS_madvise => self.memory_call(call),
+            SYS_pause => Err(Stop::Wait { on: Wait::Time, until: None }),
             SYS_getpid => Ok(ThreadId::default().number() as usize),
             SYS_gettid => Ok(self.threads.current.number() as usize),
             SYS_getppid => Ok(1),
             SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(1000),
-            SYS_uname => call.pointer(0).fill(|names| self.name_system(names)).map(|()| 0),
-            SYS_sched_getaffinity if call.size(1) >= size_of::<u64>() => {
-                call.pointer(2).bytes_mut(call.size(1))?.fill(0);
-                call.pointer(2).write((1_u64 << PROCESSORS) - 1).map(|()| size_of::<u64>())
-            }
-            SYS_getcpu => {
-                let mut wanted = [call.pointer(0), call.pointer(1)].into_iter().filter(|at| !at.is_null());
-                wanted.try_for_each(|at| at.write(0_u32)).map(|()| 0)
-            }
-            SYS_getrusage => call.pointer(1).fill(|_: &mut rusage| {}).map(|()| 0),
-            SYS_sysinfo => {
-                let fill = |it: &mut sysinfo| (it.totalram, it.freeram, it.mem_unit) = (4 << 30, 2 << 30, 1);
-                call.pointer(0).fill(fill).map(|()| 0)
-            }
-            SYS_getrlimit => call.pointer(1).write(limit(call.int(0))).map(|()| 0),
-            SYS_prlimit64 if !call.pointer(3).is_null() => call.pointer(3).write(limit(call.int(1))).map(|()| 0),
-            SYS_prctl if call.int(0) == PR_SET_NAME => {
-                self.threads.rename(call.pointer(1).string()?);
-                Ok(0)
-            }
-            SYS_prctl if call.int(0) == PR_GET_AUXV => auxiliary_vector(call),
+            SYS_mmap => refuse("`mmap` of a file", "configure the library to read and write the file instead"),
+            SYS_symlink | SYS_symlinkat => refuse("a symbolic link", "use a hard link, or a file that holds the path"),
+            SYS_mknod | SYS_mknodat => refuse("a named pipe or device", "use a channel or a socket"),
+            SYS_sync | SYS_syncfs => refuse("syncing a whole file system", "sync each file and its directory"),
+            // Callers fall back on `openat`, `read` and `write`.
+            SYS_openat2 | SYS_copy_file_range | SYS_sendfile | SYS_splice | SYS_preadv2 | SYS_pwritev2 => errno(ENOSYS),
             // What an old or restricted Linux answers, and programs are prepared for.
             SYS_prctl => errno(EINVAL),
             SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => errno(ENOSYS),
@@ -107,44 +115,34 @@ impl Os {
         }
     }
 
-    fn memory_call(&mut self, call: &Call) -> Reply {
-        let (at, len) = (call.size(0), call.size(1));
-        let result = match call.number {
-            libc::SYS_mmap if call.int(3) & libc::MAP_ANONYMOUS == 0 => {
-                return refuse("`mmap` of a file", "configure the library to read and write the file instead");
+    fn system_names(&self) -> libc::utsname {
+        let field = |text: &str| {
+            let mut field = [0; 65];
+            for (to, byte) in field[..64].iter_mut().zip(text.bytes()) {
+                *to = byte as libc::c_char;
             }
-            libc::SYS_mmap => self.pages.map(at, len, call.int(2), call.int(3)),
-            libc::SYS_munmap => self.pages.unmap(at, len),
-            libc::SYS_mremap => self.pages.remap(at, len, call.size(2), call.int(3)),
-            libc::SYS_mprotect => self.pages.protect(at, len, call.int(2)),
-            _ => match call.int(2) {
-                libc::MADV_DONTNEED => self.pages.discard(at, len),
-                0..=libc::MADV_PAGEOUT => Ok(0),
-                _ => Err(libc::EINVAL),
-            },
+            field
         };
-        result.map_err(Stop::Errno)
-    }
-
-    fn name_system(&self, names: &mut libc::utsname) {
-        let libc::utsname { sysname, nodename, release, machine, .. } = names;
-        let all = [(sysname, "Linux"), (nodename, &self.setup.name), (release, "6.1.0"), (machine, "x86_64")];
-        for (field, text) in all {
-            field[..64].iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte as libc::c_char);
+        let nodename = field(&self.setup.name);
+        libc::utsname {
+            sysname: field("Linux"),
+            nodename,
+            release: field("6.1.0"),
+            machine: field("x86_64"),
+            ..zeroed()
         }
     }
 }
 
 /// rustix asks for it, and panics without it. It names no vDSO, whose clocks would be the real ones.
-fn auxiliary_vector(call: &Call) -> Reply {
+fn auxiliary_vector(into: Sink<'_>) -> Reply {
     let entries = [[libc::AT_PAGESZ, PAGE as u64], [libc::AT_CLKTCK, 100], [libc::AT_NULL, 0]];
     let bytes: Vec<u8> = entries.into_iter().flatten().flat_map(u64::to_ne_bytes).collect();
-    let len = bytes.len().min(call.size(2));
-    call.pointer(1).bytes_mut(len)?.copy_from_slice(&bytes[..len]);
+    into.scatter(0, &bytes)?;
     Ok(bytes.len())
 }
 
-fn limit(resource: i32) -> libc::rlimit {
-    let most = if resource as u32 == libc::RLIMIT_NOFILE { DESCRIPTORS_MAX as u64 } else { libc::RLIM_INFINITY };
+fn limit(resource: u32) -> libc::rlimit {
+    let most = if resource == libc::RLIMIT_NOFILE { DESCRIPTORS_MAX as u64 } else { libc::RLIM_INFINITY };
     libc::rlimit { rlim_cur: most, rlim_max: most }
 }

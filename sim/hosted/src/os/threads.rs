@@ -3,6 +3,7 @@
 use super::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
 use super::ids::Handle;
 use super::{Os, UNLISTED};
+use crate::abi::syscall::{FutexWait, Start, ThreadCall};
 use crate::outside::Random;
 use contract::{Duration, Time};
 use std::fmt;
@@ -22,13 +23,6 @@ impl ThreadId {
     pub fn number(self) -> u32 {
         100 + self.0 as u32
     }
-}
-
-pub struct Start {
-    /// A function in the copy, which never returns.
-    pub entry: usize,
-    pub argument: usize,
-    pub stack: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,10 +111,6 @@ impl Threads {
         *self = Threads::default();
     }
 
-    pub fn rename(&mut self, name: &[u8]) {
-        self.all[self.current.0].name = String::from_utf8_lossy(name).into_owned();
-    }
-
     pub fn name(&self, thread: ThreadId) -> String {
         match (thread.0, &*self.all[thread.0].name) {
             (0, _) => "the main thread".to_owned(),
@@ -194,37 +184,42 @@ impl fmt::Debug for Threads {
 }
 
 impl Os {
-    pub(super) fn spawn(&mut self, call: &Call) -> Reply {
+    pub(super) fn thread_call(&mut self, call: &Call, operation: ThreadCall<'_>) -> Reply {
+        match operation {
+            ThreadCall::Spawn(start) => self.spawn(start),
+            ThreadCall::Rename { name } => {
+                self.threads.all[self.threads.current.0].name = name.to_string_lossy()?;
+                Ok(0)
+            }
+            ThreadCall::Wait(wait) => self.futex_wait(call, wait),
+            ThreadCall::Wake { address, bits, most } => Ok(self.futex_wake(address, bits, most)),
+            ThreadCall::OtherFutex { operation } => refuse(format!("the operation {operation} of `futex`"), UNLISTED),
+        }
+    }
+
+    fn spawn(&mut self, start: Start) -> Reply {
         if self.threads.count() >= THREADS_MAX {
             return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
         }
-        let thread = self.threads.spawn(Start { entry: call.size(0), argument: call.size(1), stack: call.size(2) });
+        let thread = self.threads.spawn(start);
         self.threads.release(thread, self.outside.now, &mut self.outside.random);
         Ok(0)
     }
 
-    pub(super) fn futex(&mut self, call: &Call) -> Reply {
-        match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
-            libc::FUTEX_WAIT => self.futex_wait(call, u32::MAX, false),
-            libc::FUTEX_WAIT_BITSET => self.futex_wait(call, call.int(5) as u32, true),
-            libc::FUTEX_WAKE => Ok(self.futex_wake(call.size(0), u32::MAX, call.int(2))),
-            libc::FUTEX_WAKE_BITSET => Ok(self.futex_wake(call.size(0), call.int(5) as u32, call.int(2))),
-            operation => refuse(format!("the operation {operation} of `futex`"), UNLISTED),
-        }
-    }
-
-    fn futex_wait(&mut self, call: &Call, bits: u32, is_absolute: bool) -> Reply {
+    fn futex_wait(&mut self, call: &Call, wait: FutexWait<'_>) -> Reply {
+        let FutexWait { address, word, expected, bits, timeout, clock } = wait;
         if call.has_waited {
             let is_woken = std::mem::take(&mut self.threads.all[self.threads.current.0].is_woken);
             return if is_woken { Ok(0) } else { errno(libc::ETIMEDOUT) };
-        } else if call.pointer(0).read::<i32>()? != call.int(2) {
+        } else if word.read()? != expected {
             return errno(libc::EAGAIN);
         }
-        let is_wall = call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
-        let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-        let limit = call.pointer(3).optional().map(duration).transpose()?;
-        let until = limit.map(|span| if is_absolute { self.when(clock, span) } else { call.began + span });
-        Err(Stop::Wait { on: Wait::Futex { address: call.size(0), bits }, until })
+        let timeout = timeout.read_optional().map(duration).transpose()?;
+        let until = timeout.map(|time| match clock {
+            Some(clock) => self.when(clock, time),
+            None => call.began + time,
+        });
+        Err(Stop::Wait { on: Wait::Futex { address, bits }, until })
     }
 
     fn futex_wake(&mut self, word: usize, wanted: u32, most: i32) -> usize {

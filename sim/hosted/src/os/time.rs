@@ -3,6 +3,8 @@
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno, timespec};
 use super::descriptors::Object;
+use crate::abi::memory::{In, Out};
+use crate::abi::syscall::TimeCall;
 use contract::time::nanos;
 use contract::{Duration, Time};
 
@@ -43,53 +45,56 @@ impl Os {
         self.outside.now + left
     }
 
-    pub(super) fn time_call(&mut self, call: &Call) -> Reply {
-        match call.number {
-            libc::SYS_clock_getres if call.pointer(1).is_null() => {}
-            libc::SYS_clock_getres => call.pointer(1).write(timespec(Duration::from_nanos(1)))?,
-            libc::SYS_gettimeofday => {
+    pub(super) fn time_call(&mut self, call: &Call, operation: TimeCall<'_>) -> Reply {
+        match operation {
+            TimeCall::Read { clock, into } => into.write(timespec(self.clock(clock)))?,
+            TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1))),
+            TimeCall::TimeOfDay { into } => {
                 let libc::timespec { tv_sec, tv_nsec } = timespec(self.clock(libc::CLOCK_REALTIME));
-                call.pointer(0).write(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
+                into.write(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
             }
-            libc::SYS_time => {
+            TimeCall::Seconds { into } => {
                 let seconds = self.clock(libc::CLOCK_REALTIME).as_secs();
-                let _ = call.pointer(0).write(seconds);
+                into.write_optional(seconds);
                 return Ok(seconds as usize);
             }
-            libc::SYS_nanosleep => self.sleep_until(call.began + duration(call.pointer(0).read()?)?)?,
-            libc::SYS_clock_nanosleep => {
-                let span = duration(call.pointer(2).read()?)?;
-                let is_absolute = call.int(1) & libc::TIMER_ABSTIME != 0;
-                let until = if is_absolute { self.when(call.int(0), span) } else { call.began + span };
-                self.sleep_until(until)?;
+            TimeCall::Sleep { clock, flags, time } => {
+                let span = duration(time.read()?)?;
+                let is_absolute = flags & libc::TIMER_ABSTIME != 0;
+                let until = if is_absolute { self.when(clock, span) } else { call.began + span };
+                if self.outside.now < until {
+                    return Err(Stop::Wait { on: Wait::Time, until: Some(until) });
+                }
             }
-            libc::SYS_timerfd_create => {
-                let timer = Timer { clock: call.int(0), due: None, interval: Duration::ZERO, expirations: 0 };
-                let opened = self.descriptors.open(Object::Timer(timer), call.int(1) | libc::O_RDWR)?;
+            TimeCall::CreateTimer { clock, flags } => {
+                let timer = Timer { clock, due: None, interval: Duration::ZERO, expirations: 0 };
+                let opened = self.descriptors.open(Object::Timer(timer), flags | libc::O_RDWR)?;
                 self.timers.push(opened.handle);
                 return Ok(opened.descriptor);
             }
-            libc::SYS_timerfd_settime => self.set_timer(call)?,
-            _ => return Err(Stop::Wait { on: Wait::Time, until: None }),
+            TimeCall::SetTimer { descriptor, flags, new, old } => self.set_timer(descriptor, flags, new, old)?,
         }
         Ok(0)
     }
 
-    fn sleep_until(&self, until: Time) -> Result<(), Stop> {
-        if until <= self.outside.now { Ok(()) } else { Err(Stop::Wait { on: Wait::Time, until: Some(until) }) }
-    }
-
-    fn set_timer(&mut self, call: &Call) -> Result<(), Stop> {
-        let (handle, now) = (self.descriptors.handle(call.int(0))?, self.outside.now);
+    fn set_timer(
+        &mut self,
+        descriptor: i32,
+        flags: i32,
+        new: In<'_, libc::itimerspec>,
+        old: Out<'_, libc::itimerspec>,
+    ) -> Result<(), Stop> {
+        let handle = self.descriptors.handle(descriptor)?;
+        let now = self.outside.now;
         let Object::Timer(Timer { clock, due, interval, .. }) = self.descriptors[handle].object else {
             return errno(libc::EINVAL);
         };
-        let libc::itimerspec { it_interval, it_value } = call.pointer(2).read()?;
+        let libc::itimerspec { it_interval, it_value } = new.read()?;
         let left = timespec(due.map_or(Duration::ZERO, |due| due.since(now)));
-        let _ = call.pointer(3).write(libc::itimerspec { it_interval: timespec(interval), it_value: left });
+        old.write_optional(libc::itimerspec { it_interval: timespec(interval), it_value: left });
         let due = match duration(it_value)? {
             Duration::ZERO => None,
-            reading if call.int(1) & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),
+            reading if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),
             span => Some(now + span),
         };
         let timer = Timer { clock, due, interval: duration(it_interval)?, expirations: 0 };

@@ -1,10 +1,10 @@
 //! The contents of an open file: reading, writing, seeking, resizing and syncing.
 
-use super::paths::Named;
 use super::{Descriptor, Kind};
-use crate::abi::memory::Buffers;
+use crate::abi::memory::{Sink, Source};
+use crate::abi::syscall::{DataCall, PathAt};
 use crate::os::Os;
-use crate::os::call::{Call, Reply, Stop, errno, refuse};
+use crate::os::call::{Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
 use crate::os::ids::FileId;
 use contract::disk::Storage;
@@ -15,7 +15,28 @@ use std::ops::Range;
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 impl Os {
-    pub(super) fn read_file(&mut self, it: Descriptor, offset: u64, into: Buffers) -> Reply {
+    pub(in crate::os) fn data_call(&mut self, descriptor: i32, operation: DataCall<'_>) -> Reply {
+        match operation {
+            DataCall::ReadAt { into, offset } => {
+                let offset = unsigned(offset)?;
+                self.read_file(self.file_at(descriptor, libc::ESPIPE)?, offset, into?)
+            }
+            DataCall::WriteAt { from, offset } => {
+                let offset = unsigned(offset)?;
+                let written = self.write_file(self.file_at(descriptor, libc::ESPIPE)?, offset, from?)?;
+                Ok((written.end - written.start) as usize)
+            }
+            DataCall::List { into } => self.read_directory(descriptor, into),
+            DataCall::Seek { by, whence } => self.seek_file(descriptor, by, whence),
+            DataCall::Truncate { len } => self.truncate_file(descriptor, unsigned(len)?),
+            DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
+            DataCall::Sync => self.sync_file(descriptor),
+            DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
+            DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
+        }
+    }
+
+    pub(super) fn read_file(&mut self, it: Descriptor, offset: u64, into: Sink<'_>) -> Reply {
         let file = match self.files[it.id].kind {
             Kind::Regular { file, .. } if self.may_read(it) => file,
             Kind::Directory(_) => return errno(libc::EISDIR),
@@ -27,11 +48,11 @@ impl Os {
             return Ok(0);
         }
         let count = self.outside.read_at(file, offset, &mut bytes)?;
-        into.scatter(0, &bytes[..count])
+        Ok(into.scatter(0, &bytes[..count])?)
     }
 
     /// Returns where the bytes went. With `O_APPEND` Linux ignores the offset, even that of `pwrite`.
-    pub(super) fn write_file(&mut self, it: Descriptor, offset: u64, from: Buffers) -> Result<Range<u64>, Stop> {
+    pub(super) fn write_file(&mut self, it: Descriptor, offset: u64, from: Source<'_>) -> Result<Range<u64>, Stop> {
         let (Kind::Regular { file, syncs }, true) = (&self.files[it.id].kind, self.may_write(it)) else {
             return errno(libc::EBADF);
         };
@@ -54,26 +75,12 @@ impl Os {
         Ok(start..start + count as u64)
     }
 
-    /// `pread`, `pwrite` and their vectored forms.
-    pub(super) fn transfer_at(&mut self, call: &Call) -> Reply {
-        let offset = unsigned(call.long(3))?;
-        let it = self.file_at(call.int(0), libc::ESPIPE)?;
-        let buffers = match call.number {
-            libc::SYS_pread64 | libc::SYS_pwrite64 => Buffers::One { at: call.pointer(1), len: call.size(2) },
-            _ => Buffers::vectored(call.pointer(1), call.int(2) as usize)?,
-        };
-        match call.number {
-            libc::SYS_pread64 | libc::SYS_preadv => self.read_file(it, offset, buffers),
-            _ => self.write_file(it, offset, buffers).map(|written| (written.end - written.start) as usize),
-        }
-    }
-
-    pub(super) fn seek_file(&mut self, call: &Call) -> Reply {
-        if let Object::Null | Object::Random = self.descriptors[self.descriptors.handle(call.int(0))?].object {
+    fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {
+        if let Object::Null | Object::Random = self.descriptors[self.descriptors.handle(descriptor)?].object {
             return Ok(0);
         }
-        let (id, by) = (self.file_at(call.int(0), libc::ESPIPE)?.id, call.long(1));
-        let offset = match call.int(2) {
+        let id = self.file_at(descriptor, libc::ESPIPE)?.id;
+        let offset = match whence {
             libc::SEEK_SET => by,
             libc::SEEK_CUR => by.checked_add_unsigned(self.files[id].offset).unwrap_or(-1),
             libc::SEEK_END => by.checked_add_unsigned(self.file_len(id)?).unwrap_or(-1),
@@ -102,18 +109,17 @@ impl Os {
         })
     }
 
-    pub(super) fn truncate_file(&mut self, call: &Call) -> Reply {
-        let len = unsigned(call.long(1))?;
-        let it = self.file_at(call.int(0), libc::EINVAL)?;
+    fn truncate_file(&mut self, descriptor: i32, len: u64) -> Reply {
+        let it = self.file_at(descriptor, libc::EINVAL)?;
         match self.files[it.id].kind {
             Kind::Regular { file, .. } if self.may_write(it) => self.set_len(file, self.files[it.id].inode, len),
             _ => errno(libc::EINVAL),
         }
     }
 
-    pub(super) fn truncate_path(&mut self, call: &Call) -> Reply {
-        let len = unsigned(call.long(1))?;
-        let target = self.target(Named::plain(call, 0))?;
+    pub(super) fn truncate_path(&mut self, path: PathAt<'_>, len: i64) -> Reply {
+        let len = unsigned(len)?;
+        let target = self.target(path)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
@@ -127,15 +133,15 @@ impl Os {
     }
 
     /// It reserves all holes of the file, also those outside the range, and nothing beyond the end.
-    pub(super) fn allocate_file(&mut self, call: &Call) -> Reply {
-        let it = self.file_at(call.int(0), libc::ENODEV)?;
-        let (offset, len @ 1..) = (unsigned(call.long(2))?, unsigned(call.long(3))?) else {
+    fn allocate_file(&mut self, descriptor: i32, mode: i32, offset: i64, len: i64) -> Reply {
+        let it = self.file_at(descriptor, libc::ENODEV)?;
+        let (offset, len @ 1..) = (unsigned(offset)?, unsigned(len)?) else {
             return errno(libc::EINVAL);
         };
         let (&Kind::Regular { file, .. }, true) = (&self.files[it.id].kind, self.may_write(it)) else {
             return errno(libc::EBADF);
         };
-        let grows = match call.int(1) {
+        let grows = match mode {
             0 => offset + len > self.outside.len(file)?,
             libc::FALLOC_FL_KEEP_SIZE => false,
             _ => return errno(libc::EOPNOTSUPP),
@@ -159,7 +165,7 @@ impl Os {
         Ok(0)
     }
 
-    pub(super) fn sync_file(&mut self, descriptor: i32) -> Reply {
+    fn sync_file(&mut self, descriptor: i32) -> Reply {
         let open = &self.files[self.file_at(descriptor, libc::EINVAL)?.id];
         if let Kind::Regular { file, .. } = open.kind {
             self.outside.sync(file)?;

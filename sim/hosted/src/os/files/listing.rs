@@ -2,8 +2,9 @@
 
 use super::Kind;
 use super::paths::{Location, join, parent};
+use crate::abi::memory::Out;
 use crate::os::Os;
-use crate::os::call::{Call, Reply, Stop, errno};
+use crate::os::call::{Reply, Stop, errno};
 use contract::disk::{Stat, Storage};
 
 /// Of a `dirent64`, before the name.
@@ -15,8 +16,8 @@ pub struct Entry {
 }
 
 impl Os {
-    pub(super) fn read_directory(&mut self, call: &Call) -> Reply {
-        let id = self.file_at(call.int(0), libc::ENOTDIR)?.id;
+    pub(super) fn read_directory(&mut self, descriptor: i32, into: Out<'_, u8>) -> Reply {
+        let id = self.file_at(descriptor, libc::ENOTDIR)?.id;
         if let Kind::Directory(None) = self.files[id].kind {
             let entries = self.list_directory(self.files[id].location.clone())?;
             self.files[id].kind = Kind::Directory(Some(entries));
@@ -26,7 +27,7 @@ impl Os {
         let mut bytes = Vec::new();
         while let Some(entry) = entries.get(file.offset as usize) {
             let record = entry.record(file.offset + 1);
-            if bytes.len() + record.len() <= call.int(2) as u32 as usize {
+            if bytes.len() + record.len() <= into.len() {
                 bytes.extend(record);
                 file.offset += 1;
             } else if bytes.is_empty() {
@@ -35,7 +36,7 @@ impl Os {
                 break;
             }
         }
-        call.pointer(1).bytes_mut(bytes.len())?.copy_from_slice(&bytes);
+        into.write_at(0, &bytes)?;
         Ok(bytes.len())
     }
 

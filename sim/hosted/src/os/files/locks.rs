@@ -1,11 +1,12 @@
 //! Advisory locks: `flock`, and the ranges of `fcntl`. A node has one process, so they end with it.
 
-use super::{Descriptor, Kind};
-use crate::os::call::{Call, Reply, Stop, Wait, errno, refuse};
+use crate::abi::memory::{In, Out};
+use crate::abi::plain::{Flock, zeroed};
+use crate::os::Os;
+use crate::os::call::{Reply, Stop, Wait, errno};
 use crate::os::ids::FileId;
 use crate::os::threads::ThreadId;
-use crate::os::{Os, UNLISTED};
-use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_RDLCK, F_SETLK, F_SETLKW, F_UNLCK, F_WRLCK};
+use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLKW, F_RDLCK, F_SETLK, F_SETLKW, F_UNLCK, F_WRLCK};
 
 /// The end of a lock that covers a file however it grows.
 const ENDLESS: u64 = 1 << 63;
@@ -80,8 +81,10 @@ impl Locks {
 }
 
 impl Os {
-    pub(super) fn lock_whole(&mut self, call: &Call) -> Reply {
-        let (id, operation) = (self.file_at(call.int(0), libc::EINVAL)?.id, call.int(1) & !libc::LOCK_NB);
+    pub(super) fn lock_whole(&mut self, descriptor: i32, operation: i32) -> Reply {
+        let id = self.file_at(descriptor, libc::EINVAL)?.id;
+        let waits = operation & libc::LOCK_NB == 0;
+        let operation = operation & !libc::LOCK_NB;
         if ![libc::LOCK_SH, libc::LOCK_EX, libc::LOCK_UN].contains(&operation) {
             return errno(libc::EINVAL);
         }
@@ -89,24 +92,27 @@ impl Os {
         let lock = Lock { inode: self.files[id].inode, owner: Owner::Whole(id), is_exclusive, start: 0, end: ENDLESS };
         // Linux gives up the old lock first, even if the new one is then refused.
         self.clear_lock(&lock);
-        if operation == libc::LOCK_UN { Ok(0) } else { self.take_lock(lock, call.int(1) & libc::LOCK_NB == 0) }
+        if operation == libc::LOCK_UN { Ok(0) } else { self.take_lock(lock, waits) }
     }
 
-    pub(super) fn lock_range(&mut self, call: &Call, it: Descriptor) -> Reply {
-        let command = call.int(1);
-        let owner = match command {
-            _ if matches!(self.files[it.id].kind, Kind::Path { .. }) => return errno(libc::EBADF),
-            F_GETLK | F_SETLK | F_SETLKW => Owner::Process,
-            F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => Owner::Description(it.id),
-            _ => return refuse(format!("the command {command} of `fcntl`"), UNLISTED),
-        };
-        let asked: libc::flock = call.pointer(2).read()?;
+    pub(in crate::os) fn lock_range(
+        &mut self,
+        descriptor: i32,
+        command: i32,
+        request: In<'_, Flock>,
+        conflict: Out<'_, Flock>,
+    ) -> Reply {
+        let it = self.file_at(descriptor, libc::EBADF)?;
+        let owner =
+            if matches!(command, F_GETLK | F_SETLK | F_SETLKW) { Owner::Process } else { Owner::Description(it.id) };
+        let asked = request.read()?;
         let lock = self.asked_lock(&asked, it.id, owner)?;
         match (command, i32::from(asked.l_type)) {
             _ if owner != Owner::Process && asked.l_pid != 0 => errno(libc::EINVAL),
             (F_GETLK | F_OFD_GETLK, F_RDLCK | F_WRLCK) => {
-                let free = libc::flock { l_type: F_UNLCK as i16, ..asked };
-                call.pointer(2).write(self.files.locks.conflict(&lock).map_or(free, described)).map(|()| 0)
+                let free = Flock { l_type: F_UNLCK as i16, ..asked };
+                conflict.write(self.files.locks.conflict(&lock).map_or(free, described))?;
+                Ok(0)
             }
             (F_GETLK | F_OFD_GETLK, _) => errno(libc::EINVAL),
             (_, F_RDLCK) if !self.may_read(it) => errno(libc::EBADF),
@@ -120,7 +126,7 @@ impl Os {
         }
     }
 
-    fn asked_lock(&mut self, asked: &libc::flock, id: FileId, owner: Owner) -> Result<Lock, Stop> {
+    fn asked_lock(&mut self, asked: &Flock, id: FileId, owner: Owner) -> Result<Lock, Stop> {
         let origin = match i32::from(asked.l_whence) {
             libc::SEEK_SET => 0,
             libc::SEEK_CUR => self.files[id].offset,
@@ -165,12 +171,13 @@ impl Os {
     }
 }
 
-fn described(lock: Lock) -> libc::flock {
-    libc::flock {
+fn described(lock: Lock) -> Flock {
+    Flock {
         l_type: if lock.is_exclusive { F_WRLCK } else { F_RDLCK } as i16,
         l_whence: libc::SEEK_SET as i16,
         l_start: lock.start as i64,
         l_len: if lock.end == ENDLESS { 0 } else { (lock.end - lock.start) as i64 },
         l_pid: if lock.owner == Owner::Process { ThreadId::default().number() as i32 } else { -1 },
+        ..zeroed()
     }
 }

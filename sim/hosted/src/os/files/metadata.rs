@@ -4,10 +4,11 @@
 //! restart a file has the usual mode, one link, and the time at which the new process first used any metadata.
 //! Modes are reported but not enforced, and reading changes no time.
 
-use super::paths::{NAME_MAX, Named, device, parent};
-use crate::abi::memory::Pointer;
+use super::paths::{NAME_MAX, device, parent};
+use crate::abi::plain::zeroed;
+use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::os::Os;
-use crate::os::call::{Call, Reply, Stop, duration, errno};
+use crate::os::call::{Reply, Stop, duration, errno};
 use crate::os::descriptors::Object;
 use contract::Duration;
 use contract::disk::Stat;
@@ -27,7 +28,7 @@ pub struct Inodes {
     known: BTreeMap<u64, Attributes>,
     /// The times of what was on the disk when the process started.
     inherited: Option<Duration>,
-    umask: u32,
+    pub umask: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -71,43 +72,25 @@ impl Attributes {
 }
 
 impl Os {
-    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-    pub(super) fn metadata_call(&mut self, call: &Call) -> Option<Reply> {
-        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
-        use libc::*;
-        let subject = match call.number {
-            SYS_umask => {
-                return Some(Ok(std::mem::replace(&mut self.files.inodes.umask, call.int(0) as u32 & 0o777) as usize));
-            }
-            SYS_stat | SYS_lstat | SYS_statfs | SYS_access | SYS_chmod | SYS_chown | SYS_lchown => {
-                self.subject(Named::plain(call, 0), 0)
-            }
-            SYS_fstat | SYS_fstatfs | SYS_fchmod | SYS_fchown => self.open_subject(call.int(0)),
-            SYS_utimensat if call.pointer(1).is_null() => self.open_subject(call.int(0)),
-            SYS_faccessat | SYS_fchmodat => self.subject(Named::at(call, 0), 0),
-            SYS_statx => self.subject(Named::at(call, 0), call.int(2)),
-            SYS_newfstatat | SYS_faccessat2 | SYS_utimensat => self.subject(Named::at(call, 0), call.int(3)),
-            SYS_fchownat => self.subject(Named::at(call, 0), call.int(4)),
-            _ => return None,
+    pub(in crate::os) fn metadata_call(&mut self, file: FileRef<'_>, operation: MetadataCall<'_>) -> Reply {
+        let subject = match file {
+            FileRef::Path { path, flags } => self.subject(path, flags)?,
+            FileRef::Descriptor(descriptor) => self.open_subject(descriptor)?,
         };
-        let done = subject.and_then(|subject| match call.number {
-            SYS_stat | SYS_lstat | SYS_fstat => self.status(subject).write_stat(call.pointer(1)),
-            SYS_newfstatat => self.status(subject).write_stat(call.pointer(2)),
-            SYS_statx => self.status(subject).write_statx(call.pointer(4)),
-            SYS_statfs | SYS_fstatfs => write_statfs(call.pointer(1)),
-            SYS_access => self.status(subject).check_access(call.int(1)),
-            SYS_faccessat | SYS_faccessat2 => self.status(subject).check_access(call.int(2)),
-            SYS_chmod | SYS_fchmod => self.set_permissions(subject, call.int(1)),
-            SYS_fchmodat => self.set_permissions(subject, call.int(2)),
-            SYS_utimensat => self.set_times(subject, call.pointer(2)),
-            SYS_fchownat => check_owner([call.int(2), call.int(3)]),
-            _ => check_owner([call.int(1), call.int(2)]),
-        });
-        Some(done.map(|()| 0))
+        match operation {
+            MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
+            MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
+            MetadataCall::Statfs { into } => into.write(file_system())?,
+            MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
+            MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
+            MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional())?,
+            MetadataCall::SetOwner { user, group } => check_owner([user, group])?,
+        }
+        Ok(0)
     }
 
-    fn subject(&mut self, named: Named, flags: i32) -> Result<Subject, Stop> {
-        if flags & libc::AT_EMPTY_PATH != 0 && named.text.optional::<u8>().is_none_or(|first| first == 0) {
+    fn subject(&mut self, named: PathAt<'_>, flags: i32) -> Result<Subject, Stop> {
+        if flags & libc::AT_EMPTY_PATH != 0 && named.text.is_null_or_empty() {
             if named.start != libc::AT_FDCWD {
                 return self.open_subject(named.start);
             }
@@ -159,10 +142,10 @@ impl Os {
         Ok(())
     }
 
-    fn set_times(&mut self, subject: Subject, times: Pointer) -> Result<(), Stop> {
+    fn set_times(&mut self, subject: Subject, times: Option<[libc::timespec; 2]>) -> Result<(), Stop> {
         let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
         let now = self.clock(libc::CLOCK_REALTIME);
-        let time = |nth, old| match times.optional::<[libc::timespec; 2]>().map(|both| both[nth]) {
+        let time = |nth, old| match times.map(|both| both[nth]) {
             None | Some(libc::timespec { tv_nsec: libc::UTIME_NOW, .. }) => Ok(now),
             Some(libc::timespec { tv_nsec: libc::UTIME_OMIT, .. }) => Ok(old),
             Some(time) => duration(libc::timespec { tv_sec: time.tv_sec.max(0), ..time }),
@@ -208,31 +191,31 @@ impl Status {
         self.len.next_multiple_of(BLOCK_BYTES) / SECTOR_BYTES
     }
 
-    fn write_stat(&self, to: Pointer) -> Result<(), Stop> {
+    fn to_stat(&self) -> libc::stat {
         let Attributes { links, accessed, modified, .. } = self.attributes;
         let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
-        to.fill(|it: &mut libc::stat| {
-            (it.st_dev, it.st_ino, it.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
-            (it.st_mode, it.st_uid, it.st_gid) = (self.mode, OWNER, OWNER);
-            (it.st_size, it.st_blksize, it.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
-            (it.st_atime, it.st_atime_nsec) = split(accessed);
-            (it.st_mtime, it.st_mtime_nsec) = split(modified);
-            (it.st_ctime, it.st_ctime_nsec) = split(modified);
-        })
+        let mut stat: libc::stat = zeroed();
+        (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
+        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, OWNER, OWNER);
+        (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
+        (stat.st_atime, stat.st_atime_nsec) = split(accessed);
+        (stat.st_mtime, stat.st_mtime_nsec) = split(modified);
+        (stat.st_ctime, stat.st_ctime_nsec) = split(modified);
+        stat
     }
 
-    fn write_statx(&self, to: Pointer) -> Result<(), Stop> {
+    fn to_statx(&self) -> libc::statx {
         let Attributes { links, created, accessed, modified, .. } = self.attributes;
-        to.fill(|it: &mut libc::statx| {
-            it.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
-            (it.stx_dev_major, it.stx_ino, it.stx_nlink) = (self.major, self.inode, links);
-            (it.stx_mode, it.stx_uid, it.stx_gid) = (self.mode as u16, OWNER, OWNER);
-            (it.stx_size, it.stx_blksize, it.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
-            let stamps = [&mut it.stx_btime, &mut it.stx_atime, &mut it.stx_mtime, &mut it.stx_ctime];
-            for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
-                (stamp.tv_sec, stamp.tv_nsec) = (time.as_secs() as i64, time.subsec_nanos());
-            }
-        })
+        let mut stat: libc::statx = zeroed();
+        stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
+        (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, links);
+        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, OWNER, OWNER);
+        (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
+        let stamps = [&mut stat.stx_btime, &mut stat.stx_atime, &mut stat.stx_mtime, &mut stat.stx_ctime];
+        for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
+            (stamp.tv_sec, stamp.tv_nsec) = (time.as_secs() as i64, time.subsec_nanos());
+        }
+        stat
     }
 
     /// As for the superuser: only a file without any execute bit is refused anything.
@@ -245,12 +228,12 @@ impl Status {
     }
 }
 
-fn write_statfs(to: Pointer) -> Result<(), Stop> {
-    to.fill(|it: &mut libc::statfs| {
-        (it.f_type, it.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
-        (it.f_bsize, it.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
-        (it.f_blocks, it.f_bfree, it.f_bavail, it.f_files, it.f_ffree) = (BLOCKS, BLOCKS, BLOCKS, BLOCKS, BLOCKS);
-    })
+fn file_system() -> libc::statfs {
+    let mut stat: libc::statfs = zeroed();
+    (stat.f_type, stat.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
+    (stat.f_bsize, stat.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
+    (stat.f_blocks, stat.f_bfree, stat.f_bavail, stat.f_files, stat.f_ffree) = (BLOCKS, BLOCKS, BLOCKS, BLOCKS, BLOCKS);
+    stat
 }
 
 /// A user and a group; -1 keeps the old one.

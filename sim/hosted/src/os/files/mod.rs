@@ -12,12 +12,12 @@ mod open;
 mod paths;
 
 use super::Os;
-use super::call::{Call, Reply, Stop, errno, refuse};
+use super::call::{Reply, Stop, errno};
 use super::descriptors::Object;
 use super::ids::{FileId, Handle};
-use crate::abi::memory::Buffers;
+use crate::abi::memory::{Sink, Source};
+use crate::abi::syscall::NameCall;
 use contract::DiskError;
-use paths::Named;
 use std::fmt;
 
 #[derive(Default)]
@@ -50,85 +50,38 @@ enum Kind {
 }
 
 impl Os {
-    /// `None` for a call that is not about files.
-    pub(super) fn file_call(&mut self, call: &mut Call) -> Option<Reply> {
-        let known = self.name_call(call).or_else(|| self.data_call(call));
-        known.or_else(|| self.metadata_call(call))
+    pub(super) fn name_call(&mut self, operation: NameCall<'_>) -> Reply {
+        match operation {
+            NameCall::Open { path, flags, mode } => self.open_path(path, flags, mode),
+            NameCall::MakeDirectory { path, mode } => self.make_directory(path, mode),
+            NameCall::Remove { path, flags: 0 } => self.remove_file(path),
+            NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),
+            NameCall::Remove { .. } => errno(libc::EINVAL),
+            NameCall::Rename { old, new, flags } => self.rename_path(old, new, flags),
+            NameCall::Link { old, new } => self.link_file(old, new),
+            // The disk has no symbolic links.
+            NameCall::ReadLink { path } => self.target(path)?.stat().and(errno(libc::EINVAL)),
+            NameCall::Truncate { path, len } => self.truncate_path(path, len),
+            NameCall::WorkingDirectory { into } => self.working_directory(into),
+            NameCall::ChangeDirectory { path } => self.change_directory(path),
+            NameCall::ChangeToOpenDirectory { descriptor } => {
+                self.files.working = self.directory_at(descriptor)?;
+                Ok(0)
+            }
+            NameCall::Umask { mask } => Ok(std::mem::replace(&mut self.files.inodes.umask, mask & 0o777) as usize),
+        }
     }
 
-    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-    fn name_call(&mut self, call: &Call) -> Option<Reply> {
-        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
-        use libc::*;
-        let (plain, at) = (|nth| Named::plain(call, nth), |nth| Named::at(call, nth));
-        Some(match call.number {
-            SYS_open => self.open_path(plain(0), call.int(1), call.int(2)),
-            SYS_openat => self.open_path(at(0), call.int(2), call.int(3)),
-            SYS_creat => self.open_path(plain(0), O_CREAT | O_WRONLY | O_TRUNC, call.int(1)),
-            SYS_mkdir => self.make_directory(plain(0), call.int(1)),
-            SYS_mkdirat => self.make_directory(at(0), call.int(2)),
-            SYS_rmdir => self.remove_directory(plain(0)),
-            SYS_unlink => self.remove_file(plain(0)),
-            SYS_unlinkat => match call.int(2) {
-                0 => self.remove_file(at(0)),
-                AT_REMOVEDIR => self.remove_directory(at(0)),
-                _ => errno(EINVAL),
-            },
-            SYS_rename => self.rename_path(plain(0), plain(1), 0),
-            SYS_renameat => self.rename_path(at(0), at(2), 0),
-            SYS_renameat2 => self.rename_path(at(0), at(2), call.int(4) as u32),
-            SYS_link => self.link_file(plain(0), plain(1)),
-            SYS_linkat => self.link_file(at(0), at(2)),
-            SYS_symlink | SYS_symlinkat => refuse("a symbolic link", "use a hard link, or a file that holds the path"),
-            SYS_mknod | SYS_mknodat => refuse("a named pipe or device", "use a channel or a socket"),
-            SYS_readlink => self.existing(plain(0)).and(errno(EINVAL)),
-            SYS_readlinkat => self.existing(at(0)).and(errno(EINVAL)),
-            SYS_getdents64 => self.read_directory(call),
-            SYS_getcwd => self.working_directory(call),
-            SYS_chdir => self.change_directory(plain(0)),
-            SYS_fchdir => self.directory_at(call.int(0)).map(|location| self.files.working = location).map(|()| 0),
-            // Callers fall back on `openat`.
-            SYS_openat2 => errno(ENOSYS),
-            _ => return None,
-        })
-    }
-
-    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-    fn data_call(&mut self, call: &Call) -> Option<Reply> {
-        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
-        use libc::*;
-        Some(match call.number {
-            SYS_pread64 | SYS_pwrite64 | SYS_preadv | SYS_pwritev => self.transfer_at(call),
-            SYS_lseek => self.seek_file(call),
-            SYS_truncate => self.truncate_path(call),
-            SYS_ftruncate => self.truncate_file(call),
-            SYS_fallocate => self.allocate_file(call),
-            SYS_fsync | SYS_fdatasync => self.sync_file(call.int(0)),
-            SYS_sync | SYS_syncfs => refuse("syncing a whole file system", "sync each file and its directory"),
-            // Hints. Not even `sync_file_range` makes anything durable.
-            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range => self.file_at(call.int(0), ESPIPE).map(|_| 0),
-            SYS_flock => self.lock_whole(call),
-            // Callers fall back on reading and writing.
-            SYS_copy_file_range | SYS_sendfile | SYS_splice | SYS_preadv2 | SYS_pwritev2 => errno(ENOSYS),
-            _ => return None,
-        })
-    }
-
-    pub(super) fn file_read(&mut self, handle: Handle, id: FileId, into: Buffers) -> Reply {
+    pub(super) fn file_read(&mut self, handle: Handle, id: FileId, into: Sink<'_>) -> Reply {
         let count = self.read_file(Descriptor { handle, id }, self.files[id].offset, into)?;
         self.files[id].offset += count as u64;
         Ok(count)
     }
 
-    pub(super) fn file_write(&mut self, handle: Handle, id: FileId, from: Buffers) -> Reply {
+    pub(super) fn file_write(&mut self, handle: Handle, id: FileId, from: Source<'_>) -> Reply {
         let written = self.write_file(Descriptor { handle, id }, self.files[id].offset, from)?;
         self.files[id].offset = written.end;
         Ok((written.end - written.start) as usize)
-    }
-
-    /// The commands of `fcntl` that only files have.
-    pub(super) fn file_fcntl(&mut self, call: &mut Call, handle: Handle, id: FileId) -> Reply {
-        self.lock_range(call, Descriptor { handle, id })
     }
 
     /// Its last descriptor has been closed.
@@ -143,7 +96,7 @@ impl Os {
     fn file_at(&self, descriptor: i32, otherwise: i32) -> Result<Descriptor, Stop> {
         let handle = self.descriptors.handle(descriptor)?;
         match self.descriptors[handle].object {
-            Object::File(id) if matches!(self.files[id].kind, Kind::Path { .. }) => errno(libc::EBADF),
+            Object::File(id) if self.files[id].is_path_only() => errno(libc::EBADF),
             Object::File(id) => Ok(Descriptor { handle, id }),
             _ => errno(otherwise),
         }
@@ -166,6 +119,10 @@ struct Descriptor {
 }
 
 impl OpenFile {
+    pub fn is_path_only(&self) -> bool {
+        matches!(self.kind, Kind::Path { .. })
+    }
+
     fn is_directory(&self) -> bool {
         matches!(self.kind, Kind::Directory(_) | Kind::Path { is_directory: true })
     }

@@ -2,13 +2,14 @@
 //!
 //! A failing disk may report an error for a change that it has made. So after an error we look at what it did.
 
-use super::paths::{Last, Location, Named, below};
+use super::paths::{Last, Location, below};
+use crate::abi::syscall::PathAt;
 use crate::os::Os;
 use crate::os::call::{Reply, errno};
 use contract::disk::{Stat, Storage};
 
 impl Os {
-    pub(super) fn make_directory(&mut self, named: Named, mode: i32) -> Reply {
+    pub(super) fn make_directory(&mut self, named: PathAt<'_>, mode: i32) -> Reply {
         let target = self.target(named)?;
         if target.found.is_some() {
             return errno(libc::EEXIST);
@@ -19,7 +20,7 @@ impl Os {
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn remove_directory(&mut self, named: Named) -> Reply {
+    pub(super) fn remove_directory(&mut self, named: PathAt<'_>) -> Reply {
         let target = self.target(named)?;
         let stat = target.stat()?;
         match target.last {
@@ -36,7 +37,7 @@ impl Os {
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn remove_file(&mut self, named: Named) -> Reply {
+    pub(super) fn remove_file(&mut self, named: PathAt<'_>) -> Reply {
         let target = self.target(named)?;
         let stat = target.stat()?;
         if stat.directory {
@@ -51,7 +52,7 @@ impl Os {
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn link_file(&mut self, existing: Named, new: Named) -> Reply {
+    pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>) -> Reply {
         let from = self.target(existing)?;
         let (stat, to) = (from.stat()?, self.target(new)?);
         if to.found.is_some() {
@@ -73,7 +74,7 @@ impl Os {
     }
 
     /// The errors come in the order in which Linux looks for them.
-    pub(super) fn rename_path(&mut self, old: Named, new: Named, flags: u32) -> Reply {
+    pub(super) fn rename_path(&mut self, old: PathAt<'_>, new: PathAt<'_>, flags: u32) -> Reply {
         // As on a file system without `RENAME_EXCHANGE` and `RENAME_WHITEOUT`.
         if flags & !libc::RENAME_NOREPLACE != 0 {
             return errno(libc::EINVAL);

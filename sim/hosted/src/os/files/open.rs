@@ -1,7 +1,8 @@
 //! `open` and its flags.
 
-use super::paths::{Location, Named, Target, device};
+use super::paths::{Location, Target, device};
 use super::{Kind, OpenFile};
+use crate::abi::syscall::PathAt;
 use crate::os::Os;
 use crate::os::call::{Reply, Stop, errno};
 use crate::os::descriptors::Object;
@@ -11,7 +12,7 @@ use contract::disk::{Stat, Storage};
 use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
 
 impl Os {
-    pub(super) fn open_path(&mut self, named: Named, flags: i32, mode: i32) -> Reply {
+    pub(super) fn open_path(&mut self, named: PathAt<'_>, flags: i32, mode: i32) -> Reply {
         let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY) };
         let has = |wanted: i32| flags & wanted == wanted;
         if has(O_CREAT | O_DIRECTORY) {

@@ -1,8 +1,9 @@
 //! From the paths of a program to those of the disk, which have no leading slash and no dots.
 
-use crate::abi::memory::Pointer;
+use crate::abi::memory::Out;
+use crate::abi::syscall::PathAt;
 use crate::os::Os;
-use crate::os::call::{Call, Reply, Stop, errno, refuse};
+use crate::os::call::{Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
@@ -21,25 +22,6 @@ const TEMPORARY_INODE: u64 = 1;
 pub struct Location {
     pub path: String,
     pub is_removed: bool,
-}
-
-/// A path among the arguments of a call.
-#[derive(Clone, Copy)]
-pub struct Named {
-    /// The descriptor of the directory at which a relative path starts.
-    pub start: i32,
-    pub text: Pointer,
-}
-
-impl Named {
-    pub fn plain(call: &Call, nth: usize) -> Named {
-        Named { start: libc::AT_FDCWD, text: call.pointer(nth) }
-    }
-
-    /// A descriptor and the path after it.
-    pub fn at(call: &Call, nth: usize) -> Named {
-        Named { start: call.int(nth), text: call.pointer(nth + 1) }
-    }
 }
 
 /// Where a path leads. The directory that would hold it exists.
@@ -76,9 +58,9 @@ impl Target {
 }
 
 impl Os {
-    pub(super) fn target(&mut self, named: Named) -> Result<Target, Stop> {
-        let bytes = named.text.string()?;
-        let Ok(text) = str::from_utf8(bytes) else {
+    pub(super) fn target(&mut self, named: PathAt<'_>) -> Result<Target, Stop> {
+        let bytes = named.text.to_vec()?;
+        let Ok(text) = str::from_utf8(&bytes) else {
             return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
         };
         let mut path = match text.len() {
@@ -113,10 +95,6 @@ impl Os {
         Ok(Target { found: found?, path, last, has_slash: text.ends_with('/') })
     }
 
-    pub(super) fn existing(&mut self, named: Named) -> Result<Stat, Stop> {
-        self.target(named)?.stat()
-    }
-
     /// With the inode number that the program sees.
     pub(super) fn stat_path(&mut self, path: &str) -> Result<Stat, DiskError> {
         if path == TEMPORARY {
@@ -147,7 +125,7 @@ impl Os {
         }
     }
 
-    pub(super) fn change_directory(&mut self, named: Named) -> Reply {
+    pub(super) fn change_directory(&mut self, named: PathAt<'_>) -> Reply {
         let target = self.target(named)?;
         if !target.stat()?.directory {
             return errno(libc::ENOTDIR);
@@ -156,14 +134,14 @@ impl Os {
         Ok(0)
     }
 
-    pub(super) fn working_directory(&self, call: &Call) -> Reply {
+    pub(super) fn working_directory(&self, into: Out<'_, u8>) -> Reply {
         let text = format!("/{}\0", self.files.working.path);
         if self.files.working.is_removed {
             return errno(libc::ENOENT);
-        } else if text.len() > call.size(1) {
+        } else if text.len() > into.len() {
             return errno(libc::ERANGE);
         }
-        call.pointer(0).bytes_mut(text.len())?.copy_from_slice(text.as_bytes());
+        into.write_at(0, text.as_bytes())?;
         Ok(text.len())
     }
 }

@@ -5,7 +5,8 @@ use super::connection::State;
 use super::options::{Key, Options};
 use super::pair::Style;
 use super::udp::Udp;
-use crate::abi::memory::Pointer;
+use crate::abi::memory::{In, Out, ValueResult};
+use crate::abi::syscall::{NewSocket, SocketCall};
 use crate::addresses;
 use crate::os::call::{Call, Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
@@ -27,28 +28,42 @@ pub struct Target {
 }
 
 impl Os {
-    /// `None` for a call that is not about sockets.
     #[inline]
-    pub(in crate::os) fn socket_call(&mut self, call: &mut Call) -> Option<Reply> {
-        let act: fn(&mut Os, &mut Call, Target) -> Reply = match call.number {
-            libc::SYS_sendto => Os::send_to,
-            libc::SYS_recvfrom => Os::receive_from,
-            libc::SYS_sendmsg => Os::send_message,
-            libc::SYS_recvmsg => Os::receive_message,
-            libc::SYS_bind => Os::bind,
-            libc::SYS_listen => |os, call, it| os.net.listen(it.id, call.int(1), &mut os.outside.random).map(|()| 0),
-            libc::SYS_accept | libc::SYS_accept4 => Os::accept,
-            libc::SYS_connect => Os::connect,
-            libc::SYS_shutdown => Os::shutdown,
-            libc::SYS_getsockname | libc::SYS_getpeername => Os::socket_name,
-            libc::SYS_getsockopt | libc::SYS_setsockopt => Os::socket_option,
-            libc::SYS_socket => return Some(self.socket(call)),
-            libc::SYS_socketpair => return Some(self.socket_pair(call)),
-            libc::SYS_pipe => return Some(self.pipe(call.pointer(0), 0)),
-            libc::SYS_pipe2 => return Some(self.pipe(call.pointer(0), call.int(1))),
-            _ => return None,
-        };
-        Some(self.socket_of(call.int(0)).and_then(|target| act(self, call, target)))
+    pub(in crate::os) fn socket_call(&mut self, call: &mut Call, descriptor: i32, operation: SocketCall<'_>) -> Reply {
+        let target @ Target { handle, id } = self.socket_of(descriptor)?;
+        match operation {
+            SocketCall::Send(message) => return self.send_message(call, target, message),
+            SocketCall::Receive(message) => return self.receive_message(call, target, message),
+            SocketCall::Accept { peer, flags } => return self.accept(call, target, peer, flags),
+            SocketCall::Connect { address } => return self.connect(call, target, address),
+            SocketCall::Shutdown { how } => return self.shutdown(target, how),
+            SocketCall::Bind { address } => self.net.bind(id, self.address(id, address)?, &mut self.outside.random)?,
+            SocketCall::Listen { backlog } => self.net.listen(id, backlog, &mut self.outside.random)?,
+            SocketCall::Address { is_local, into } => {
+                let socket = &self.net[id];
+                let address =
+                    if is_local || socket.family == libc::AF_UNIX { Some(socket.local()) } else { socket.remote() };
+                into.store(&self.encoded(id, address.ok_or(Stop::Errno(libc::ENOTCONN))?))?;
+            }
+            SocketCall::GetOption { level, name, into } => {
+                let value = self.net.option(id, Key { level, name })?;
+                into.store(&value[..value.len().min(into.room()?)])?;
+            }
+            SocketCall::SetOption { level, name, value } => {
+                self.net.set_option(id, Key { level, name }, &value?.to_vec()?)?;
+                // A larger send buffer may make the socket writable.
+                self.changed.push(handle);
+            }
+        }
+        Ok(0)
+    }
+
+    pub(in crate::os) fn new_socket(&mut self, operation: NewSocket<'_>) -> Reply {
+        match operation {
+            NewSocket::Single { family, type_and_flags, protocol } => self.socket(family, type_and_flags, protocol),
+            NewSocket::Pair { family, type_and_flags, into } => self.socket_pair(family, type_and_flags, into),
+            NewSocket::Pipe { into, flags } => self.pipe(into, flags),
+        }
     }
 
     #[inline]
@@ -67,8 +82,8 @@ impl Os {
         opened.descriptor
     }
 
-    fn socket(&mut self, call: &Call) -> Reply {
-        let kind = match (call.int(0), call.int(1) & !TYPE_FLAGS, call.int(2)) {
+    fn socket(&mut self, family: i32, type_and_flags: i32, protocol: i32) -> Reply {
+        let kind = match (family, type_and_flags & !TYPE_FLAGS, protocol) {
             (libc::AF_INET | libc::AF_INET6, style, protocol) => match (style, protocol) {
                 (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Kind::Unconnected,
                 (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Udp(Udp::default()),
@@ -83,12 +98,12 @@ impl Os {
             (family, ..) => return refuse(format!("a socket of the address family {family}"), "use TCP or UDP"),
         };
         self.descriptors.check_room(1)?;
-        let id = self.net.insert(call.int(0), Options::default(), kind)?;
-        Ok(self.adopt(id, libc::O_RDWR | call.int(1) & TYPE_FLAGS))
+        let id = self.net.insert(family, Options::default(), kind)?;
+        Ok(self.adopt(id, libc::O_RDWR | type_and_flags & TYPE_FLAGS))
     }
 
-    fn socket_pair(&mut self, call: &Call) -> Reply {
-        let style = match (call.int(0), call.int(1) & !TYPE_FLAGS) {
+    fn socket_pair(&mut self, family: i32, type_and_flags: i32, into: Out<'_, i32>) -> Reply {
+        let style = match (family, type_and_flags & !TYPE_FLAGS) {
             (libc::AF_UNIX, libc::SOCK_STREAM) => Style::Stream,
             (libc::AF_UNIX, libc::SOCK_DGRAM) => Style::Datagram,
             (libc::AF_UNIX, style) => {
@@ -96,17 +111,17 @@ impl Os {
             }
             _ => return errno(libc::EOPNOTSUPP),
         };
-        self.open_pair(call.pointer(3), [style; 2], call.int(1) & TYPE_FLAGS)
+        self.open_pair(into, [style; 2], type_and_flags & TYPE_FLAGS)
     }
 
-    fn pipe(&mut self, into: Pointer, flags: i32) -> Reply {
+    fn pipe(&mut self, into: Out<'_, i32>, flags: i32) -> Reply {
         if flags & !(libc::O_NONBLOCK | libc::O_CLOEXEC) != 0 {
             return refuse(format!("a pipe with the flags {flags:#x}"), "use `UnixDatagram::pair`");
         }
         self.open_pair(into, [Style::PipeReader, Style::PipeWriter], flags)
     }
 
-    fn open_pair(&mut self, into: Pointer, styles: [Style; 2], flags: i32) -> Reply {
+    fn open_pair(&mut self, into: Out<'_, i32>, styles: [Style; 2], flags: i32) -> Reply {
         self.descriptors.check_room(2)?;
         if into.is_null() {
             return errno(libc::EFAULT);
@@ -119,18 +134,19 @@ impl Os {
             };
             self.adopt(id, access | flags) as i32
         });
-        into.write(descriptors).map(|()| 0)
+        into.write_at(0, &descriptors)?;
+        Ok(0)
     }
 
     /// Reads an address that the program gives to a socket.
-    pub(super) fn address(&self, id: SocketId, at: Pointer, len: u32) -> Result<SocketAddr, Stop> {
+    pub(super) fn address(&self, id: SocketId, address: In<'_, u8>) -> Result<SocketAddr, Stop> {
         let socket = &self.net[id];
         if socket.family == libc::AF_UNIX {
             return refuse(UNIX_PATHS, USE_LOOPBACK);
-        } else if !(size_of::<libc::sockaddr_in>()..=ADDRESS_BYTES_MAX).contains(&(len as usize)) {
+        } else if !(size_of::<libc::sockaddr_in>()..=ADDRESS_BYTES_MAX).contains(&address.len()) {
             return errno(libc::EINVAL);
         }
-        match (addresses::decode(at.bytes(len as usize)?), socket.family) {
+        match (addresses::decode(&address.to_vec()?), socket.family) {
             (Some(SocketAddr::V4(_)), libc::AF_INET6) if !socket.is_datagram() => errno(libc::EINVAL),
             (Some(SocketAddr::V6(_)), libc::AF_INET) | (None, _) => errno(libc::EAFNOSUPPORT),
             (Some(address), _) => Ok(address),
@@ -145,13 +161,13 @@ impl Os {
         }
     }
 
-    fn bind(&mut self, call: &mut Call, Target { id, .. }: Target) -> Reply {
-        let address = self.address(id, call.pointer(1), call.int(2) as u32)?;
-        self.net.bind(id, address, &mut self.outside.random).map(|()| 0)
-    }
-
-    fn accept(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
-        let flags = if call.number == libc::SYS_accept4 { call.int(3) } else { 0 };
+    fn accept(
+        &mut self,
+        call: &Call,
+        Target { handle, id }: Target,
+        peer: Option<ValueResult<'_>>,
+        flags: i32,
+    ) -> Reply {
         match self.net[id].kind {
             Kind::Listener(_) if flags & !TYPE_FLAGS == 0 => self.descriptors.check_room(1)?,
             Kind::Udp(_) => return errno(libc::EOPNOTSUPP),
@@ -161,21 +177,21 @@ impl Os {
             return Err(self.wait(call, handle, 0, self.net[id].options.read_timeout));
         };
         let remote = self.net.connection(accepted).path.remote;
-        if !call.pointer(1).is_null() {
-            store(&self.encoded(accepted, remote), call.pointer(1), call.pointer(2))?;
+        if let Some(peer) = peer {
+            peer.store(&self.encoded(accepted, remote))?;
         }
         self.net.listener(id).queue.pop_front();
         Ok(self.adopt(accepted, libc::O_RDWR | flags))
     }
 
-    fn connect(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
-        let remote = self.address(id, call.pointer(1), call.int(2) as u32);
+    fn connect(&mut self, call: &Call, Target { handle, id }: Target, address: In<'_, u8>) -> Reply {
+        let remote = self.address(id, address);
         let is_new = matches!(self.net[id].kind, Kind::Unconnected);
         match self.net[id].kind {
             Kind::Unconnected => self.net.connect(id, remote?, &mut self.outside)?,
             Kind::Connection(_) => {}
             Kind::Udp(_) => {
-                let dissolves = i32::from(call.pointer(1).read::<u16>()?) == libc::AF_UNSPEC;
+                let dissolves = address.truncated(2).to_vec()? == (libc::AF_UNSPEC as u16).to_ne_bytes();
                 let path =
                     if dissolves { None } else { Some(self.net.route(id, remote?, &mut self.outside.random)?) };
                 self.net.udp(id).path = path;
@@ -200,8 +216,8 @@ impl Os {
         errno(error)
     }
 
-    fn shutdown(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
-        let how @ (libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR) = call.int(1) else { return errno(libc::EINVAL) };
+    fn shutdown(&mut self, Target { handle, id }: Target, how: i32) -> Reply {
+        let (libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR) = how else { return errno(libc::EINVAL) };
         let (reading, writing) = (how != libc::SHUT_WR, how != libc::SHUT_RD);
         self.changed.push(handle);
         match &mut self.net[id].kind {
@@ -229,35 +245,4 @@ impl Os {
         }
         Ok(0)
     }
-
-    fn socket_name(&mut self, call: &mut Call, Target { id, .. }: Target) -> Reply {
-        let socket = &self.net[id];
-        let is_local = call.number == libc::SYS_getsockname || socket.family == libc::AF_UNIX;
-        let address = if is_local { socket.local() } else { socket.remote().ok_or(Stop::Errno(libc::ENOTCONN))? };
-        store(&self.encoded(id, address), call.pointer(1), call.pointer(2)).map(|()| 0)
-    }
-
-    fn socket_option(&mut self, call: &mut Call, Target { handle, id }: Target) -> Reply {
-        let (key, value) = (Key { level: call.int(1), name: call.int(2) }, call.pointer(3));
-        if call.number == libc::SYS_setsockopt {
-            self.net.set_option(id, key, value.bytes(length(call.int(4))?)?)?;
-            // A larger send buffer may make it writable.
-            self.changed.push(handle);
-        } else {
-            let (bytes, room) = (self.net.option(id, key)?, length(call.pointer(4).read()?)?);
-            store(&bytes[..bytes.len().min(room)], value, call.pointer(4))?;
-        }
-        Ok(0)
-    }
-}
-
-fn length(len: i32) -> Result<usize, Stop> {
-    usize::try_from(len).or(errno(libc::EINVAL))
-}
-
-/// Stores as many of the bytes as `len` has room for, and their full number in `len`.
-pub fn store(bytes: &[u8], at: Pointer, len: Pointer) -> Result<(), Stop> {
-    let count = bytes.len().min(length(len.read()?)?);
-    at.bytes_mut(count)?.copy_from_slice(&bytes[..count]);
-    len.write(bytes.len() as u32)
 }

@@ -80,7 +80,7 @@ fn act(net: &mut Net, outside: &mut Outside) -> usize {
         // One that a listener has queued is not the program's to close.
         0 if connection.is_unreported => connection.close(false, outside),
         1 => connection.sender.shut(),
-        2..8 if !connection.is_write_closed() => connection.sender.push(&[0; 300][outside.random.below(300)..]),
+        2..8 if !connection.is_write_closed() => connection.sender.push(vec![0; 300 - outside.random.below(300)]),
         _ => {}
     }
     connection.transmit(outside);

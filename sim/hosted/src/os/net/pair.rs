@@ -3,7 +3,7 @@
 use super::options::{BUFFER_BYTES, Options};
 use super::queue::{Datagram, Datagrams, Queue};
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, when};
-use crate::abi::memory::Buffers;
+use crate::abi::memory::Source;
 use crate::os::call::{Reply, Stop, errno};
 use crate::os::descriptors::{READABLE, WRITABLE};
 use crate::os::ids::{Handle, SocketId};
@@ -105,7 +105,7 @@ impl Net {
     }
 
     /// Writes what fits of the bytes after the first `skip`. Fails with `EAGAIN` if that is nothing.
-    pub(super) fn send_pair(&mut self, id: SocketId, from: Buffers, skip: usize, changed: &mut Changed) -> Reply {
+    pub(super) fn send_pair(&mut self, id: SocketId, from: Source<'_>, skip: usize, changed: &mut Changed) -> Reply {
         let (End { style, other, is_write_shut, .. }, len) = (&*self.end(id), from.len() - skip);
         let other = match (*style, *other) {
             (Style::PipeReader, _) => return errno(libc::EBADF),

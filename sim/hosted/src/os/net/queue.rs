@@ -1,6 +1,6 @@
 //! What waits to be read: a stream of bytes, or datagrams.
 
-use crate::abi::memory::Buffers;
+use crate::abi::memory::Sink;
 use crate::os::call::Reply;
 use contract::Blob;
 use std::collections::VecDeque;
@@ -37,7 +37,7 @@ impl Queue {
 
     /// Copies the first `count` bytes, and stores them after the first `skip` of `into`.
     #[inline]
-    pub fn copy(&self, into: Buffers, skip: usize, count: usize) -> Reply {
+    pub fn copy(&self, into: Sink<'_>, skip: usize, count: usize) -> Reply {
         let (mut copied, mut offset) = (0, self.offset);
         for piece in &self.pieces {
             if copied == count {

@@ -51,9 +51,14 @@ impl Sender {
     }
 
     #[inline]
-    pub fn push(&mut self, bytes: &[u8]) {
+    pub fn push(&mut self, bytes: Vec<u8>) {
         assert!(!self.is_shut(), "no data follows the FIN");
-        self.unsent.extend(bytes);
+        if self.unsent.is_empty() {
+            // The usual case needs no second copy.
+            self.unsent = bytes.into();
+        } else {
+            self.unsent.extend(&bytes);
+        }
     }
 
     pub fn shut(&mut self) {

@@ -1,17 +1,17 @@
 //! The system calls that read and write, and how they wait.
 
 use super::Kind;
-use super::calls::{Target, store};
+use super::calls::Target;
 use super::connection::State;
 use super::pair::Style;
 use super::queue::Datagram;
-use crate::abi::memory::{Buffers, Pointer};
+use crate::abi::memory::{Sink, Source};
+use crate::abi::syscall::{Incoming, Outgoing};
 use crate::os::call::{Call, Reply, Stop, Wait, errno, refuse};
 use crate::os::ids::{Handle, SocketId};
 use crate::os::{Os, UNLISTED};
 use contract::Duration;
-use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, msghdr};
-use std::mem::offset_of;
+use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::net::SocketAddr;
 
 /// No signal is ever delivered and no process starts another, so some of these change nothing.
@@ -27,7 +27,13 @@ struct Received {
 }
 
 impl Os {
-    pub(in crate::os) fn socket_read(&mut self, call: &mut Call, handle: Handle, id: SocketId, into: Buffers) -> Reply {
+    pub(in crate::os) fn socket_read(
+        &mut self,
+        call: &mut Call,
+        handle: Handle,
+        id: SocketId,
+        into: Sink<'_>,
+    ) -> Reply {
         if into.len() == 0 { Ok(0) } else { Ok(self.take(call, Target { handle, id }, into, 0)?.count) }
     }
 
@@ -36,54 +42,35 @@ impl Os {
         call: &mut Call,
         handle: Handle,
         id: SocketId,
-        from: Buffers,
+        from: Source<'_>,
     ) -> Reply {
         self.give(call, Target { handle, id }, from, 0, None)
     }
 
-    pub(super) fn receive_from(&mut self, call: &mut Call, target: Target) -> Reply {
-        let into = Buffers::One { at: call.pointer(1), len: call.size(2) };
-        let Received { count, from, .. } = self.take(call, target, into, call.int(3))?;
-        self.store_source(target.id, from, call.pointer(4), call.pointer(5)).map(|()| count)
-    }
-
-    pub(super) fn receive_message(&mut self, call: &mut Call, target: Target) -> Reply {
-        let (at, header) = (call.pointer(1), call.pointer(1).read::<msghdr>()?);
-        let into = Buffers::vectored(Pointer(header.msg_iov as usize), header.msg_iovlen)?;
-        let Received { count, from, is_truncated } = self.take(call, target, into, call.int(2))?;
-        at.write(msghdr { msg_controllen: 0, msg_flags: if is_truncated { MSG_TRUNC } else { 0 }, ..header })?;
-        let name_len = at.nth::<u8>(offset_of!(msghdr, msg_namelen));
-        self.store_source(target.id, from, Pointer(header.msg_name as usize), name_len).map(|()| count)
+    #[inline]
+    pub(super) fn receive_message(&mut self, call: &mut Call, target: Target, message: Incoming<'_>) -> Reply {
+        let Incoming { into, flags, sender, control_len, result_flags } = message;
+        let Received { count, from, is_truncated } = self.take(call, target, into?, flags)?;
+        control_len.write_optional(0);
+        result_flags.write_optional(if is_truncated { MSG_TRUNC } else { 0 });
+        if let Some(sender) = sender {
+            sender.store(&from.map_or(Vec::new(), |from| self.encoded(target.id, from)))?;
+        }
+        Ok(count)
     }
 
     #[inline]
-    fn store_source(&self, id: SocketId, from: Option<SocketAddr>, at: Pointer, len: Pointer) -> Result<(), Stop> {
-        if at.is_null() { Ok(()) } else { store(&from.map_or(Vec::new(), |from| self.encoded(id, from)), at, len) }
-    }
-
-    pub(super) fn send_to(&mut self, call: &mut Call, target: Target) -> Reply {
-        let to = self.destination(target.id, call.pointer(4), call.int(5) as u32)?;
-        self.give(call, target, Buffers::One { at: call.pointer(1), len: call.size(2) }, call.int(3), to)
-    }
-
-    pub(super) fn send_message(&mut self, call: &mut Call, target: Target) -> Reply {
-        let header: msghdr = call.pointer(1).read()?;
-        if header.msg_controllen != 0 {
+    pub(super) fn send_message(&mut self, call: &mut Call, target: Target, message: Outgoing<'_>) -> Reply {
+        let Outgoing { from, flags, to, has_control } = message;
+        if has_control {
             return refuse("a control message in `sendmsg`", UNLISTED);
         }
-        let to = self.destination(target.id, Pointer(header.msg_name as usize), header.msg_namelen)?;
-        let from = Buffers::vectored(Pointer(header.msg_iov as usize), header.msg_iovlen)?;
-        self.give(call, target, from, call.int(2), to)
-    }
-
-    /// A stream ignores the address.
-    #[inline]
-    fn destination(&self, id: SocketId, at: Pointer, len: u32) -> Result<Option<SocketAddr>, Stop> {
-        if at.is_null() || len == 0 || !self.net[id].is_datagram() {
-            Ok(None)
-        } else {
-            self.address(id, at, len).map(Some)
-        }
+        let to = match to {
+            Some(address) if self.net[target.id].is_datagram() => Some(self.address(target.id, address)?),
+            // A stream ignores the address.
+            _ => None,
+        };
+        self.give(call, target, from?, flags, to)
     }
 
     #[inline]
@@ -102,7 +89,7 @@ impl Os {
     }
 
     #[inline]
-    fn take(&mut self, call: &mut Call, target: Target, into: Buffers, flags: i32) -> Result<Received, Stop> {
+    fn take(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let is_datagram = self.net[target.id].is_datagram();
         let unknown = flags & !READ_FLAGS | if is_datagram { 0 } else { flags & MSG_TRUNC };
         if unknown != 0 {
@@ -121,7 +108,7 @@ impl Os {
 
     /// Reads from a stream, and fails with `EAGAIN` where the call needs more.
     #[inline]
-    fn take_bytes(&mut self, call: &mut Call, Target { handle, id }: Target, into: Buffers, flags: i32) -> Reply {
+    fn take_bytes(&mut self, call: &mut Call, Target { handle, id }: Target, into: Sink<'_>, flags: i32) -> Reply {
         let (is_peek, wants_all) = (flags & MSG_PEEK != 0, flags & MSG_WAITALL != 0);
         if is_peek {
             call.progress = 0;
@@ -163,7 +150,7 @@ impl Os {
         }
     }
 
-    fn take_datagram(&mut self, call: &Call, target: Target, into: Buffers, flags: i32) -> Result<Received, Stop> {
+    fn take_datagram(&mut self, call: &Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let (Target { handle, id }, is_peek) = (target, flags & MSG_PEEK != 0);
         if let Some(error) = self.net[id].take_error() {
             return errno(error);
@@ -188,7 +175,7 @@ impl Os {
     }
 
     #[inline]
-    fn give(&mut self, call: &mut Call, target: Target, from: Buffers, flags: i32, to: Option<SocketAddr>) -> Reply {
+    fn give(&mut self, call: &mut Call, target: Target, from: Source<'_>, flags: i32, to: Option<SocketAddr>) -> Reply {
         let Target { handle, id } = target;
         if flags & !WRITE_FLAGS != 0 {
             return refuse(format!("sending with the flags {:#x}", flags & !WRITE_FLAGS), UNLISTED);
@@ -213,7 +200,7 @@ impl Os {
 
     /// Writes what fits of the bytes after the first `skip`. Fails with `EAGAIN` if that is nothing.
     #[inline]
-    fn give_tcp(&mut self, Target { handle, id }: Target, from: Buffers, skip: usize, is_blocking: bool) -> Reply {
+    fn give_tcp(&mut self, Target { handle, id }: Target, from: Source<'_>, skip: usize, is_blocking: bool) -> Reply {
         let (connection, wanted) = (self.net.connection(id), from.len() - skip);
         let mut count = wanted.min(connection.sender.room(&connection.tuning));
         if connection.is_write_closed() {
@@ -225,7 +212,7 @@ impl Os {
             count = self.shorten(handle, count);
         }
         let connection = self.net.connection(id);
-        connection.sender.push(&from.gather(skip, count)?);
+        connection.sender.push(from.gather(skip, count)?);
         connection.transmit(&mut self.outside);
         self.net.settle(id);
         Ok(count)

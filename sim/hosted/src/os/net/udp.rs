@@ -4,7 +4,7 @@ use super::connection::Path;
 use super::ports::Transport;
 use super::queue::{Datagram, Datagrams};
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, turn_away, when};
-use crate::abi::memory::Buffers;
+use crate::abi::memory::Source;
 use crate::os::call::{Reply, errno};
 use crate::os::descriptors::{READABLE, WRITABLE};
 use crate::os::ids::SocketId;
@@ -47,7 +47,7 @@ impl Net {
     pub(super) fn send_udp(
         &mut self,
         id: SocketId,
-        from: Buffers,
+        from: Source<'_>,
         to: Option<SocketAddr>,
         outside: &mut Outside,
     ) -> Reply {

@@ -1,0 +1,226 @@
+//! System calls with named and typed arguments. Related calls, such as `open`, `openat` and `creat`, share a variant.
+//!
+//! An argument that may be invalid is a `Result`, so that its handler reports errors in the order of Linux.
+
+use super::Errno;
+use super::memory::{GuestMark, In, Out, Sink, Source, Text, ValueResult};
+use super::plain::{Flock, SystemInfo};
+use libc::{epoll_event, itimerspec, pollfd, timespec};
+
+/// A call, by the module of `os` that handles it. `Other` stands for all calls whose arguments do not matter, and `Mapped`
+/// is the result of a call that changed the program's mappings, which `machine` does itself.
+#[derive(Clone, Copy)]
+pub(crate) enum Syscall<'c> {
+    Descriptor { descriptor: i32, operation: DescriptorCall<'c> },
+    Socket { descriptor: i32, operation: SocketCall<'c> },
+    NewSocket(NewSocket<'c>),
+    Poll(PollCall<'c>),
+    Thread(ThreadCall<'c>),
+    Time(TimeCall<'c>),
+    Name(NameCall<'c>),
+    Data { descriptor: i32, operation: DataCall<'c> },
+    Metadata { file: FileRef<'c>, operation: MetadataCall<'c> },
+    System(SystemCall<'c>),
+    End(EndCall<'c>),
+    Mark(GuestMark<'c>),
+    Mapped(Result<usize, Errno>),
+    Other,
+}
+
+/// `Fcntl` and `Ioctl` stand for the commands whose argument is not a pointer, or is unknown.
+#[derive(Clone, Copy)]
+pub(crate) enum DescriptorCall<'c> {
+    Read { into: Result<Sink<'c>, Errno> },
+    Write { from: Result<Source<'c>, Errno> },
+    Close,
+    Duplicate,
+    DuplicateTo { new: i32 },
+    Lock { command: i32, request: In<'c, Flock>, conflict: Out<'c, Flock> },
+    Fcntl { command: i32, argument: i32 },
+    SetNonblocking { flag: In<'c, i32> },
+    CountUnread { into: Out<'c, i32> },
+    Ioctl { request: libc::Ioctl },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum SocketCall<'c> {
+    Send(Outgoing<'c>),
+    Receive(Incoming<'c>),
+    Bind { address: In<'c, u8> },
+    Listen { backlog: i32 },
+    Accept { peer: Option<ValueResult<'c>>, flags: i32 },
+    Connect { address: In<'c, u8> },
+    Shutdown { how: i32 },
+    Address { is_local: bool, into: ValueResult<'c> },
+    GetOption { level: i32, name: i32, into: ValueResult<'c> },
+    SetOption { level: i32, name: i32, value: Result<In<'c, u8>, Errno> },
+}
+
+/// The arguments of `sendto` and `sendmsg`.
+#[derive(Clone, Copy)]
+pub(crate) struct Outgoing<'c> {
+    pub from: Result<Source<'c>, Errno>,
+    pub flags: i32,
+    pub to: Option<In<'c, u8>>,
+    pub has_control: bool,
+}
+
+/// The arguments of `recvfrom` and `recvmsg`.
+#[derive(Clone, Copy)]
+pub(crate) struct Incoming<'c> {
+    pub into: Result<Sink<'c>, Errno>,
+    pub flags: i32,
+    pub sender: Option<ValueResult<'c>>,
+    pub control_len: Out<'c, usize>,
+    pub result_flags: Out<'c, i32>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum NewSocket<'c> {
+    Single { family: i32, type_and_flags: i32, protocol: i32 },
+    Pair { family: i32, type_and_flags: i32, into: Out<'c, i32> },
+    Pipe { into: Out<'c, i32>, flags: i32 },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum PollCall<'c> {
+    EpollCtl { epoll: i32, operation: i32, descriptor: i32, event: In<'c, epoll_event> },
+    EpollWait { epoll: i32, into: Out<'c, epoll_event>, millis: i32 },
+    Poll { requests: In<'c, pollfd>, into: Out<'c, pollfd>, millis: i32 },
+    Ppoll { requests: In<'c, pollfd>, into: Out<'c, pollfd>, timeout: In<'c, timespec> },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum ThreadCall<'c> {
+    Spawn(Start),
+    Rename { name: Text<'c> },
+    Wait(FutexWait<'c>),
+    Wake { address: usize, bits: u32, most: i32 },
+    OtherFutex { operation: i32 },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct FutexWait<'c> {
+    /// Identifies the futex.
+    pub address: usize,
+    pub word: In<'c, i32>,
+    pub expected: i32,
+    pub bits: u32,
+    pub timeout: In<'c, timespec>,
+    /// The clock on which the timeout is a deadline; `None` if it is a duration.
+    pub clock: Option<i32>,
+}
+
+/// The first function of a thread. Safe code can pass it on, but not make one.
+#[derive(Clone, Copy)]
+pub(crate) struct Start {
+    entry: usize,
+    argument: usize,
+    pub stack_bytes: usize,
+}
+
+impl Start {
+    /// # Safety
+    /// `entry` is a C function in the process's copy, which takes `argument` and never returns.
+    pub unsafe fn new(entry: usize, argument: usize, stack_bytes: usize) -> Start {
+        Start { entry, argument, stack_bytes }
+    }
+
+    pub fn entry(&self) -> usize {
+        self.entry
+    }
+
+    pub fn argument(&self) -> usize {
+        self.argument
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum TimeCall<'c> {
+    Read { clock: i32, into: Out<'c, timespec> },
+    Resolution { into: Out<'c, timespec> },
+    TimeOfDay { into: Out<'c, libc::timeval> },
+    Seconds { into: Out<'c, u64> },
+    Sleep { clock: i32, flags: i32, time: In<'c, timespec> },
+    CreateTimer { clock: i32, flags: i32 },
+    SetTimer { descriptor: i32, flags: i32, new: In<'c, itimerspec>, old: Out<'c, itimerspec> },
+}
+
+/// A path among the arguments of a call.
+#[derive(Clone, Copy)]
+pub(crate) struct PathAt<'c> {
+    /// The descriptor of the directory at which a relative path starts.
+    pub start: i32,
+    pub text: Text<'c>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum NameCall<'c> {
+    Open { path: PathAt<'c>, flags: i32, mode: i32 },
+    MakeDirectory { path: PathAt<'c>, mode: i32 },
+    Remove { path: PathAt<'c>, flags: i32 },
+    Rename { old: PathAt<'c>, new: PathAt<'c>, flags: u32 },
+    Link { old: PathAt<'c>, new: PathAt<'c> },
+    ReadLink { path: PathAt<'c> },
+    Truncate { path: PathAt<'c>, len: i64 },
+    WorkingDirectory { into: Out<'c, u8> },
+    ChangeDirectory { path: PathAt<'c> },
+    ChangeToOpenDirectory { descriptor: i32 },
+    Umask { mask: u32 },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum DataCall<'c> {
+    ReadAt { into: Result<Sink<'c>, Errno>, offset: i64 },
+    WriteAt { from: Result<Source<'c>, Errno>, offset: i64 },
+    List { into: Out<'c, u8> },
+    Seek { by: i64, whence: i32 },
+    Truncate { len: i64 },
+    Allocate { mode: i32, offset: i64, len: i64 },
+    Sync,
+    Hint,
+    Lock { operation: i32 },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum FileRef<'c> {
+    Path { path: PathAt<'c>, flags: i32 },
+    Descriptor(i32),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum MetadataCall<'c> {
+    Stat { into: Out<'c, libc::stat> },
+    Statx { into: Out<'c, libc::statx> },
+    Statfs { into: Out<'c, libc::statfs> },
+    Access { mode: i32 },
+    SetMode { mode: i32 },
+    SetTimes { times: In<'c, [timespec; 2]> },
+    SetOwner { user: i32, group: i32 },
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum SystemCall<'c> {
+    Random { into: Out<'c, u8> },
+    EventFd { value: u32, flags: i32 },
+    Uname { into: Out<'c, libc::utsname> },
+    Affinity { into: Out<'c, u8> },
+    Processor { processor: Out<'c, u32>, node: Out<'c, u32> },
+    Usage { into: Out<'c, libc::rusage> },
+    Info { into: Out<'c, SystemInfo> },
+    Limit { resource: u32, into: Out<'c, libc::rlimit> },
+    AuxiliaryVector { into: Sink<'c> },
+}
+
+/// The two ways to exit, and the [private calls](super::private) that may end the run.
+#[derive(Clone, Copy)]
+pub(crate) enum EndCall<'c> {
+    ExitThread,
+    Exit { code: i32 },
+    Fail { error: Text<'c> },
+    Panic { message: Text<'c>, place: Text<'c> },
+    Unwind,
+    Abort,
+    Refuse { stub: usize },
+    Spin,
+}
