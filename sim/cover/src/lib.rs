@@ -16,3 +16,9 @@ pub mod mutants;
 pub mod probes;
 pub mod project;
 mod source;
+
+/// An error with all its causes, for the public functions that return text.
+#[allow(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn describe(error: anyhow::Error) -> String {
+    format!("{error:#}")
+}

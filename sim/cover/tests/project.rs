@@ -79,6 +79,27 @@ fn a_project_gets_probes_and_mutants_and_stays_as_it_is() {
     check_coverage(&project, &scope);
     check_mutants(&project, &scope, &folder);
     assert_eq!(fs::read_to_string("../src/lib.rs").unwrap(), LIBRARY);
+    check_equipment(&project);
+}
+
+fn check_equipment(project: &Project) {
+    let add = |file: &str| output::replace(&project.root().join(file), b"").unwrap();
+    let scope = |only: &str| Scope { only: vec![project.root().join(only)], skip: Vec::new() };
+    let sources = |only: &str| Vec::from_iter(project.sources(&scope(only)).unwrap().into_keys());
+    for file in ["src/planted.rs", "src/price_oracle/mod.rs", "src/price_oracle/tests.rs"] {
+        add(file);
+    }
+    assert_eq!(sources("src"), ["src/lib.rs", "src/orphan.rs"]);
+    let lines = project.left_out(&scope("src"));
+    assert!(lines[1].contains("suggests test equipment: src/price_oracle; to include"), "{lines:?}");
+    assert_eq!(sources("src/price_oracle"), ["src/price_oracle/mod.rs"]);
+
+    add("src/testing/oracles.rs");
+    assert_eq!(sources("src"), ["src/lib.rs", "src/orphan.rs", "src/price_oracle/mod.rs"]);
+    let expected = "left out as test equipment: src/planted.rs, src/price_oracle/tests.rs, src/testing; \
+        to include a path, name it with --only";
+    assert_eq!(project.left_out(&scope("src")), [expected]);
+    assert_eq!(sources("src/testing"), ["src/testing/oracles.rs"]);
 }
 
 fn check_coverage(project: &Project, scope: &Scope) {

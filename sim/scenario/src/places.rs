@@ -2,10 +2,12 @@
 //!
 //! A narrated run keeps the return addresses of each effect. They are resolved to files and lines only for the few
 //! effects that a report shows. Frames of the framework and of libraries are skipped.
+//!
+//! [`equipment`] tells test equipment from the system under test, for `explain`, `cover` and `mutants`.
 
 use crate::program;
 use kernel::Origin;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -27,12 +29,12 @@ const FRAMEWORK: [&str; 14] = [
     "/sim/trail/src/",
 ];
 const KERNEL: &str = "/sim/kernel/src/";
-/// What a function without a name is called.
+/// The name shown for an anonymous function.
 const CLOSURE: &str = "a closure";
 /// Return addresses kept per effect.
 const FRAMES_MAX: usize = 48;
 
-/// Crates from a registry whose code counts as a component's.
+/// Crates from a registry and paths of test equipment whose code counts as a component's, separated by commas.
 #[allow(clippy::disallowed_methods, reason = "it changes which lines are named, and no event of a run")]
 static SUSPECTS: LazyLock<String> = LazyLock::new(|| std::env::var("STORMPROOF_SUSPECT").unwrap_or_default());
 
@@ -92,7 +94,7 @@ impl Symbols {
         let mut all = Vec::new();
         for &address in &*origin.0 {
             let found = self.known.entry(address).or_insert_with(|| resolve(address));
-            // What the framework states by itself has no line of a component, so the search also ends at the event loop.
+            // An effect of the framework itself has no line of a component, so the search also ends at the event loop.
             let is_outside = |place: &Place| !all.is_empty() || place.function == "dispatch";
             if found.iter().any(|(owner, place)| *owner == Owner::Kernel && is_outside(place)) {
                 break;
@@ -205,11 +207,79 @@ fn is_suspected(file: &str, crates: &str) -> bool {
     crates.split(',').any(|suspect| Some(suspect.trim()) == name)
 }
 
-/// Whether a source file belongs to the component itself, not to the framework, a library or a judge.
+/// Whether a source file belongs to the component itself, not to the framework, a library or test equipment.
 pub fn is_component(file: &Path) -> bool {
-    let judges = file.components().any(|part| part.as_os_str().to_string_lossy().starts_with("judge"));
-    let is_own = owner(file) == Owner::Component || is_supervision(file);
-    file.extension() == Some("rs".as_ref()) && is_own && !judges
+    is_own(file) && unsuspected(file, &SUSPECTS).is_none()
+}
+
+/// Whether a source file belongs to a component or its test equipment, not to the framework or a library.
+#[doc(hidden)]
+pub fn is_own(file: &Path) -> bool {
+    file.extension() == Some("rs".as_ref()) && (owner(file) == Owner::Component || is_supervision(file))
+}
+
+fn unsuspected(file: &Path, suspects: &str) -> Option<Equipment> {
+    let paths = suspects.split(',').map(str::trim).filter(|suspect| !suspect.is_empty());
+    equipment(file, Tool::Explain, |path| paths.clone().any(|suspect| path.ends_with(suspect)))
+}
+
+/// A sentence that names those of a program's files which `explain` only guesses to be test equipment.
+#[doc(hidden)]
+pub fn guessed_equipment(files: &[String]) -> Option<String> {
+    let own = files.iter().map(Path::new).filter(|file| is_own(file));
+    let guessed = own.filter_map(|file| unsuspected(file, &SUSPECTS)).filter(|found| found.is_guess);
+    let paths: BTreeSet<String> = guessed.map(|found| shown(&found.path)).collect();
+    let remedy = "To trace such a path, name it in STORMPROOF_SUSPECT, or give its crate a `src/testing`.";
+    let paths = Vec::from_iter(paths).join(", ");
+    (!paths.is_empty()).then(|| format!("Not traced, because the name suggests an oracle: {paths}. {remedy}"))
+}
+
+/// A command that leaves test equipment out.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Tool {
+    /// `cover` and `mutants`, which also leave out `planted`: sound scenarios never run it.
+    Cover,
+    Explain,
+}
+
+/// A file or folder whose name marks it as test equipment.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Equipment {
+    pub path: PathBuf,
+    /// Whether only a word in its name suggests that.
+    pub is_guess: bool,
+}
+
+/// The test equipment that a source file is part of: a file or folder below `src` named exactly `testing` or `tests`.
+///
+/// A crate without `src/testing` may rely on the words of release 0.1.0, so those count there too, as guesses. Names do
+/// not count at or above the crate's folder, nor at or above a path that the user has asked for.
+#[doc(hidden)]
+pub fn equipment(file: &Path, tool: Tool, is_requested: impl Fn(&Path) -> bool) -> Option<Equipment> {
+    let package = file.ancestors().find(|folder| folder.join("Cargo.toml").exists());
+    // A program may run where its sources are not.
+    let package = package.or_else(|| file.ancestors().find(|folder| folder.ends_with("src"))?.parent())?;
+    let sources = package.join("src");
+    let has_testing = || sources.join("testing").exists() || sources.join("testing.rs").exists();
+    let mut outermost = None;
+    for path in file.ancestors().take_while(|path| *path != package && !is_requested(path)) {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let name = name.trim_end_matches(".rs");
+        let is_exact = matches!((name, tool), ("testing" | "tests", _) | ("planted", Tool::Cover));
+        let has_word = match tool {
+            Tool::Cover => ["judge", "oracle", "planted", "tests", "workload"].iter().any(|word| name.contains(word)),
+            Tool::Explain => name.starts_with("judge"),
+        };
+        // An integration test, which is outside of `src`, may contain the very program that it tests.
+        if is_exact && path.starts_with(&sources) || has_word && !has_testing() {
+            outermost = Some(Equipment { path: path.to_owned(), is_guess: !is_exact });
+        }
+    }
+    outermost
 }
 
 /// Whether a file is of the framework's code for children. It decides what becomes of them, so it can be the cause.
@@ -238,7 +308,31 @@ pub fn shown(file: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Owner, anonymous, is_suspected, owner};
+    use super::{Owner, anonymous, guessed_equipment, is_component, is_suspected, owner, unsuspected};
+
+    #[test]
+    fn only_names_inside_a_crate_mark_test_equipment() {
+        for (file, expected) in [
+            ("/shop/src/testing/workload.rs", false),
+            ("/shop/src/cart/tests.rs", false),
+            ("/shop/src/judges/total.rs", false),
+            ("/shop/src/price_oracle.rs", true),
+            ("/shop/src/planted.rs", true),
+            ("/shop/src/backtesting.rs", true),
+            ("/judge/tests/testing/src/lib.rs", true),
+            (concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program.rs"), true),
+        ] {
+            assert_eq!(is_component(file.as_ref()), expected, "{file}");
+        }
+    }
+
+    #[test]
+    fn a_guess_is_reported_and_can_be_overruled() {
+        let files = ["/court/src/judgement/a.rs", "/court/src/judgement/b.rs", "/court/src/tests.rs"].map(String::from);
+        assert!(guessed_equipment(&files).unwrap().replace('\\', "/").contains(": /court/src/judgement. To trace"));
+        assert_eq!(guessed_equipment(&files[2..]), None);
+        assert_eq!(unsuspected(files[0].as_ref(), "redb, src/judgement"), None);
+    }
 
     #[test]
     fn a_suspect_is_a_whole_name() {

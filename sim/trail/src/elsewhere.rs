@@ -43,6 +43,11 @@ impl Program {
     }
 
     /// Never called.
+    pub fn unwanted(&self) -> &[String] {
+        match *self {}
+    }
+
+    /// Never called.
     pub fn allows(&self, _at: u64, _edit: Edit) -> bool {
         match *self {}
     }

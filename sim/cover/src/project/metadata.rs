@@ -1,5 +1,6 @@
 //! Asks Cargo about the workspace.
 
+use anyhow::{Context, anyhow};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,7 +35,7 @@ enum Origin {
 
 impl Metadata {
     /// `build` are the arguments for `cargo build`; their features may be what brings the crate `probe` in.
-    pub fn read(build: &[String]) -> Result<Metadata, String> {
+    pub fn read(build: &[String]) -> anyhow::Result<Metadata> {
         let located = cargo(&["locate-project"])?;
         let mut data = cargo(&["metadata", "--format-version=1", "--no-deps"])?;
         if !list(&data["packages"]).any(|it| it["name"] == PROBE) {
@@ -42,16 +43,16 @@ impl Metadata {
             let all = ["metadata", "--format-version=1", "--filter-platform=host-tuple", "--all-features"];
             data = cargo(if features { &all } else { &all[..3] })?;
         }
-        let root = whole(&data["workspace_root"]);
+        let root = canonical(&data["workspace_root"]);
         let packages: Vec<&Value> = list(&data["packages"]).collect();
         let probe = packages.iter().find(|it| it["name"] == PROBE);
-        let probe = probe.ok_or("this project does not use the feature `cover` of the crate `stormproof`: add it")?;
+        let probe = probe.context("this project does not use the feature `cover` of the crate `stormproof`: add it")?;
         let framework = framework(&packages);
         let is_local = |it: &&&Value| it["source"].is_null() && it["name"] != PROBE && folder(it).starts_with(&root);
         let package = |it: &&Value| Package { folder: folder(it), is_framework: framework.contains(text(&it["name"])) };
         Ok(Metadata {
             target: PathBuf::from(text(&data["target_directory"])),
-            manifest: whole(&located["root"]),
+            manifest: canonical(&located["root"]),
             packages: packages.iter().filter(is_local).map(package).collect(),
             probe: origin(probe),
             root,
@@ -82,7 +83,7 @@ impl Metadata {
 /// # Errors
 /// If there is none.
 pub fn root() -> Result<PathBuf, String> {
-    let manifest = whole(&cargo(&["locate-project", "--workspace"])?["root"]);
+    let manifest = canonical(&cargo(&["locate-project", "--workspace"]).map_err(crate::describe)?["root"]);
     Ok(manifest.parent().map(Path::to_owned).unwrap_or_default())
 }
 
@@ -114,19 +115,19 @@ fn framework<'v>(packages: &[&'v Value]) -> BTreeSet<&'v str> {
     found
 }
 
-fn cargo(arguments: &[&str]) -> Result<Value, String> {
-    let output = Command::new("cargo").args(arguments).output().map_err(|why| format!("cannot run cargo: {why}"))?;
+fn cargo(arguments: &[&str]) -> anyhow::Result<Value> {
+    let output = Command::new("cargo").args(arguments).output().context("cannot run cargo")?;
     serde_json::from_slice(&output.stdout).map_err(|_| {
         let why = String::from_utf8_lossy(&output.stderr);
-        format!("{}; run this in the project's folder", why.trim().trim_start_matches("error: "))
+        anyhow!("{}; run this in the project's folder", why.trim().trim_start_matches("error: "))
     })
 }
 
 fn folder(package: &Value) -> PathBuf {
-    whole(&package["manifest_path"]).parent().map(Path::to_owned).unwrap_or_default()
+    canonical(&package["manifest_path"]).parent().map(Path::to_owned).unwrap_or_default()
 }
 
-fn whole(path: &Value) -> PathBuf {
+fn canonical(path: &Value) -> PathBuf {
     Path::new(text(path)).canonicalize().unwrap_or_else(|_| text(path).into())
 }
 

@@ -11,13 +11,13 @@ mod tree;
 pub use build::{Built, CompileError, Failure};
 pub use metadata::root;
 
+use crate::describe;
+use anyhow::Context;
 use metadata::Metadata;
-use std::collections::BTreeMap;
+use scenario::places::{self, Equipment, Tool};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-
-/// Files and folders with these words in their names hold the equipment of tests, not the system.
-const EQUIPMENT: [&str; 5] = ["judge", "oracle", "planted", "tests", "workload"];
 
 /// Which source files to instrument.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +30,13 @@ pub struct Scope {
 
 /// Texts by their paths from the workspace's root, with `/` between components.
 pub type Texts = BTreeMap<String, String>;
+
+/// The Rust files of a scope.
+#[derive(Default)]
+struct Selection {
+    files: Vec<PathBuf>,
+    left_out: BTreeSet<Equipment>,
+}
 
 /// A workspace, and the right to use its copy.
 pub struct Project {
@@ -46,7 +53,7 @@ impl Project {
     /// # Errors
     /// If there is none, or another command uses its copy.
     pub fn open(cargo: &[String]) -> Result<Project, String> {
-        let metadata = Metadata::read(cargo)?;
+        let metadata = Metadata::read(cargo).map_err(describe)?;
         let folder = metadata.target.join("stormproof").join("instrumented");
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
@@ -78,28 +85,57 @@ impl Project {
     /// # Errors
     /// If a path does not exist, a file cannot be read, or no file is left.
     pub fn sources(&self, scope: &Scope) -> Result<Texts, String> {
-        let resolve = |paths: &[PathBuf]| -> Result<Vec<PathBuf>, String> {
-            let whole = |path: &PathBuf| path.canonicalize().map_err(|why| format!("{}: {why}", path.display()));
-            paths.iter().map(whole).collect()
-        };
-        let (only, skip) = (resolve(&scope.only)?, resolve(&scope.skip)?);
         let mut texts = Texts::new();
-        for package in self.metadata.packages.iter().filter(|it| !it.is_framework || !only.is_empty()) {
-            for file in tree::files(&package.folder.join("src"))? {
-                let inside = file.strip_prefix(&package.folder).unwrap_or(&file).to_string_lossy();
-                let is_equipment = EQUIPMENT.iter().any(|word| inside.contains(word)) && !only.contains(&file);
-                let is_below = |paths: &[PathBuf]| paths.iter().any(|path| file.starts_with(path));
-                let is_wanted = (only.is_empty() || is_below(&only)) && !is_below(&skip) && !is_equipment;
-                if is_wanted && file.extension() == Some("rs".as_ref()) {
-                    let text = fs::read_to_string(&file).map_err(|why| format!("{}: {why}", file.display()))?;
-                    texts.insert(self.name(&file), text);
-                }
-            }
+        for file in self.select(scope).map_err(describe)?.files {
+            let text = fs::read_to_string(&file).map_err(|why| format!("cannot read {}: {why}", file.display()))?;
+            texts.insert(self.name(&file), text);
         }
         if texts.is_empty() {
             return Err("no source file is left to instrument: check --only and --skip".to_owned());
         }
         Ok(texts)
+    }
+
+    /// Lines that tell the user which files of the scope are left out because of their names, and how to change that.
+    pub fn left_out(&self, scope: &Scope) -> Vec<String> {
+        // `sources` reports an error.
+        let Selection { left_out, .. } = self.select(scope).unwrap_or_default();
+        let mut lines = Vec::new();
+        for (is_guess, reason, remedy) in [
+            (false, "as test equipment", ""),
+            (true, "because a word in the name suggests test equipment", ", or give its crate a `src/testing`"),
+        ] {
+            let paths: Vec<_> =
+                left_out.iter().filter(|it| it.is_guess == is_guess).map(|it| self.name(&it.path)).collect();
+            if !paths.is_empty() {
+                let paths = paths.join(", ");
+                lines.push(format!("left out {reason}: {paths}; to include a path, name it with --only{remedy}"));
+            }
+        }
+        lines
+    }
+
+    fn select(&self, scope: &Scope) -> anyhow::Result<Selection> {
+        let resolve = |path: &PathBuf| path.canonicalize().with_context(|| path.display().to_string());
+        let only = scope.only.iter().map(resolve).collect::<Result<Vec<_>, _>>()?;
+        let skip = scope.skip.iter().map(resolve).collect::<Result<Vec<_>, _>>()?;
+        let mut selection = Selection::default();
+        for package in self.metadata.packages.iter().filter(|it| !it.is_framework || !only.is_empty()) {
+            for file in tree::files(&package.folder.join("src"))? {
+                let is_below = |paths: &[PathBuf]| paths.iter().any(|path| file.starts_with(path));
+                let is_in_scope = (only.is_empty() || is_below(&only)) && !is_below(&skip);
+                if !is_in_scope || file.extension() != Some("rs".as_ref()) {
+                    continue;
+                }
+                if let Some(equipment) = places::equipment(&file, Tool::Cover, |path| only.iter().any(|it| it == path))
+                {
+                    selection.left_out.insert(equipment);
+                } else {
+                    selection.files.push(file);
+                }
+            }
+        }
+        Ok(selection)
     }
 
     /// Builds the copy with these texts in place of the project's. `note` gets Cargo's progress.
@@ -116,7 +152,7 @@ impl Project {
             }
             _ => changed.get(&self.name(file)).cloned(),
         };
-        tree::mirror(root, &copy, &self.metadata.target, &text).map_err(Failure::Other)?;
+        tree::mirror(root, &copy, &self.metadata.target, &text).map_err(|error| Failure::Other(describe(error)))?;
         let manifest = copy.join(self.name(&self.metadata.manifest));
         build::run(&manifest, &copy, &self.folder.join("target"), &self.cargo, note)
     }
@@ -128,8 +164,8 @@ impl Project {
     pub fn hash(&self) -> Result<u64, String> {
         let mut hash = xxhash_rust::xxh3::Xxh3::new();
         for package in &self.metadata.packages {
-            for file in tree::files(&package.folder.join("src"))?.into_iter().chain([package.folder.join("Cargo.toml")])
-            {
+            let sources = tree::files(&package.folder.join("src")).map_err(describe)?;
+            for file in sources.into_iter().chain([package.folder.join("Cargo.toml")]) {
                 hash.update(&fs::read(&file).map_err(|why| format!("{}: {why}", file.display()))?);
             }
         }

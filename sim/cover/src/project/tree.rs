@@ -1,5 +1,6 @@
 //! Lists a project's files, and keeps a copy of them up to date.
 
+use anyhow::{Context, Result};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -11,10 +12,10 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 const FILES_MAX: usize = 200_000;
 
 /// The files below a folder, sorted, without version control and the output of builds. Links count as their targets.
-pub fn files(folder: &Path) -> Result<Vec<PathBuf>, String> {
+pub fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     if folder.is_dir() {
-        list(folder, &mut Vec::new(), &mut found).map_err(|why| format!("cannot list {}: {why}", folder.display()))?;
+        list(folder, &mut Vec::new(), &mut found).with_context(|| format!("cannot list {}", folder.display()))?;
     }
     found.sort();
     Ok(found)
@@ -46,16 +47,19 @@ fn list(folder: &Path, above: &mut Vec<PathBuf>, found: &mut Vec<PathBuf>) -> io
 }
 
 /// Makes `copy` equal to `root` without `target`, except where `text` gives other contents for a file.
-pub fn mirror(root: &Path, copy: &Path, target: &Path, text: &dyn Fn(&Path) -> Option<String>) -> Result<(), String> {
+pub fn mirror(root: &Path, copy: &Path, target: &Path, text: &dyn Fn(&Path) -> Option<String>) -> Result<()> {
     let mut stale: BTreeSet<PathBuf> = files(copy)?.into_iter().collect();
     for file in files(root)?.into_iter().filter(|file| !file.starts_with(target)) {
         let to = copy.join(file.strip_prefix(root).unwrap_or(&file));
         let bytes = text(&file).map_or_else(|| fs::read(&file), |text| Ok(text.into_bytes()));
-        let bytes = bytes.map_err(|why| format!("cannot read {}: {why}", file.display()))?;
+        let bytes = bytes.with_context(|| format!("cannot read {}", file.display()))?;
         if !stale.remove(&to) || fs::read(&to).ok().as_ref() != Some(&bytes) {
             let written = to.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&to, bytes));
-            written.map_err(|why| format!("cannot write {}: {why}", to.display()))?;
+            written.with_context(|| format!("cannot write {}", to.display()))?;
         }
     }
-    stale.iter().try_for_each(|file| fs::remove_file(file).map_err(|why| format!("{}: {why}", file.display())))
+    for file in stale {
+        fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display()))?;
+    }
+    Ok(())
 }

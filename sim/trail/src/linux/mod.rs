@@ -32,6 +32,7 @@ pub struct Program {
     first: u64,
     loader: Mutex<Loader>,
     wants: fn(&str) -> bool,
+    unwanted: Vec<String>,
 }
 
 /// A child that waits for an order. Dropping this kills it.
@@ -83,7 +84,14 @@ impl Program {
         let end = ranges.iter().fold(first, |end, range| end.max(range.end));
         let mut code = vec![0; usize::try_from(end - first).map_err(broken)?];
         Followed::start(command, first)?.read(first, &mut code)?;
-        Ok(Program { lines, ranges, code, first, loader: Mutex::new(loader), wants })
+        wanted.retain(|_, is_wanted| !*is_wanted);
+        let unwanted = wanted.into_keys().map(|(_, file)| file.to_owned()).collect();
+        Ok(Program { lines, ranges, code, first, loader: Mutex::new(loader), wants, unwanted })
+    }
+
+    /// The program's source files that are not traced.
+    pub fn unwanted(&self) -> &[String] {
+        &self.unwanted
     }
 
     /// Starts a child. Only the thread that calls this can use it.
