@@ -25,7 +25,7 @@ pub(super) extern "C" fn fdopendir(descriptor: i32) -> *mut Listing {
 }
 
 pub(super) unsafe extern "C" fn opendir(path: *const c_char) -> *mut Listing {
-    // SAFETY: as for the original.
+    // SAFETY: the only pointer is the caller's path, a C string.
     match with_errno(unsafe { call(libc::SYS_open, [path as usize, (libc::O_DIRECTORY | libc::O_CLOEXEC) as usize]) }) {
         -1 => null_mut(),
         descriptor => fdopendir(descriptor as i32),
@@ -51,7 +51,7 @@ pub(super) unsafe extern "C" fn readdir(listing: &mut Listing) -> *mut dirent64 
 
 pub(super) extern "C" fn rewinddir(listing: &mut Listing) {
     (listing.next, listing.end) = (0, 0);
-    // SAFETY: it takes numbers.
+    // SAFETY: `lseek` takes no pointer.
     unsafe { call(libc::SYS_lseek, [listing.descriptor as usize, 0, libc::SEEK_SET as usize]) };
 }
 
@@ -60,12 +60,12 @@ pub(super) extern "C" fn dirfd(listing: &Listing) -> i32 {
 }
 
 pub(super) unsafe extern "C" fn closedir(listing: *mut Listing) -> i32 {
-    // SAFETY: it is from `fdopendir`.
+    // SAFETY: `fdopendir` has boxed the listing, and the caller closes it once.
     with_errno(unsafe { call(libc::SYS_close, [Box::from_raw(listing).descriptor as usize]) }) as i32
 }
 
 pub(super) unsafe extern "C" fn getcwd(into: *mut u8, size: usize) -> *mut u8 {
-    // SAFETY: as for the original.
+    // SAFETY: the buffer has `size` bytes, whether it is the caller's or new. If `malloc` fails, the call rejects null.
     unsafe {
         let size = if into.is_null() && size == 0 { PATH_MAX } else { size };
         let into = if into.is_null() { heap::malloc(size) } else { into };
@@ -75,7 +75,7 @@ pub(super) unsafe extern "C" fn getcwd(into: *mut u8, size: usize) -> *mut u8 {
 
 /// The simulated disk has no symbolic links, so a path that exists needs only its dots removed.
 pub(super) unsafe extern "C" fn realpath(path: *const c_char, into: *mut u8) -> *mut u8 {
-    // SAFETY: as for the original. The disk has no path longer than `PATH_MAX`.
+    // SAFETY: the path is a C string. The caller's buffer has `PATH_MAX` bytes, and a new one the length of the result.
     unsafe {
         if with_errno(call(libc::SYS_access, [path as usize, libc::F_OK as usize])) < 0 {
             return null_mut();
@@ -94,19 +94,21 @@ pub(super) unsafe extern "C" fn realpath(path: *const c_char, into: *mut u8) -> 
             return null_mut();
         }
         let into = if into.is_null() { heap::malloc(bytes.len()) } else { into };
-        into.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+        if !into.is_null() {
+            into.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+        }
         into
     }
 }
 
 pub(super) unsafe extern "C" fn futimens(descriptor: usize, times: usize) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: `times` is null or points to two `timespec`s, and a null path selects the descriptor.
     with_errno(unsafe { call(libc::SYS_utimensat, [descriptor, 0, times, 0]) })
 }
 
 /// `CALL` takes a path or a descriptor, and fills a `statfs`.
 pub(super) unsafe extern "C" fn statvfs<const CALL: i64>(subject: usize, into: *mut libc::statvfs) -> isize {
-    // SAFETY: as for the original; both structures consist of integers.
+    // SAFETY: zero is valid for both structures. The call fills the local one, and the caller has room for the other.
     unsafe {
         let (mut it, mut all): (libc::statfs, libc::statvfs) = std::mem::zeroed();
         let result = with_errno(call(CALL, [subject, &raw mut it as usize]));

@@ -14,7 +14,7 @@ pub(super) fn environ() -> usize {
 }
 
 pub(super) fn variables() -> *const *mut c_char {
-    // SAFETY: see the module `guest`.
+    // SAFETY: only one thread of the process runs at a time, and nothing holds a reference to the static.
     unsafe { ENVIRON }
 }
 
@@ -31,7 +31,7 @@ unsafe fn value(entry: *mut c_char, name: *const c_char) -> Option<*mut c_char> 
 }
 
 unsafe fn replace(name: *const c_char, entry: Option<*mut c_char>) -> i32 {
-    // SAFETY: see the module `guest`; the name ends with a zero byte.
+    // SAFETY: the name and all entries are C strings, and no other thread runs during the assignment.
     unsafe {
         let others = entries().filter(|other| value(*other, name).is_none());
         ENVIRON = others.chain(entry).chain([null_mut()]).collect::<Vec<_>>().leak().as_mut_ptr();
@@ -40,12 +40,12 @@ unsafe fn replace(name: *const c_char, entry: Option<*mut c_char>) -> i32 {
 }
 
 pub(super) unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a C string, and every entry is one.
     entries().find_map(|entry| unsafe { value(entry, name) }).unwrap_or(null_mut())
 }
 
 pub(super) unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char, overwrites: i32) -> i32 {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes two C strings, and the new entry ends with the zero byte of the value.
     unsafe {
         if overwrites == 0 && !getenv(name).is_null() {
             return 0;
@@ -56,6 +56,6 @@ pub(super) unsafe extern "C" fn setenv(name: *const c_char, value: *const c_char
 }
 
 pub(super) unsafe extern "C" fn unsetenv(name: *const c_char) -> i32 {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a C string.
     unsafe { replace(name, None) }
 }

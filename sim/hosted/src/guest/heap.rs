@@ -30,7 +30,7 @@ pub fn top() -> usize {
 /// # Safety
 /// The range is writable and unused, and nothing has been allocated.
 pub(super) unsafe fn begin(range: &Range<usize>) {
-    // SAFETY: see the module `guest`.
+    // SAFETY: the process has only one thread so far.
     unsafe { (TOP, END) = (range.start, range.end) };
 }
 
@@ -55,7 +55,8 @@ fn capacity(class: usize) -> usize {
 #[inline]
 unsafe fn allocate(size: usize, alignment: usize) -> *mut u8 {
     let class = class_of(size.saturating_add(alignment.max(HEADER) - HEADER));
-    // SAFETY: see the module `guest`. Blocks are inside the heap, and have room for the header and the alignment.
+    // SAFETY: threads change only at system calls, and this makes none, so it has the statics to itself. Blocks are
+    // inside the heap, and have room for the header and the alignment.
     unsafe {
         if class >= CLASSES || FREE[class] == 0 && END - TOP < HEADER + capacity(class) {
             with_errno(-libc::ENOMEM as isize);
@@ -74,7 +75,7 @@ unsafe fn allocate(size: usize, alignment: usize) -> *mut u8 {
 }
 
 pub(super) unsafe extern "C" fn malloc(size: usize) -> *mut u8 {
-    // SAFETY: as for the original.
+    // SAFETY: the heap begins before the program's first code runs, and `HEADER` is a power of two.
     unsafe { allocate(size, HEADER) }
 }
 
@@ -82,7 +83,8 @@ pub(super) unsafe extern "C" fn free(start: *mut u8) {
     if start.is_null() {
         return;
     }
-    // SAFETY: it came from `allocate`.
+    // SAFETY: `allocate` put a header before this live allocation, whose block has room for the link. No other thread
+    // runs.
     unsafe {
         let Header { class, block } = start.cast::<Header>().sub(1).read();
         *(block as *mut usize) = FREE[class];
@@ -106,13 +108,13 @@ pub(super) unsafe extern "C" fn malloc_usable_size(start: *mut u8) -> usize {
     if start.is_null() {
         return 0;
     }
-    // SAFETY: it came from `allocate`.
+    // SAFETY: `allocate` put a header before this live allocation.
     let Header { class, block } = unsafe { start.cast::<Header>().sub(1).read() };
     block + HEADER + capacity(class) - start as usize
 }
 
 pub(super) unsafe extern "C" fn realloc(start: *mut u8, size: usize) -> *mut u8 {
-    // SAFETY: it is null or came from `allocate`, and both allocations hold what is copied.
+    // SAFETY: `start` is null or a live allocation, and both allocations hold what is copied.
     unsafe {
         let usable = malloc_usable_size(start);
         if !start.is_null() && (usable / 2..=usable).contains(&size) {
@@ -128,12 +130,12 @@ pub(super) unsafe extern "C" fn realloc(start: *mut u8, size: usize) -> *mut u8 
 }
 
 pub(super) unsafe extern "C" fn aligned_alloc(alignment: usize, size: usize) -> *mut u8 {
-    // SAFETY: as for the original.
+    // SAFETY: the heap has begun, and the alignment is a power of two.
     if alignment.is_power_of_two() { unsafe { allocate(size, alignment) } } else { null_mut() }
 }
 
 pub(super) unsafe extern "C" fn posix_memalign(into: *mut *mut u8, alignment: usize, size: usize) -> i32 {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a writable place for the address.
     unsafe {
         *into = aligned_alloc(alignment, size);
         if (*into).is_null() { libc::ENOMEM } else { 0 }
@@ -141,7 +143,7 @@ pub(super) unsafe extern "C" fn posix_memalign(into: *mut *mut u8, alignment: us
 }
 
 pub(super) unsafe extern "C" fn strndup(text: *const libc::c_char, most: usize) -> *mut u8 {
-    // SAFETY: as for the original.
+    // SAFETY: the text is readable up to its zero byte or for `most` bytes, and the copy is a new, longer allocation.
     unsafe {
         let len = libc::strnlen(text, most);
         let copy = calloc(len + 1, 1);
@@ -153,7 +155,7 @@ pub(super) unsafe extern "C" fn strndup(text: *const libc::c_char, most: usize) 
 }
 
 pub(super) unsafe extern "C" fn strdup(text: *const libc::c_char) -> *mut u8 {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a C string, so reading stops at its zero byte.
     unsafe { strndup(text, isize::MAX as usize) }
 }
 

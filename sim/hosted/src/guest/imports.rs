@@ -149,7 +149,7 @@ fn function(name: &str) -> Option<usize> {
 
 /// Finds only our own functions. Programs look up what an old C library may lack, and can do without it.
 unsafe extern "C" fn dlsym(_: usize, name: *const libc::c_char) -> usize {
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a C string.
     match import(unsafe { CStr::from_ptr(name) }.to_str().unwrap_or_default()) {
         Import::Replaced(address) => address,
         Import::Shared | Import::Refused => 0,

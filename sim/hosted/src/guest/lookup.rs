@@ -39,7 +39,7 @@ pub(super) unsafe extern "C" fn getaddrinfo(
     hints: *const addrinfo,
     result: *mut *mut addrinfo,
 ) -> i32 {
-    // SAFETY: as for the original; zero is a valid `addrinfo`.
+    // SAFETY: the caller passes null or a C string for both texts, and null or valid hints. Zero is a valid `addrinfo`.
     let (name, service, hints) = unsafe {
         let text = |text: *const c_char| (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy());
         (text(name), text(service), hints.as_ref().copied().unwrap_or(std::mem::zeroed()))
@@ -63,14 +63,14 @@ pub(super) unsafe extern "C" fn getaddrinfo(
         };
         first = Box::into_raw(Box::new(Found { info, address })).cast();
     }
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a writable place for the head of the list.
     unsafe { *result = first };
     if first.is_null() { libc::EAI_NONAME } else { 0 }
 }
 
 pub(super) unsafe extern "C" fn freeaddrinfo(mut next: *mut addrinfo) {
     while !next.is_null() {
-        // SAFETY: it is from `getaddrinfo`.
+        // SAFETY: each entry is the first field of a `Found` that `getaddrinfo` has boxed, and a list is freed once.
         next = unsafe { Box::from_raw(next.cast::<Found>()) }.info.ai_next;
     }
 }

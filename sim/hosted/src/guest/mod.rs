@@ -2,7 +2,7 @@
 //!
 //! This code runs inside a copy of the program, in guest mode, so each process has its own instance of every static
 //! here. Its threads take turns only at system calls, which makes plain access to those statics safe. The functions
-//! with C names have the preconditions of their originals.
+//! with C names are bound only in a copy, and have the preconditions of their originals.
 
 mod directories;
 mod environment;

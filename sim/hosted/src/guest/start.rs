@@ -85,6 +85,6 @@ pub(super) extern "C" fn no_backtrace() -> i32 {
 }
 
 pub(super) unsafe extern "C" fn abort() {
-    // SAFETY: it has no arguments.
+    // SAFETY: the call has no arguments.
     unsafe { call(private::ABORT, []) };
 }

@@ -90,7 +90,8 @@ pub(super) unsafe extern "C" fn pthread_create(
 ) -> i32 {
     let thread = Arc::new(Thread { routine, argument, result: AtomicUsize::new(0), has_ended: AtomicU32::new(0) });
     let mut stack = 0;
-    // SAFETY: as for the original.
+    // SAFETY: the caller's attributes are initialised and its handle is writable. `run` takes over one reference, and
+    // never returns.
     unsafe {
         if !attributes.is_null() {
             libc::pthread_attr_getstacksize(attributes, &raw mut stack);
@@ -127,7 +128,7 @@ pub(super) extern "C" fn pthread_self() -> usize {
 
 pub(super) unsafe extern "C" fn pthread_setname_np(handle: usize, name: *const c_char) -> i32 {
     if handle == CURRENT.get() {
-        // SAFETY: as for the original.
+        // SAFETY: the caller passes a C string.
         unsafe { call(libc::SYS_prctl, [libc::PR_SET_NAME as usize, name as usize]) };
     }
     0
@@ -143,7 +144,7 @@ pub(super) unsafe extern "C" fn pthread_key_create(key: *mut u32, destructor: us
     let Some(slot) = DESTRUCTORS.get(next) else { return libc::EAGAIN };
     slot.store(destructor, Relaxed);
     KEYS.store(next + 1, Relaxed);
-    // SAFETY: as for the original.
+    // SAFETY: the caller passes a writable place for the key.
     unsafe { *key = next as u32 };
     0
 }

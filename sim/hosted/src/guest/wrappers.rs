@@ -4,6 +4,7 @@ use super::{call, with_errno};
 use crate::abi::PROCESSORS;
 use crate::abi::private;
 use libc::timespec;
+use std::mem::MaybeUninit;
 
 /// A function that is its system call. Registers without an argument are passed on too, and are ignored.
 pub(super) unsafe extern "C" fn plain<const CALL: i64>(
@@ -14,19 +15,19 @@ pub(super) unsafe extern "C" fn plain<const CALL: i64>(
     e: usize,
     f: usize,
 ) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: `imports` binds this only to functions whose parameters are those of `CALL`.
     with_errno(unsafe { call(CALL, [a, b, c, d, e, f]) })
 }
 
 /// The same, for a system call whose last two arguments the function does not have.
 pub(super) unsafe extern "C" fn short<const CALL: i64>(a: usize, b: usize, c: usize, d: usize) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: the caller's four arguments are the first of `CALL`, and zeros mean that there is no address.
     with_errno(unsafe { call(CALL, [a, b, c, d]) })
 }
 
 /// The same, for a function that returns its error number.
 pub(super) unsafe extern "C" fn numbered<const CALL: i64>(a: usize, b: usize, c: usize, d: usize) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: `imports` binds this only to functions with the four parameters of `CALL`.
     -unsafe { call(CALL, [a, b, c, d]) }
 }
 
@@ -44,47 +45,47 @@ pub(super) unsafe extern "C" fn syscall(
     e: usize,
     f: usize,
 ) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: the caller of `syscall` must pass what Linux requires for this number.
     with_errno(unsafe { call(number, [a, b, c, d, e, f]) })
 }
 
 /// Called by the stub of a function that is not simulated.
 pub(super) unsafe extern "C" fn refuse(stub: usize) {
-    // SAFETY: it takes a number.
+    // SAFETY: the call takes no pointer.
     unsafe { call(private::REFUSE, [stub]) };
 }
 
 pub(super) unsafe extern "C" fn posix_fallocate(descriptor: usize, offset: usize, len: usize) -> isize {
-    // SAFETY: it takes numbers.
+    // SAFETY: `fallocate` takes no pointer.
     -unsafe { call(libc::SYS_fallocate, [descriptor, 0, offset, len]) }
 }
 
 pub(super) unsafe extern "C" fn sched_getaffinity(process: usize, size: usize, set: usize) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: the caller's set has `size` writable bytes.
     with_errno(unsafe { call(libc::SYS_sched_getaffinity, [process, size, set]) }).min(0)
 }
 
 pub(super) unsafe extern "C" fn getentropy(into: usize, len: usize) -> isize {
-    // SAFETY: as for the original.
+    // SAFETY: the caller's buffer has `len` writable bytes.
     with_errno(unsafe { call(libc::SYS_getrandom, [into, len]) }).min(0)
 }
 
 pub(super) unsafe extern "C" fn usleep(micros: u32) -> isize {
     let span = timespec { tv_sec: i64::from(micros / 1_000_000), tv_nsec: i64::from(micros % 1_000_000) * 1_000 };
-    // SAFETY: it points to a `timespec`.
+    // SAFETY: `span` outlives the call, and the pointer for the remaining time is null.
     with_errno(unsafe { call(libc::SYS_nanosleep, [&raw const span as usize]) })
 }
 
 pub(super) unsafe extern "C" fn sleep(seconds: u32) -> isize {
     let span = timespec { tv_sec: seconds.into(), tv_nsec: 0 };
-    // SAFETY: it points to a `timespec`.
+    // SAFETY: `span` outlives the call, and the pointer for the remaining time is null.
     with_errno(unsafe { call(libc::SYS_nanosleep, [&raw const span as usize]) })
 }
 
 /// No signal is ever delivered, so every handler is accepted and none is remembered.
 pub(super) unsafe extern "C" fn sigaction(_: i32, _: usize, old: *mut libc::sigaction) -> i32 {
     if !old.is_null() {
-        // SAFETY: as for the original; zero is the default action.
+        // SAFETY: the caller has room for one `sigaction`, in which zero is the default action.
         unsafe { old.write_bytes(0, 1) };
     }
     0
@@ -100,7 +101,7 @@ pub(super) unsafe extern "C" fn gethostname(into: *mut u8, size: usize) -> isize
     if name.len() > size {
         return with_errno(-libc::ENAMETOOLONG as isize);
     }
-    // SAFETY: as for the original.
+    // SAFETY: the caller's buffer has `size` bytes, and the name is no longer.
     unsafe { into.copy_from_nonoverlapping(name.as_ptr(), name.len()) };
     0
 }
@@ -119,7 +120,7 @@ pub(super) extern "C" fn sysconf(name: i32) -> isize {
 
 /// glibc's own would allocate from the heap of the real process.
 pub(super) unsafe extern "C" fn qsort(
-    base: *mut u8,
+    base: *mut MaybeUninit<u8>,
     count: usize,
     size: usize,
     compare: unsafe extern "C" fn(*const u8, *const u8) -> i32,
@@ -127,10 +128,11 @@ pub(super) unsafe extern "C" fn qsort(
     if count * size == 0 {
         return;
     }
-    // SAFETY: as for the original.
+    // SAFETY: the array has `count * size` bytes, some of which may be padding. It is written only after the sorted copy
+    // is complete, and `compare` must not change it.
     unsafe {
-        let mut all: Vec<&[u8]> = std::slice::from_raw_parts(base, count * size).chunks(size).collect();
-        all.sort_by(|a, b| compare(a.as_ptr(), b.as_ptr()).cmp(&0));
+        let mut all: Vec<_> = std::slice::from_raw_parts(base, count * size).chunks(size).collect();
+        all.sort_by(|a, b| compare(a.as_ptr().cast(), b.as_ptr().cast()).cmp(&0));
         base.copy_from_nonoverlapping(all.concat().as_ptr(), count * size);
     }
 }

@@ -62,11 +62,17 @@ impl Module {
 
 pub fn program() -> Result<&'static Program, Unsupported> {
     static PROGRAM: OnceLock<Result<Program, Unsupported>> = OnceLock::new();
-    PROGRAM.get_or_init(|| read().map_err(|why| Unsupported(why.to_owned()))).as_ref().map_err(Clone::clone)
+    PROGRAM
+        .get_or_init(|| {
+            super::fiber::check_glibc()?;
+            Ok(read()?)
+        })
+        .as_ref()
+        .map_err(Clone::clone)
 }
 
 fn read() -> Result<Program, &'static str> {
-    // SAFETY: it has no preconditions.
+    // SAFETY: `getauxval` has no preconditions.
     if unsafe { libc::getauxval(libc::AT_HWCAP2) } & FSGSBASE == 0 {
         return Err(
             "this machine does not let a program set its thread pointer: use Linux 5.11 or later, not emulated",

@@ -1,11 +1,13 @@
 //! A simulated thread: its stack, its thread-local variables, and the switch to it and back.
 
+use super::Unsupported;
 use super::gate::{self, Port};
 use super::slot::Slot;
 use crate::abi::syscall::Start;
 use crate::abi::{PAGE, SERVE};
 use libc::c_void;
 use std::arch::{asm, naked_asm};
+use std::io::Error;
 
 /// Every stack has at least as much as a main thread's on Linux. Only the pages that are used take memory.
 const STACK: usize = 8 << 20;
@@ -22,6 +24,23 @@ const MULTIPLE_THREADS: usize = 0x18;
 const GUARDS: [usize; 2] = [0x28, 0x30];
 const THREAD_ID: usize = 0x2d0;
 
+/// Checks on this real thread that glibc has the private layout that [`Fiber::new`] imitates.
+pub fn check_glibc() -> Result<(), Unsupported> {
+    // SAFETY: `struct pthread` begins at the thread pointer, and has had over 2,000 bytes in every glibc. Where glibc
+    // exports its size for debuggers, that symbol is a `uint32_t`.
+    let is_known = unsafe {
+        let pointer = thread_pointer();
+        let size = libc::dlsym(libc::RTLD_DEFAULT, c"_thread_db_sizeof_pthread".as_ptr()).cast::<u32>();
+        SELF.iter().all(|offset| *((pointer + offset) as *const usize) == pointer)
+            && *((pointer + THREAD_ID) as *const libc::pid_t) == libc::gettid()
+            && size.as_ref().is_none_or(|size| *size as usize <= SERVE)
+    };
+    if is_known {
+        return Ok(());
+    }
+    Err("this glibc stores a thread's id or control block in an unknown layout: use glibc 2.36, as in Debian 12".into())
+}
+
 /// Mapped memory: a guard, the stack, the thread-local variables, and one page above the thread pointer.
 pub struct Stack {
     start: usize,
@@ -31,12 +50,15 @@ pub struct Stack {
 impl Stack {
     fn new(len: usize) -> Stack {
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_STACK;
+        let remedy = "start fewer threads, or raise `vm.max_map_count` and `ulimit -v`";
         // SAFETY: a new mapping, whose lowest pages become the guard.
         unsafe {
             let start = libc::mmap(std::ptr::null_mut(), len, libc::PROT_READ | libc::PROT_WRITE, flags, -1, 0);
-            assert!(start != libc::MAP_FAILED, "cannot map a stack: {}", std::io::Error::last_os_error());
-            libc::mprotect(start, GUARD, libc::PROT_NONE);
-            Stack { start: start as usize, len }
+            assert!(start != libc::MAP_FAILED, "cannot map a stack ({}): {remedy}", Error::last_os_error());
+            let stack = Stack { start: start as usize, len };
+            let is_guarded = libc::mprotect(start, GUARD, libc::PROT_NONE) == 0;
+            assert!(is_guarded, "cannot protect the end of a stack ({}): {remedy}", Error::last_os_error());
+            stack
         }
     }
 }

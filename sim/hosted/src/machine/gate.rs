@@ -38,7 +38,7 @@ pub unsafe extern "C" fn enter(
     entry: extern "C" fn(usize) -> !,
     argument: usize,
 ) -> ! {
-    // SAFETY: see above.
+    // SAFETY: `pointer` belongs to this new fiber, and only the program's code runs afterwards.
     unsafe { to_guest(port, pointer) };
     entry(argument)
 }
@@ -47,7 +47,7 @@ pub unsafe extern "C" fn enter(
 /// `pointer` is the running fiber's, and the caller uses no thread-local variable.
 #[inline(always)]
 unsafe fn to_guest(port: *mut Port, pointer: usize) {
-    // SAFETY: see above.
+    // SAFETY: the fiber has thread-local variables at `pointer`, and `Process::run` has stored this real thread's watch.
     unsafe {
         asm!("wrfsbase {}", in(reg) pointer, options(nostack, preserves_flags));
         (*(*port).watch).trap_calls();

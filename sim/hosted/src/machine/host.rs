@@ -11,14 +11,14 @@ impl Lent {
     /// # Safety
     /// The value is dropped before `host` is used again.
     pub(super) unsafe fn new(host: &mut dyn Host) -> Lent {
-        // SAFETY: only the lifetime changes; see above.
+        // SAFETY: only the lifetime in the type changes, and the caller ends the loan in time.
         Lent(Some(unsafe { std::mem::transmute::<NonNull<dyn Host + '_>, NonNull<dyn Host>>(NonNull::from(host)) }))
     }
 
     /// `None` during a replay.
     #[inline]
     pub fn get(&mut self) -> Option<&mut (dyn Host + 'static)> {
-        // SAFETY: see `new`.
+        // SAFETY: nothing else uses the host while the loan exists, and the result borrows the loan exclusively.
         self.0.as_mut().map(|host| unsafe { host.as_mut() })
     }
 }

@@ -20,6 +20,12 @@ pub use process::Process;
 #[derive(Clone, Debug)]
 pub struct Unsupported(pub String);
 
+impl From<&str> for Unsupported {
+    fn from(why: &str) -> Unsupported {
+        Unsupported(why.to_owned())
+    }
+}
+
 /// Checks that programs can be hosted here.
 pub fn check() -> Result<(), Unsupported> {
     elf::program()?;

@@ -56,7 +56,7 @@ impl Pages {
         // A hint could take an address that is kept for copies.
         let at = if is_fixed { at } else { 0 };
         let flags = flags & libc::MAP_FIXED | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-        // SAFETY: it replaces nothing but the process's own memory.
+        // SAFETY: a fixed mapping replaces only pages that the process owns, and any other replaces nothing.
         let at = checked(unsafe { libc::mmap(at as *mut c_void, len, protection, flags, -1, 0) } as isize)?;
         self.forget(&span(at, len));
         self.0.push(span(at, len));
@@ -67,7 +67,7 @@ impl Pages {
         if !self.owns(at, len) {
             return Err(Errno(libc::EINVAL));
         }
-        // SAFETY: it is the process's own memory.
+        // SAFETY: the process owns the range, and has asked to give it up.
         checked(unsafe { libc::munmap(at as *mut c_void, len) } as isize)?;
         self.forget(&span(at, len));
         Ok(0)
@@ -78,7 +78,7 @@ impl Pages {
         if !self.owns(at, len) || flags != libc::MREMAP_MAYMOVE {
             return Err(Errno(libc::ENOMEM));
         }
-        // SAFETY: it is the process's own memory.
+        // SAFETY: the process owns the range, and without `MREMAP_FIXED` the new place replaces nothing.
         let moved = checked(unsafe { libc::mremap(at as *mut c_void, len, new_len, flags) } as isize)?;
         self.forget(&span(at, len));
         self.0.push(span(moved, new_len));
@@ -89,7 +89,7 @@ impl Pages {
         if !self.owns(at, len) {
             return Err(Errno(libc::ENOMEM));
         }
-        // SAFETY: it is the process's own memory.
+        // SAFETY: the process owns the range, so the host loses access to none of its own memory.
         checked(unsafe { libc::mprotect(at as *mut c_void, len, protection) } as isize)
     }
 
@@ -98,7 +98,7 @@ impl Pages {
         if !self.owns(at, len) {
             return Err(Errno(libc::ENOMEM));
         }
-        // SAFETY: it is the process's own memory.
+        // SAFETY: the process owns the range, and has asked to lose its contents.
         checked(unsafe { libc::madvise(at as *mut c_void, len, libc::MADV_DONTNEED) } as isize)
     }
 
@@ -111,7 +111,7 @@ impl Pages {
 impl Drop for Pages {
     fn drop(&mut self) {
         for range in &self.0 {
-            // SAFETY: it is the memory of a process that never runs again.
+            // SAFETY: the range belongs to a process that never runs again.
             unsafe { libc::munmap(range.start as *mut c_void, range.len()) };
         }
     }

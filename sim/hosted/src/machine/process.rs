@@ -66,7 +66,7 @@ impl Process {
             }
         }
         let turn = Turn(self);
-        // SAFETY: `turn` drops it.
+        // SAFETY: `turn` ends the loan before this function returns or unwinds, and `host` is borrowed until then.
         turn.0.os().outside.set_host(host.map(|host| unsafe { Lent::new(host) }).unwrap_or_default());
         turn.0.os().begin(now, input);
         while let Some(thread) = turn.0.os().next_thread() {

@@ -184,7 +184,7 @@ unsafe fn map(range: Range<usize>, protection: i32, source: Option<Source>) {
     }
     let flags = MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE | if source.is_none() { MAP_ANONYMOUS } else { 0 };
     let (file, offset) = source.map_or((-1, 0), |it| (it.program.file.as_raw_fd(), it.offset as i64));
-    // SAFETY: see above.
+    // SAFETY: `MAP_FIXED` replaces only this range, which nothing uses.
     let at = unsafe { libc::mmap(range.start as *mut c_void, range.len(), protection, flags, file, offset) };
     assert!(at as usize == range.start, "cannot map a copy of the program: {}", std::io::Error::last_os_error());
 }
