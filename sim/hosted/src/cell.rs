@@ -20,9 +20,9 @@ pub struct Program(pub Arc<Setup>);
 
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
-        let birth = Birth { setup: Arc::clone(&self.0), seed: host.random(), message_bytes: host.message_bytes_max() };
-        let life = RefCell::new(Life::Recorded(Tape::default()));
-        let mut hosted = Hosted { birth, life, generation: 0, armed: None };
+        let boot = Boot { setup: Arc::clone(&self.0), seed: host.random(), message_bytes: host.message_bytes_max() };
+        let state = RefCell::new(State::Recorded(Tape::default()));
+        let mut hosted = Hosted { boot, state, generation: 0, armed: None };
         if self.0.kind == RoleKind::Workload {
             host.mark(Mark::new(oracles::convergence::BEGAN));
         }
@@ -42,34 +42,34 @@ impl Blueprint for Program {
 
 /// With the tape, this determines an incarnation.
 #[derive(Clone)]
-struct Birth {
+struct Boot {
     setup: Arc<Setup>,
     seed: u64,
     message_bytes: usize,
 }
 
-enum Life {
+enum State {
     /// A clone that has not been used yet. Most never are.
     Recorded(Tape),
     Running(Process),
 }
 
-impl Life {
+impl State {
     #[inline]
-    fn process(&mut self, birth: &Birth) -> &mut Process {
-        if let Life::Recorded(tape) = self {
-            *self = Life::Running(replay(birth, tape.clone()));
+    fn process(&mut self, boot: &Boot) -> &mut Process {
+        if let State::Recorded(tape) = self {
+            *self = State::Running(replay(boot, tape.clone()));
         }
-        let Life::Running(process) = self else { unreachable!("it has just been replayed") };
+        let State::Running(process) = self else { unreachable!("it has just been replayed") };
         process
     }
 }
 
 #[inline(never)]
-fn replay(birth: &Birth, tape: Tape) -> Process {
+fn replay(boot: &Boot, tape: Tape) -> Process {
     let digest = tape.digest;
     let mut process =
-        Process::new(&birth.setup, Os::new(&birth.setup, Outside::new(birth.seed, birth.message_bytes, tape)));
+        Process::new(&boot.setup, Os::new(&boot.setup, Outside::new(boot.seed, boot.message_bytes, tape)));
     while let Some((now, input)) = process.os().outside.next_turn() {
         process.turn(now, input, None);
         if let Some(End::Unwound(payload)) = process.os().end.take() {
@@ -81,9 +81,9 @@ fn replay(birth: &Birth, tape: Tape) -> Process {
 }
 
 struct Hosted {
-    birth: Birth,
+    boot: Boot,
     /// In a cell, so that looking at a clone can replay it.
-    life: RefCell<Life>,
+    state: RefCell<State>,
     /// Of the one alarm that counts.
     generation: u32,
     armed: Option<Time>,
@@ -91,7 +91,7 @@ struct Hosted {
 
 impl Hosted {
     fn turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
-        let process = self.life.get_mut().process(&self.birth);
+        let process = self.state.get_mut().process(&self.boot);
         let began = host.now();
         process.turn(began, input, Some(host));
         let os = process.os();
@@ -164,19 +164,19 @@ impl Cell for Hosted {
     }
 
     fn clone_cell(&self) -> Box<dyn Cell> {
-        let tape = match &mut *self.life.borrow_mut() {
-            Life::Recorded(tape) => tape.clone(),
-            Life::Running(process) => process.os().outside.tape.clone(),
+        let tape = match &mut *self.state.borrow_mut() {
+            State::Recorded(tape) => tape.clone(),
+            State::Running(process) => process.os().outside.tape.clone(),
         };
-        Box::new(Hosted { birth: self.birth.clone(), life: RefCell::new(Life::Recorded(tape)), ..*self })
+        Box::new(Hosted { boot: self.boot.clone(), state: RefCell::new(State::Recorded(tape)), ..*self })
     }
 
     fn inspect(&self) -> String {
-        let shown = || format!("{:#?}", self.life.borrow_mut().process(&self.birth).os());
+        let shown = || format!("{:#?}", self.state.borrow_mut().process(&self.boot).os());
         catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())
     }
 
     fn on_kill(&mut self) -> Vec<Farewell> {
-        self.life.get_mut().process(&self.birth).os().farewells()
+        self.state.get_mut().process(&self.boot).os().farewells()
     }
 }

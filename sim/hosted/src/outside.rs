@@ -184,8 +184,8 @@ impl Outside {
     }
 
     /// Asks the host and records its answer, or replays the answer.
-    fn ask(&mut self, question: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
-        question.hash(&mut self.tape.digest);
+    fn ask(&mut self, request: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
+        request.hash(&mut self.tape.digest);
         let Some(host) = self.host.get() else {
             let Some(Entry::Answer { now, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
             (self.now, self.replayed) = (*now, self.replayed + 1);
@@ -199,10 +199,10 @@ impl Outside {
 
     fn number(
         &mut self,
-        question: impl Hash,
+        request: impl Hash,
         ask: impl FnOnce(&mut dyn contract::Host) -> Result<u64, DiskError>,
     ) -> Result<u64, DiskError> {
-        let Answer::Number(number) = self.ask(question, |host| ask(host).map(Answer::Number))? else {
+        let Answer::Number(number) = self.ask(request, |host| ask(host).map(Answer::Number))? else {
             panic!("{DIVERGED}")
         };
         Ok(number)
@@ -210,10 +210,10 @@ impl Outside {
 
     fn done(
         &mut self,
-        question: impl Hash,
+        request: impl Hash,
         act: impl FnOnce(&mut dyn Storage) -> Result<(), DiskError>,
     ) -> Result<(), DiskError> {
-        self.number(question, |host| act(host.storage()).map(|()| 0)).map(drop)
+        self.number(request, |host| act(host.storage()).map(|()| 0)).map(drop)
     }
 }
 

@@ -18,7 +18,7 @@ const EVERY: &str = "0s..2s";
 #[derive(Default)]
 pub struct Sim {
     groups: Vec<Group>,
-    judges: Vec<OracleKind>,
+    oracles: Vec<OracleKind>,
     faults: Vec<FaultKind>,
     more: String,
     seeds: Option<Range<u64>>,
@@ -77,7 +77,7 @@ impl Sim {
 
     /// Adds an oracle for the facts that the nodes report.
     pub fn judge<J: Judge>(mut self) -> Sim {
-        self.judges.push(judge::<J>());
+        self.oracles.push(judge::<J>());
         self
     }
 
@@ -95,7 +95,7 @@ impl Sim {
 
     /// The roles and oracles, for `stormproof::main`.
     pub fn registry(&self) -> Registry {
-        Registry::of(self.groups.iter().map(|group| group.role).collect(), self.judges.iter().copied())
+        Registry::of(self.groups.iter().map(|group| group.role).collect(), self.oracles.iter().copied())
     }
 
     /// The text of the scenario file.
@@ -109,7 +109,7 @@ impl Sim {
         for kind in &self.faults {
             text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\n", kind.name());
         }
-        let oracles: Vec<&str> = self.judges.iter().map(|it| it.name).chain(["convergence"]).collect();
+        let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
         text + &format!("[expect]\noracles = {oracles:?}\n")
     }
 

@@ -60,7 +60,7 @@ impl Program {
 
 impl Traced<'_> {
     /// Never called.
-    pub fn follow(self, _order: &str, _told: &mut dyn FnMut(&str, Vec<&Line>) -> bool) -> io::Result<()> {
+    pub fn follow(self, _order: &str, _on_moment: &mut dyn FnMut(&str, Vec<&Line>) -> bool) -> io::Result<()> {
         match *self.0 {}
     }
 

@@ -1,7 +1,7 @@
 //! Issues on GitHub, through its REST API, and webhooks.
 //!
 //! Issues are found by listing their label: the search index lags behind, and strangers cannot set labels. Only a
-//! request that a rate limit refused is repeated: one whose answer was lost may have filed an issue. A job that runs
+//! request that a rate limit refused is repeated: one whose reply was lost may have filed an issue. A job that runs
 //! again lists them first.
 
 use crate::{Issue, State, Tracker};
@@ -14,7 +14,7 @@ use ureq::tls::{Certificate, TlsConfig};
 const LABEL: &str = "stormproof";
 const PAGE: usize = 100;
 /// A page of the longest issues fits.
-const ANSWER_MAX: u64 = 64 << 20;
+const REPLY_MAX: u64 = 64 << 20;
 /// How often a request is repeated after a rate limit.
 const REPEATS_MAX: u32 = 3;
 /// The longest wait for the end of a rate limit, in seconds.
@@ -36,7 +36,7 @@ impl GitHub {
         GitHub { agent: agent(), issues, token: token.to_owned() }
     }
 
-    fn ask(&self, method: &str, rest: &str, body: Option<&Value>) -> Result<Value, String> {
+    fn request(&self, method: &str, rest: &str, body: Option<&Value>) -> Result<Value, String> {
         let address = format!("{}{rest}", self.issues);
         let failed = |why| format!("{method} {address}: {why}");
         let mut repeats = 0;
@@ -45,10 +45,10 @@ impl GitHub {
                 .header("Authorization", format!("Bearer {}", self.token))
                 .header("Accept", "application/vnd.github+json")
                 .header("X-GitHub-Api-Version", "2022-11-28");
-            let answer = send(&self.agent, request, body).map_err(|error| failed(explain(&error)))?;
-            let status = answer.status().as_u16();
-            let remedy = match (status, rate_limit(&answer, repeats)) {
-                (200..300, _) => return Ok(answer.into_body()),
+            let reply = send(&self.agent, request, body).map_err(|error| failed(explain(&error)))?;
+            let status = reply.status().as_u16();
+            let remedy = match (status, rate_limit(&reply, repeats)) {
+                (200..300, _) => return Ok(reply.into_body()),
                 (_, Some(seconds)) if seconds <= WAIT_MAX && repeats < REPEATS_MAX => {
                     std::thread::sleep(Duration::from_secs(seconds));
                     repeats += 1;
@@ -60,19 +60,19 @@ impl GitHub {
                 }
                 _ => "",
             };
-            return Err(failed(format!("{status} {}{remedy}", answer.body()["message"].as_str().unwrap_or_default())));
+            return Err(failed(format!("{status} {}{remedy}", reply.body()["message"].as_str().unwrap_or_default())));
         }
     }
 }
 
-/// The seconds to wait, if the answer is a rate limit. GitHub also uses 403 for a missing permission.
-fn rate_limit(answer: &Response<Value>, repeats: u32) -> Option<u64> {
-    let status = Some(answer.status().as_u16()).filter(|status| [403, 429].contains(status))?;
-    let number = |name: &str| answer.headers().get(name)?.to_str().ok()?.parse::<u64>().ok();
+/// The seconds to wait, if the reply is a rate limit. GitHub also uses 403 for a missing permission.
+fn rate_limit(reply: &Response<Value>, repeats: u32) -> Option<u64> {
+    let status = Some(reply.status().as_u16()).filter(|status| [403, 429].contains(status))?;
+    let number = |name: &str| reply.headers().get(name)?.to_str().ok()?.parse::<u64>().ok();
     let is_used_up = number("x-ratelimit-remaining") == Some(0);
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let until_reset = number("x-ratelimit-reset").filter(|_| is_used_up).map(|at| at.saturating_sub(now).max(1));
-    let says_so = answer.body()["message"].as_str().is_some_and(|text| text.to_lowercase().contains("rate limit"));
+    let says_so = reply.body()["message"].as_str().is_some_and(|text| text.to_lowercase().contains("rate limit"));
     let unnamed = (status == 429 || is_used_up || says_so).then_some(WAIT_UNNAMED << repeats);
     number("retry-after").max(until_reset).or(unnamed)
 }
@@ -89,7 +89,7 @@ impl Tracker for GitHub {
         for page in 1.. {
             // Oldest first, so that an issue filed meanwhile moves no other to a different page.
             let query = format!("?labels={LABEL}&state=all&sort=created&direction=asc&per_page={PAGE}&page={page}");
-            let listed = self.ask("GET", &query, None)?;
+            let listed = self.request("GET", &query, None)?;
             let listed = listed.as_array().ok_or_else(|| format!("{} is not a list of issues", self.issues))?;
             issues.extend(listed.iter().filter(|it| it["pull_request"].is_null()).filter_map(issue));
             if listed.len() < PAGE {
@@ -102,7 +102,7 @@ impl Tracker for GitHub {
     fn write(&self, issue: &Issue) -> Result<u64, String> {
         let Some(number) = issue.number else {
             let new = json!({ "title": issue.title, "body": issue.body(), "labels": [LABEL] });
-            let filed = self.ask("POST", "", Some(&new))?;
+            let filed = self.request("POST", "", Some(&new))?;
             // GitHub silently drops the labels of those who may not set any. The next night would file it again.
             let number = filed["number"].as_u64().filter(|_| !filed["labels"][0].is_null());
             return number
@@ -114,7 +114,7 @@ impl Tracker for GitHub {
             State::Muted => ("closed", "not_planned"),
         };
         let change = json!({ "body": issue.body(), "state": state, "state_reason": reason });
-        self.ask("PATCH", &format!("/{number}"), Some(&change)).map(|_| number)
+        self.request("PATCH", &format!("/{number}"), Some(&change)).map(|_| number)
     }
 }
 
@@ -129,7 +129,7 @@ fn issue(listed: &Value) -> Option<Issue> {
 
 /// Posts to a webhook. Errors leave out its address, which is often a secret.
 pub fn post(address: &str, body: &Value) -> Result<(), String> {
-    match send(&agent(), Request::post(address), Some(body)).map(|answer| answer.status().as_u16()) {
+    match send(&agent(), Request::post(address), Some(body)).map(|reply| reply.status().as_u16()) {
         Ok(200..300) => Ok(()),
         Ok(status) => Err(format!("the webhook answered {status}")),
         Err(error) => Err(format!("cannot reach the webhook: {}", explain(&error).replace(address, "its address"))),
@@ -146,10 +146,10 @@ fn agent() -> Agent {
 }
 
 fn send(agent: &Agent, request: Builder, body: Option<&Value>) -> Result<Response<Value>, ureq::Error> {
-    let mut answer = match body {
+    let mut reply = match body {
         Some(body) => agent.run(request.header("Content-Type", "application/json").body(body.to_string())?)?,
         None => agent.run(request.body(())?)?,
     };
-    let bytes = answer.body_mut().with_config().limit(ANSWER_MAX).read_to_vec()?;
-    Ok(answer.map(|_| serde_json::from_slice(&bytes).unwrap_or_default()))
+    let bytes = reply.body_mut().with_config().limit(REPLY_MAX).read_to_vec()?;
+    Ok(reply.map(|_| serde_json::from_slice(&bytes).unwrap_or_default()))
 }

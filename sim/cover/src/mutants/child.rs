@@ -26,7 +26,7 @@ pub enum End {
     /// It did not stop when its time was up.
     Hung,
     /// It used too much memory.
-    Swollen,
+    OutOfMemory,
 }
 
 /// A child that has ended.
@@ -66,7 +66,7 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
         if interrupted.load(Relaxed) {
             break End::Stopped;
         } else if memory_kib(child.id()) > Some(MEMORY_KIB_MAX) {
-            break End::Swollen;
+            break End::OutOfMemory;
         } else if took > time + grace {
             break End::Hung;
         } else if took > time && !std::mem::replace(&mut is_stopping, true) && !terminate(child.id()) {

@@ -92,7 +92,7 @@ impl Trials<'_> {
             }
             End::Printed(_) | End::Stopped => None,
             End::Hung => Some("a handler does not return".to_owned()),
-            End::Swollen => Some("the memory fills up".to_owned()),
+            End::OutOfMemory => Some("the memory fills up".to_owned()),
             End::Exited(None | Some(101)) => Some("the program crashes".to_owned()),
             // The mutant makes the roles reject a scenario.
             End::Exited(_) if notes.iter().any(|it| it == probe::REACHED) => Some("a scenario is refused".to_owned()),

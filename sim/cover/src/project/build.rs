@@ -73,7 +73,7 @@ pub fn run(
         .stderr(writer)
         .spawn()
         .map_err(broken)?;
-    let (mut programs, mut errors, mut complaints) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut programs, mut errors, mut other_lines) = (Vec::new(), Vec::new(), Vec::new());
     for line in BufReader::new(messages).lines().map_while(Result::ok) {
         match serde_json::from_str::<Value>(&line) {
             Ok(it) if it["message"]["level"] == "error" => errors.push(compile_error(&it["message"])),
@@ -81,11 +81,11 @@ pub fn run(
             Err(_) if line.trim_start().starts_with("Compiling") => {
                 note(line.split(" (").next().unwrap_or_default().trim());
             }
-            Err(_) => complaints.push(line),
+            Err(_) => other_lines.push(line),
         }
     }
     if !cargo.wait().map_err(broken)?.success() {
-        let why = format!("cargo cannot build the instrumented copy:\n{}", complaints.join("\n"));
+        let why = format!("cargo cannot build the instrumented copy:\n{}", other_lines.join("\n"));
         return Err(if errors.is_empty() { Failure::Other(why) } else { Failure::Compiler(errors) });
     }
     let own = std::env::current_exe().unwrap_or_default();

@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::sync::LazyLock;
 
 /// So much of the latest output is kept, to explain an abort.
-const LAST_WORDS: usize = 300;
+const OUTPUT_KEPT: usize = 300;
 /// Of each thread in a deadlock.
 const FRAMES_SHOWN: usize = 4;
 
@@ -100,8 +100,8 @@ impl Os {
                 self.failure.expected -= 1;
                 return Ok(0);
             }
-            EndCall::Unwind => self.fail_here(self.with_last_words("a panic went to the program's own hook")),
-            EndCall::Abort => self.fail_here(self.with_last_words("the program aborted")),
+            EndCall::Unwind => self.fail_here(self.with_last_output("a panic went to the program's own hook")),
+            EndCall::Abort => self.fail_here(self.with_last_output("the program aborted")),
             EndCall::Refuse { stub } => {
                 let name = self.refused.get(stub).filter(|_| stub < STUBS - 1);
                 let what =
@@ -116,10 +116,10 @@ impl Os {
         Err(Stop::Wait { on: Wait::Time, until: None })
     }
 
-    fn with_last_words(&self, what: &str) -> String {
+    fn with_last_output(&self, what: &str) -> String {
         match String::from_utf8_lossy(&self.failure.output).trim() {
             "" => what.to_owned(),
-            words => format!("{what}\nits last output: {}", words.escape_debug()),
+            output => format!("{what}\nits last output: {}", output.escape_debug()),
         }
     }
 
@@ -128,8 +128,8 @@ impl Os {
         static IS_SHOWN: LazyLock<bool> =
             LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
         let Evidence { output, is_in_line, .. } = &mut self.failure;
-        output.extend(&bytes[bytes.len().saturating_sub(LAST_WORDS)..]);
-        output.drain(..output.len().saturating_sub(LAST_WORDS));
+        output.extend(&bytes[bytes.len().saturating_sub(OUTPUT_KEPT)..]);
+        output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
         if !*IS_SHOWN || self.outside.is_replay() {
             return;
         }

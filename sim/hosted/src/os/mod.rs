@@ -28,8 +28,8 @@ pub use failure::End;
 const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
 const IDLE_CALLS: u32 = 256;
-const FIRST_NAP: Duration = Duration::from_micros(10);
-const LONGEST_NAP: Duration = Duration::from_millis(10);
+const FIRST_BACKOFF: Duration = Duration::from_micros(10);
+const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
 /// And after so many calls of any kind in one turn.
 const TURN_CALLS: u32 = 20_000;
 
@@ -66,7 +66,7 @@ pub struct Os {
     failure: failure::Evidence,
     idle_calls: u32,
     turn_calls: u32,
-    nap: Duration,
+    backoff: Duration,
     busy_for: Duration,
     busy_until: Time,
     /// Whether this turn only takes a packet in.
@@ -96,7 +96,7 @@ impl Os {
             failure: failure::Evidence::default(),
             idle_calls: 0,
             turn_calls: 0,
-            nap: FIRST_NAP,
+            backoff: FIRST_BACKOFF,
             outside,
         }
     }
@@ -155,7 +155,7 @@ impl Os {
         self.end.is_some()
     }
 
-    /// Reads the monotonic clock, unless the thread is due for a nap. Half of all calls do that. It runs in guest mode,
+    /// Reads the monotonic clock, unless the thread is due to back off. Half of all calls do that. It runs in guest mode,
     /// so it must not allocate, panic or use a thread-local variable.
     #[inline(always)]
     pub fn quick_clock(&mut self) -> Option<libc::timespec> {
@@ -185,7 +185,7 @@ impl Os {
             Err(Stop::Errno(number)) => -(number as isize),
             Err(Stop::Wait { on, until }) => {
                 call.has_waited = true;
-                (self.idle_calls, self.nap) = (0, FIRST_NAP);
+                (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
                 if !self.threads.has_ended(self.threads.current) {
                     self.threads.suspend(on, until);
                 }
@@ -193,24 +193,20 @@ impl Os {
             }
             Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
         };
-        if self.gives_way(call, result, self.outside.now != before) {
-            Next::Yield(result)
-        } else {
-            Next::Return(result)
-        }
+        if self.yields(call, result, self.outside.now != before) { Next::Yield(result) } else { Next::Return(result) }
     }
 
     /// Decides whether the running thread goes on after a call.
     #[inline]
-    fn gives_way(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
+    fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
         let is_clock = matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time);
         let is_poll = matches!(call.number, libc::SYS_sched_yield | libc::SYS_epoll_wait | libc::SYS_poll);
         let is_idle = is_clock || is_poll && result == 0 || result == -(libc::EAGAIN as isize);
         self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
         self.turn_calls += 1;
         let pause = if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
-            (self.idle_calls, self.nap) = (0, LONGEST_NAP.min(2 * self.nap));
-            self.nap
+            (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
+            self.backoff
         } else if took_time && self.threads.count() > 1 && self.outside.random.one_in(2) {
             // Lets the other threads see what has arrived during the disk call, before its result.
             Duration::from_nanos(1)

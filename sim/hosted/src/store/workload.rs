@@ -44,7 +44,7 @@ fn work<S: Store>(config: &Config) -> Result {
                 store = open(config)?;
                 continue;
             }
-            1 => store.abandon(&Draft::draw(config).batch),
+            1 => store.abandon(&Planned::draw(config).batch),
             2 => store.maintain(),
             3 => read_back(&mut store, config),
             _ => commit(&mut store, config),
@@ -82,7 +82,7 @@ fn open<S: Store>(config: &Config) -> Result<S> {
 }
 
 fn commit(store: &mut impl Store, config: &Config) -> Result {
-    let Draft { number, puts, deletes, batch } = Draft::draw(config);
+    let Planned { number, puts, deletes, batch } = Planned::draw(config);
     report(Fact::Began { batch: number, puts, deletes });
     store.commit(&batch)?;
     report(Fact::Committed { batch: number, durable: batch.is_durable });
@@ -105,7 +105,7 @@ fn read_back(store: &mut impl Store, config: &Config) -> Result {
 }
 
 /// A batch, and what the oracle learns about it.
-struct Draft {
+struct Planned {
     /// Random, because a process remembers nothing of its earlier incarnations.
     number: u64,
     puts: Vec<u64>,
@@ -113,8 +113,8 @@ struct Draft {
     batch: Batch,
 }
 
-impl Draft {
-    fn draw(config: &Config) -> Draft {
+impl Planned {
+    fn draw(config: &Config) -> Planned {
         let number = random();
         let keys: BTreeSet<u64> = (0..=random() % config.batch_keys).map(|_| random() % config.keys).collect();
         let (deletes, puts): (Vec<u64>, Vec<u64>) = keys.into_iter().partition(|_| choose(0..8) == 0);
@@ -122,7 +122,7 @@ impl Draft {
         let put = |key: &u64| Change { key: name(*key), value: Some(value(number, *key, len())) };
         let delete = |key: &u64| Change { key: name(*key), value: None };
         let changes = puts.iter().map(put).chain(deletes.iter().map(delete)).collect();
-        Draft { number, puts, deletes, batch: Batch { changes, is_durable: choose(0..4) > 0 } }
+        Planned { number, puts, deletes, batch: Batch { changes, is_durable: choose(0..4) > 0 } }
     }
 }
 

@@ -34,7 +34,7 @@ conform!(
 /// Paths of every kind in the tree of [`plant`].
 const PATHS: [&str; 19] = [
     "file",
-    "twin",
+    "same",
     "other",
     "empty",
     "full",
@@ -54,12 +54,12 @@ const PATHS: [&str; 19] = [
     "file/../other",
 ];
 
-/// Replaces what is in the folder. `file` and `twin` are one file.
+/// Replaces what is in the folder. `file` and `same` are one file.
 fn plant(folder: &Path) {
     fs::remove_dir_all(folder).unwrap();
     ["empty", "full/sub"].iter().for_each(|name| fs::create_dir_all(folder.join(name)).unwrap());
     ["file", "other", "full/inner"].iter().for_each(|name| fs::write(folder.join(name), name).unwrap());
-    fs::hard_link(folder.join("file"), folder.join("twin")).unwrap();
+    fs::hard_link(folder.join("file"), folder.join("same")).unwrap();
 }
 
 /// Every name and all contents, sorted.
@@ -75,7 +75,7 @@ fn tree(folder: &Path) -> String {
 
 /// Notes the result of a call on the planted tree and what it leaves, and restores the tree.
 fn try_on_tree<T: Debug>(folder: &Path, notes: &mut Notes, what: &str, result: io::Result<T>) {
-    const PLANTED: &str = "empty() file=file full(inner=full/inner sub()) other=other twin=file";
+    const PLANTED: &str = "empty() file=file full(inner=full/inner sub()) other=other same=file";
     let (left, is_done) = (tree(folder), result.is_ok());
     notes.result(what, result.map(|value| (value, &left)));
     assert!(is_done || left == PLANTED, "{what} failed and left {left}");
@@ -220,7 +220,7 @@ fn lengths(folder: &Path, notes: &mut Notes) {
 fn open_files_outlive_their_names(folder: &Path, notes: &mut Notes) {
     plant(folder);
     let (mut removed, mut replaced) = (created(&folder.join("file")), created(&folder.join("other")));
-    for name in ["file", "twin"] {
+    for name in ["file", "same"] {
         fs::remove_file(folder.join(name)).unwrap();
         notes.value("links", removed.metadata().unwrap().nlink());
     }
@@ -278,12 +278,12 @@ fn metadata(folder: &Path, notes: &mut Notes) {
     plant(folder);
     let of = |name| fs::metadata(folder.join(name)).unwrap();
     let file = created(&folder.join("file"));
-    notes.value("inodes", ["twin", "other", "full"].map(|name| of(name).ino() == file.metadata().unwrap().ino()));
-    notes.value("links", ["twin", "other"].map(|name| of(name).nlink()));
+    notes.value("inodes", ["same", "other", "full"].map(|name| of(name).ino() == file.metadata().unwrap().ino()));
+    notes.value("links", ["same", "other"].map(|name| of(name).nlink()));
     File::options().write(true).create_new(true).mode(0o600).open(folder.join("secret")).unwrap();
     notes.value("the mode of a new file", of("secret").mode());
     for mode in [0o444, 0o750] {
-        fs::set_permissions(folder.join("twin"), Permissions::from_mode(mode)).unwrap();
+        fs::set_permissions(folder.join("same"), Permissions::from_mode(mode)).unwrap();
         notes.value("mode", (of("file").mode(), of("file").permissions().readonly()));
         notes.result("executable", raw(rustix::fs::access(folder.join("file"), Access::EXEC_OK)));
     }

@@ -27,9 +27,9 @@ const COPY: Signal = Signal::SIGURG;
 /// The parent kills a child that gets one of these, so that it leaves no core file.
 const FATAL: [Signal; 6] =
     [Signal::SIGABRT, Signal::SIGALRM, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGSEGV];
-/// Begins a name. A test program also writes lines of its own.
-const NAME: char = '\u{1}';
-/// The name that a child writes if it may not be traced.
+/// Begins a message. A test program also writes lines of its own.
+const PREFIX: char = '\u{1}';
+/// The message that a child writes if it may not be traced.
 const REFUSED: &str = "\u{2}";
 /// A child that takes longer for one order is killed, even if it uses no processor time.
 const ORDER_SECONDS_MAX: u32 = 60;
@@ -47,15 +47,15 @@ pub fn serve(carry_out: &mut dyn FnMut(&str) -> String) -> io::Result<()> {
     let expired = SigEvent::new(SigevNotify::SigevSignal { signal: Signal::SIGALRM, si_value: 0 });
     TIMER.set(Some(Timer::new(ClockId::CLOCK_THREAD_CPUTIME_ID, expired)?));
     // First the tracing: the parent cannot wait for a thread that it does not trace yet.
-    ptrace::traceme().inspect_err(|_| _ = say(REFUSED))?;
-    say(&gettid().to_string())?;
+    ptrace::traceme().inspect_err(|_| _ = write_message(REFUSED))?;
+    write_message(&gettid().to_string())?;
     raise(Signal::SIGSTOP)?;
     for order in io::stdin().lines() {
         alarm::set(ORDER_SECONDS_MAX);
         let answer = carry_out(&order?);
         limit(Duration::ZERO);
         alarm::cancel();
-        say(&answer)?;
+        write_message(&answer)?;
         raise(ANSWER)?;
     }
     Ok(())
@@ -63,7 +63,7 @@ pub fn serve(carry_out: &mut dyn FnMut(&str) -> String) -> io::Result<()> {
 
 /// Reports that the child has reached a moment. The name must be one line.
 pub fn moment(name: &str) {
-    if say(name).is_ok() {
+    if write_message(name).is_ok() {
         let _ = raise(MOMENT);
     }
 }
@@ -75,7 +75,7 @@ pub fn copied(base: usize) {
     if let Ok(Some(Expiration::OneShot(left))) = left {
         limit(Duration::from(left) + COPY_TIME);
     }
-    if say(&base.to_string()).is_ok() {
+    if write_message(&base.to_string()).is_ok() {
         let _ = raise(COPY);
     }
 }
@@ -92,17 +92,17 @@ pub fn processor_time() -> Duration {
     ClockId::CLOCK_THREAD_CPUTIME_ID.now().map_or(Duration::ZERO, Duration::from)
 }
 
-fn say(name: &str) -> io::Result<()> {
+fn write_message(name: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    writeln!(out, "{NAME}{name}")?;
+    writeln!(out, "{PREFIX}{name}")?;
     out.flush()
 }
 
-/// The next name that the child has written.
-fn heard(names: &mut impl BufRead) -> io::Result<String> {
+/// The next message that the child has written.
+fn read_message(messages: &mut impl BufRead) -> io::Result<String> {
     let mut line = String::new();
-    while names.read_line(&mut line)? > 0 {
-        if let Some((_, name)) = line.trim_end().split_once(NAME) {
+    while messages.read_line(&mut line)? > 0 {
+        if let Some((_, name)) = line.trim_end().split_once(PREFIX) {
             let remedy = "this machine forbids `ptrace`: start outside of a debugger, or give the container SYS_PTRACE";
             return if name == REFUSED { Err(broken(remedy)) } else { Ok(name.to_owned()) };
         }
@@ -157,11 +157,11 @@ fn pid(child: &Child) -> Pid {
 }
 
 /// A child that is being traced.
-pub(super) struct Followed {
+pub(super) struct Tracee {
     process: Running,
     memory: File,
     orders: ChildStdin,
-    names: BufReader<ChildStdout>,
+    messages: BufReader<ChildStdout>,
     /// The offset between addresses in the program's file and in the child's memory.
     base: u64,
     /// The same for each copy of the program. All have the same code at all times.
@@ -170,16 +170,16 @@ pub(super) struct Followed {
     changed: BTreeSet<u64>,
 }
 
-impl Followed {
+impl Tracee {
     /// Starts a child, which stops at its beginning. `code` is an address of the program's code.
-    pub(super) fn start(command: &mut Command, code: u64) -> io::Result<Followed> {
+    pub(super) fn start(command: &mut Command, code: u64) -> io::Result<Tracee> {
         let program = Path::new(command.get_program()).canonicalize()?;
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let (pid, pipes) = (pid(&child), child.stdin.take().zip(child.stdout.take()));
         let mut process = Running { child, thread: pid, ended: false };
         let (orders, out) = pipes.ok_or_else(|| broken("the child has no pipes"))?;
-        let mut names = BufReader::new(out);
-        process.thread = Pid::from_raw(heard(&mut names)?.parse().map_err(broken)?);
+        let mut messages = BufReader::new(out);
+        process.thread = Pid::from_raw(read_message(&mut messages)?.parse().map_err(broken)?);
         let stopped = process.wait()?;
         if !matches!(stopped, WaitStatus::Stopped(_, Signal::SIGSTOP)) {
             return Err(broken(format!("the child cannot be followed: {stopped:?}")));
@@ -191,7 +191,7 @@ impl Followed {
         let start = start.ok_or_else(|| broken("the program is not in the child's memory"))?;
         // A program that is not relocatable has the same addresses in its file and in memory.
         let base = if code >= start { 0 } else { start };
-        Ok(Followed { process, memory, orders, names, base, copies: Vec::new(), changed: BTreeSet::new() })
+        Ok(Tracee { process, memory, orders, messages, base, copies: Vec::new(), changed: BTreeSet::new() })
     }
 
     /// Gives the child its next order. It must be one line.
@@ -223,7 +223,7 @@ impl Followed {
 
     /// Gives a new copy the code that the others have.
     fn adopt(&mut self) -> io::Result<()> {
-        let base: u64 = heard(&mut self.names)?.parse().map_err(broken)?;
+        let base: u64 = read_message(&mut self.messages)?.parse().map_err(broken)?;
         let mut page = [0; PAGE];
         for at in self.changed.iter().map(|number| number * PAGE as u64) {
             self.read(at, &mut page)?;
@@ -234,7 +234,7 @@ impl Followed {
     }
 
     /// Lets the child run to its next stop. Its end is an error.
-    pub(super) fn go_on(&mut self) -> io::Result<Stop> {
+    pub(super) fn resume(&mut self) -> io::Result<Stop> {
         let mut signal = None;
         loop {
             ptrace::cont(self.process.thread, signal.take())?;
@@ -246,8 +246,8 @@ impl Followed {
                     return offset.map(Stop::Breakpoint).ok_or_else(|| broken("a breakpoint outside of the program"));
                 }
                 WaitStatus::Stopped(_, COPY) => self.adopt()?,
-                WaitStatus::Stopped(_, MOMENT) => return Ok(Stop::Moment(heard(&mut self.names)?)),
-                WaitStatus::Stopped(_, ANSWER) => return Ok(Stop::Answer(heard(&mut self.names)?)),
+                WaitStatus::Stopped(_, MOMENT) => return Ok(Stop::Moment(read_message(&mut self.messages)?)),
+                WaitStatus::Stopped(_, ANSWER) => return Ok(Stop::Answer(read_message(&mut self.messages)?)),
                 WaitStatus::Stopped(_, other) if !FATAL.contains(&other) => signal = Some(other),
                 end => return Err(broken(format!("the child has ended: {end:?}"))),
             }

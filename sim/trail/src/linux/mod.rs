@@ -7,7 +7,7 @@ pub use child::{copied, limit, moment, processor_time, serve};
 
 use crate::{Condition, Edit, Line, Statement};
 use addr2line::Loader;
-use child::{Followed, Stop};
+use child::{Stop, Tracee};
 use iced_x86::{ConditionCode, Decoder, DecoderOptions, Instruction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -38,7 +38,7 @@ pub struct Program {
 /// A child that waits for an order. Dropping this kills it.
 pub struct Traced<'p> {
     program: &'p Program,
-    child: Followed,
+    child: Tracee,
 }
 
 /// An error that this crate raises itself.
@@ -83,7 +83,7 @@ impl Program {
             .ok_or_else(|| broken("the program has no line numbers; build it with `debug = \"line-tables-only\"`"))?;
         let end = ranges.iter().fold(first, |end, range| end.max(range.end));
         let mut code = vec![0; usize::try_from(end - first).map_err(broken)?];
-        Followed::start(command, first)?.read(first, &mut code)?;
+        Tracee::start(command, first)?.read(first, &mut code)?;
         wanted.retain(|_, is_wanted| !*is_wanted);
         let unwanted = wanted.into_keys().map(|(_, file)| file.to_owned()).collect();
         Ok(Program { lines, ranges, code, first, loader: Mutex::new(loader), wants, unwanted })
@@ -96,7 +96,7 @@ impl Program {
 
     /// Starts a child. Only the thread that calls this can use it.
     pub fn start(&self, command: &mut Command) -> io::Result<Traced<'_>> {
-        Ok(Traced { program: self, child: Followed::start(command, self.first)? })
+        Ok(Traced { program: self, child: Tracee::start(command, self.first)? })
     }
 
     /// The column of a condition in the first of its lines, from 1.
@@ -160,18 +160,18 @@ fn holds(instruction: &Instruction, flags: u64) -> bool {
 }
 
 impl Traced<'_> {
-    /// Gives an order, and calls `told` at each moment with the lines that ran since the last one, in the order in which
+    /// Gives an order, and calls `on_moment` at each moment with the lines that ran since the last one, in the order in which
     /// they first ran. Its result says whether to trace the lines up to the next moment.
-    pub fn follow(mut self, order: &str, told: &mut dyn FnMut(&str, Vec<&Line>) -> bool) -> io::Result<()> {
+    pub fn follow(mut self, order: &str, on_moment: &mut dyn FnMut(&str, Vec<&Line>) -> bool) -> io::Result<()> {
         let program = self.program;
         let armed = program.armed(program.lines.keys());
         let (mut hit, mut is_armed) = (Vec::new(), false);
         self.child.order(order)?;
         loop {
-            match self.child.go_on()? {
+            match self.child.resume()? {
                 Stop::Breakpoint(at) => hit.push(self.pass(at)?),
                 Stop::Moment(name) => {
-                    let wanted = told(&name, hit.iter().filter_map(|at| program.lines.get(at)).collect());
+                    let wanted = on_moment(&name, hit.iter().filter_map(|at| program.lines.get(at)).collect());
                     match (is_armed, wanted) {
                         (true, true) => hit.iter().try_for_each(|at| self.child.write(*at, &[BREAKPOINT]))?,
                         (false, true) => self.child.replace(program.first, &armed)?,
@@ -214,7 +214,7 @@ impl Traced<'_> {
         let (mut found, mut last) = (Vec::new(), None);
         self.child.order(order)?;
         loop {
-            match self.child.go_on()? {
+            match self.child.resume()? {
                 Stop::Breakpoint(at) => {
                     let flags = self.child.flags()?;
                     let lines = frames(&loader, self.pass(at)?).skip_while(|line| is_glue(&line.file));
@@ -240,7 +240,7 @@ impl Traced<'_> {
         self.child.order(order)?;
         let mut reached = BTreeSet::new();
         loop {
-            match self.child.go_on()? {
+            match self.child.resume()? {
                 Stop::Breakpoint(at) => _ = reached.insert(self.pass(at)?),
                 Stop::Moment(_) => {}
                 Stop::Answer(_) => break,
@@ -272,7 +272,7 @@ impl Traced<'_> {
         }
         self.child.order(order)?;
         let answer = loop {
-            match self.child.go_on()? {
+            match self.child.resume()? {
                 Stop::Breakpoint(_) => return Err(broken("the child ran into the padding between functions")),
                 Stop::Moment(_) => {}
                 Stop::Answer(answer) => break answer,

@@ -36,9 +36,9 @@ impl Os {
         }
     }
 
-    pub(super) fn read_file(&mut self, it: Descriptor, offset: u64, into: Sink<'_>) -> Reply {
-        let file = match self.files[it.id].kind {
-            Kind::Regular { file, .. } if self.may_read(it) => file,
+    pub(super) fn read_file(&mut self, open: Descriptor, offset: u64, into: Sink<'_>) -> Reply {
+        let file = match self.files[open.id].kind {
+            Kind::Regular { file, .. } if self.may_read(open) => file,
             Kind::Directory(_) => return errno(libc::EISDIR),
             _ => return errno(libc::EBADF),
         };
@@ -52,15 +52,15 @@ impl Os {
     }
 
     /// Returns where the bytes went. With `O_APPEND` Linux ignores the offset, even that of `pwrite`.
-    pub(super) fn write_file(&mut self, it: Descriptor, offset: u64, from: Source<'_>) -> Result<Range<u64>, Stop> {
-        let (Kind::Regular { file, syncs }, true) = (&self.files[it.id].kind, self.may_write(it)) else {
+    pub(super) fn write_file(&mut self, open: Descriptor, offset: u64, from: Source<'_>) -> Result<Range<u64>, Stop> {
+        let (Kind::Regular { file, syncs }, true) = (&self.files[open.id].kind, self.may_write(open)) else {
             return errno(libc::EBADF);
         };
         let (file, syncs, bytes) = (*file, *syncs, from.gather(0, usize::MAX)?);
         if bytes.is_empty() {
             return Ok(offset..offset);
         }
-        let appends = self.descriptors[it.handle].flags & libc::O_APPEND != 0;
+        let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
         check_len(start + bytes.len() as u64)?;
         if !appends && start > 0 && start > self.outside.len(file)? {
@@ -68,7 +68,7 @@ impl Os {
         }
         let count =
             if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
-        self.note_modified(self.files[it.id].inode);
+        self.note_modified(self.files[open.id].inode);
         if syncs {
             self.outside.sync(file)?;
         }
@@ -110,9 +110,9 @@ impl Os {
     }
 
     fn truncate_file(&mut self, descriptor: i32, len: u64) -> Reply {
-        let it = self.file_at(descriptor, libc::EINVAL)?;
-        match self.files[it.id].kind {
-            Kind::Regular { file, .. } if self.may_write(it) => self.set_len(file, self.files[it.id].inode, len),
+        let open = self.file_at(descriptor, libc::EINVAL)?;
+        match self.files[open.id].kind {
+            Kind::Regular { file, .. } if self.may_write(open) => self.set_len(file, self.files[open.id].inode, len),
             _ => errno(libc::EINVAL),
         }
     }
@@ -134,11 +134,11 @@ impl Os {
 
     /// It reserves all holes of the file, also those outside the range, and nothing beyond the end.
     fn allocate_file(&mut self, descriptor: i32, mode: i32, offset: i64, len: i64) -> Reply {
-        let it = self.file_at(descriptor, libc::ENODEV)?;
+        let open = self.file_at(descriptor, libc::ENODEV)?;
         let (offset, len @ 1..) = (unsigned(offset)?, unsigned(len)?) else {
             return errno(libc::EINVAL);
         };
-        let (&Kind::Regular { file, .. }, true) = (&self.files[it.id].kind, self.may_write(it)) else {
+        let (&Kind::Regular { file, .. }, true) = (&self.files[open.id].kind, self.may_write(open)) else {
             return errno(libc::EBADF);
         };
         let grows = match mode {
@@ -147,7 +147,7 @@ impl Os {
             _ => return errno(libc::EOPNOTSUPP),
         };
         self.outside.set_sparse(file, false)?;
-        if grows { self.resize_file(file, self.files[it.id].inode, offset + len) } else { Ok(0) }
+        if grows { self.resize_file(file, self.files[open.id].inode, offset + len) } else { Ok(0) }
     }
 
     /// Growing a file in this way reserves nothing, so a later write may find the disk full.

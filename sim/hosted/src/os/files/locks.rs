@@ -102,11 +102,11 @@ impl Os {
         request: In<'_, Flock>,
         conflict: Out<'_, Flock>,
     ) -> Reply {
-        let it = self.file_at(descriptor, libc::EBADF)?;
+        let open = self.file_at(descriptor, libc::EBADF)?;
         let owner =
-            if matches!(command, F_GETLK | F_SETLK | F_SETLKW) { Owner::Process } else { Owner::Description(it.id) };
+            if matches!(command, F_GETLK | F_SETLK | F_SETLKW) { Owner::Process } else { Owner::Description(open.id) };
         let asked = request.read()?;
-        let lock = self.asked_lock(&asked, it.id, owner)?;
+        let lock = self.asked_lock(&asked, open.id, owner)?;
         match (command, i32::from(asked.l_type)) {
             _ if owner != Owner::Process && asked.l_pid != 0 => errno(libc::EINVAL),
             (F_GETLK | F_OFD_GETLK, F_RDLCK | F_WRLCK) => {
@@ -115,8 +115,8 @@ impl Os {
                 Ok(0)
             }
             (F_GETLK | F_OFD_GETLK, _) => errno(libc::EINVAL),
-            (_, F_RDLCK) if !self.may_read(it) => errno(libc::EBADF),
-            (_, F_WRLCK) if !self.may_write(it) => errno(libc::EBADF),
+            (_, F_RDLCK) if !self.may_read(open) => errno(libc::EBADF),
+            (_, F_WRLCK) if !self.may_write(open) => errno(libc::EBADF),
             (_, F_RDLCK | F_WRLCK) => self.take_lock(lock, matches!(command, F_SETLKW | F_OFD_SETLKW)),
             (_, F_UNLCK) => {
                 self.clear_lock(&lock);

@@ -89,15 +89,15 @@ impl Os {
         Ok(0)
     }
 
-    fn subject(&mut self, named: PathAt<'_>, flags: i32) -> Result<Subject, Stop> {
-        if flags & libc::AT_EMPTY_PATH != 0 && named.text.is_null_or_empty() {
-            if named.start != libc::AT_FDCWD {
-                return self.open_subject(named.start);
+    fn subject(&mut self, path: PathAt<'_>, flags: i32) -> Result<Subject, Stop> {
+        if flags & libc::AT_EMPTY_PATH != 0 && path.text.is_null_or_empty() {
+            if path.start != libc::AT_FDCWD {
+                return self.open_subject(path.start);
             }
             let path = self.files.working.path.clone();
             return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
         }
-        let target = self.target(named)?;
+        let target = self.target(path)?;
         let stat = target.stat()?;
         Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
     }

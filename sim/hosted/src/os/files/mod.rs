@@ -102,12 +102,12 @@ impl Os {
         }
     }
 
-    fn may_read(&self, it: Descriptor) -> bool {
-        matches!(self.descriptors[it.handle].flags & libc::O_ACCMODE, libc::O_RDONLY | libc::O_RDWR)
+    fn may_read(&self, open: Descriptor) -> bool {
+        matches!(self.descriptors[open.handle].flags & libc::O_ACCMODE, libc::O_RDONLY | libc::O_RDWR)
     }
 
-    fn may_write(&self, it: Descriptor) -> bool {
-        matches!(self.descriptors[it.handle].flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
+    fn may_write(&self, open: Descriptor) -> bool {
+        matches!(self.descriptors[open.handle].flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
     }
 }
 

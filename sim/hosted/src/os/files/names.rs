@@ -9,8 +9,8 @@ use crate::os::call::{Reply, errno};
 use contract::disk::{Stat, Storage};
 
 impl Os {
-    pub(super) fn make_directory(&mut self, named: PathAt<'_>, mode: i32) -> Reply {
-        let target = self.target(named)?;
+    pub(super) fn make_directory(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
+        let target = self.target(path)?;
         if target.found.is_some() {
             return errno(libc::EEXIST);
         }
@@ -20,8 +20,8 @@ impl Os {
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn remove_directory(&mut self, named: PathAt<'_>) -> Reply {
-        let target = self.target(named)?;
+    pub(super) fn remove_directory(&mut self, path: PathAt<'_>) -> Reply {
+        let target = self.target(path)?;
         let stat = target.stat()?;
         match target.last {
             Last::Dot => return errno(libc::EINVAL),
@@ -37,8 +37,8 @@ impl Os {
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn remove_file(&mut self, named: PathAt<'_>) -> Reply {
-        let target = self.target(named)?;
+    pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
+        let target = self.target(path)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);

@@ -12,14 +12,14 @@ use contract::disk::{Stat, Storage};
 use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
 
 impl Os {
-    pub(super) fn open_path(&mut self, named: PathAt<'_>, flags: i32, mode: i32) -> Reply {
+    pub(super) fn open_path(&mut self, path: PathAt<'_>, flags: i32, mode: i32) -> Reply {
         let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY) };
         let has = |wanted: i32| flags & wanted == wanted;
         if has(O_CREAT | O_DIRECTORY) {
             return errno(libc::EINVAL);
         }
         self.descriptors.check_room(1)?;
-        let target = self.target(named)?;
+        let target = self.target(path)?;
         if has(O_CREAT) && target.has_slash {
             return errno(libc::EISDIR);
         } else if has(O_CREAT) && target.found.is_none() {

@@ -58,8 +58,8 @@ impl Target {
 }
 
 impl Os {
-    pub(super) fn target(&mut self, named: PathAt<'_>) -> Result<Target, Stop> {
-        let bytes = named.text.to_vec()?;
+    pub(super) fn target(&mut self, argument: PathAt<'_>) -> Result<Target, Stop> {
+        let bytes = argument.text.to_vec()?;
         let Ok(text) = str::from_utf8(&bytes) else {
             return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
         };
@@ -67,7 +67,7 @@ impl Os {
             0 => return errno(libc::ENOENT),
             PATH_MAX.. => return errno(libc::ENAMETOOLONG),
             _ if text.starts_with('/') => String::new(),
-            _ => match self.directory_at(named.start)? {
+            _ => match self.directory_at(argument.start)? {
                 Location { is_removed: true, .. } => return errno(libc::ENOENT),
                 Location { path, .. } => path,
             },
@@ -125,8 +125,8 @@ impl Os {
         }
     }
 
-    pub(super) fn change_directory(&mut self, named: PathAt<'_>) -> Reply {
-        let target = self.target(named)?;
+    pub(super) fn change_directory(&mut self, argument: PathAt<'_>) -> Reply {
+        let target = self.target(argument)?;
         if !target.stat()?.directory {
             return errno(libc::ENOTDIR);
         }

@@ -202,7 +202,7 @@ impl Net {
 
 /// Answers a packet that no socket takes.
 #[cold]
-fn turn_away(from: ProcessId, packet: Packet, outside: &mut Outside) {
+fn reject(from: ProcessId, packet: Packet, outside: &mut Outside) {
     if let Some(refusal) = packet.refusal() {
         outside.send(from, refusal);
     }

@@ -2,7 +2,7 @@
 
 use super::connection::{Connection, Path, State};
 use super::ports::Transport;
-use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, turn_away};
+use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, reject};
 use crate::os::call::{Stop, errno};
 use crate::os::ids::{Handle, SocketId};
 use crate::outside::{Outside, Random};
@@ -85,7 +85,7 @@ impl Net {
         };
         let id = SocketId(names.to as usize % SOCKETS_MAX);
         let Some(Some(Socket { kind: Kind::Connection(connection), handle, .. })) = self.sockets.get_mut(id.0) else {
-            return turn_away(from, packet, outside);
+            return reject(from, packet, outside);
         };
         let is_addressed = connection.names.from == names.to && connection.path.peer == from;
         let is_known = is_addressed && connection.names.to == names.from;
@@ -111,7 +111,7 @@ impl Net {
                 connection.on_reset();
                 changed.extend(*handle);
             }
-            (body, _) => return turn_away(from, Packet { ports: packet.ports, body }, outside),
+            (body, _) => return reject(from, Packet { ports: packet.ports, body }, outside),
         }
         self.settle(id);
     }
@@ -121,7 +121,7 @@ impl Net {
         let Body::Syn { hosts, name: name @ 1.., limit } = packet.body else { return };
         let (local, remote) = ((hosts.to, packet.ports.to).into(), (hosts.from, packet.ports.from).into());
         let Some(listener) = self.addressee(Transport::Tcp, local, remote) else {
-            return turn_away(from, packet, outside);
+            return reject(from, packet, outside);
         };
         if !self.listener(listener).is_full()
             && let Ok(id) = self.insert(self[listener].family, self[listener].options.clone(), Kind::Unconnected)

@@ -34,7 +34,7 @@ impl Os {
         id: SocketId,
         into: Sink<'_>,
     ) -> Reply {
-        if into.len() == 0 { Ok(0) } else { Ok(self.take(call, Target { handle, id }, into, 0)?.count) }
+        if into.len() == 0 { Ok(0) } else { Ok(self.read_socket(call, Target { handle, id }, into, 0)?.count) }
     }
 
     pub(in crate::os) fn socket_write(
@@ -44,13 +44,13 @@ impl Os {
         id: SocketId,
         from: Source<'_>,
     ) -> Reply {
-        self.give(call, Target { handle, id }, from, 0, None)
+        self.write_socket(call, Target { handle, id }, from, 0, None)
     }
 
     #[inline]
     pub(super) fn receive_message(&mut self, call: &mut Call, target: Target, message: Incoming<'_>) -> Reply {
         let Incoming { into, flags, sender, control_len, result_flags } = message;
-        let Received { count, from, is_truncated } = self.take(call, target, into?, flags)?;
+        let Received { count, from, is_truncated } = self.read_socket(call, target, into?, flags)?;
         control_len.write_optional(0);
         result_flags.write_optional(if is_truncated { MSG_TRUNC } else { 0 });
         if let Some(sender) = sender {
@@ -70,7 +70,7 @@ impl Os {
             // A stream ignores the address.
             _ => None,
         };
-        self.give(call, target, from?, flags, to)
+        self.write_socket(call, target, from?, flags, to)
     }
 
     #[inline]
@@ -89,15 +89,15 @@ impl Os {
     }
 
     #[inline]
-    fn take(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
+    fn read_socket(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let is_datagram = self.net[target.id].is_datagram();
         let unknown = flags & !READ_FLAGS | if is_datagram { 0 } else { flags & MSG_TRUNC };
         if unknown != 0 {
             return refuse(format!("receiving with the flags {unknown:#x}"), UNLISTED);
         } else if is_datagram {
-            return self.take_datagram(call, target, into, flags);
+            return self.read_datagram(call, target, into, flags);
         }
-        let outcome = match self.take_bytes(call, target, into, flags) {
+        let outcome = match self.read_stream(call, target, into, flags) {
             Err(Stop::Errno(libc::EAGAIN)) => {
                 Err(self.wait(call, target.handle, flags, self.net[target.id].options.read_timeout))
             }
@@ -108,7 +108,7 @@ impl Os {
 
     /// Reads from a stream, and fails with `EAGAIN` where the call needs more.
     #[inline]
-    fn take_bytes(&mut self, call: &mut Call, Target { handle, id }: Target, into: Sink<'_>, flags: i32) -> Reply {
+    fn read_stream(&mut self, call: &mut Call, Target { handle, id }: Target, into: Sink<'_>, flags: i32) -> Reply {
         let (is_peek, wants_all) = (flags & MSG_PEEK != 0, flags & MSG_WAITALL != 0);
         if is_peek {
             call.progress = 0;
@@ -150,7 +150,7 @@ impl Os {
         }
     }
 
-    fn take_datagram(&mut self, call: &Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
+    fn read_datagram(&mut self, call: &Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let (Target { handle, id }, is_peek) = (target, flags & MSG_PEEK != 0);
         if let Some(error) = self.net[id].take_error() {
             return errno(error);
@@ -175,14 +175,21 @@ impl Os {
     }
 
     #[inline]
-    fn give(&mut self, call: &mut Call, target: Target, from: Source<'_>, flags: i32, to: Option<SocketAddr>) -> Reply {
+    fn write_socket(
+        &mut self,
+        call: &mut Call,
+        target: Target,
+        from: Source<'_>,
+        flags: i32,
+        to: Option<SocketAddr>,
+    ) -> Reply {
         let Target { handle, id } = target;
         if flags & !WRITE_FLAGS != 0 {
             return refuse(format!("sending with the flags {:#x}", flags & !WRITE_FLAGS), UNLISTED);
         }
         let is_blocking = self.is_blocking(handle, flags);
         let outcome = match self.net[id].kind {
-            Kind::Connection(_) => self.give_tcp(target, from, call.progress, is_blocking),
+            Kind::Connection(_) => self.write_tcp(target, from, call.progress, is_blocking),
             Kind::Udp(_) => return self.net.send_udp(id, from, to, &mut self.outside),
             Kind::Pair(_) => self.net.send_pair(id, from, call.progress, &mut self.changed),
             Kind::Unconnected | Kind::Listener(_) => errno(libc::EPIPE),
@@ -200,7 +207,7 @@ impl Os {
 
     /// Writes what fits of the bytes after the first `skip`. Fails with `EAGAIN` if that is nothing.
     #[inline]
-    fn give_tcp(&mut self, Target { handle, id }: Target, from: Source<'_>, skip: usize, is_blocking: bool) -> Reply {
+    fn write_tcp(&mut self, Target { handle, id }: Target, from: Source<'_>, skip: usize, is_blocking: bool) -> Reply {
         let (connection, wanted) = (self.net.connection(id), from.len() - skip);
         let mut count = wanted.min(connection.sender.room(&connection.tuning));
         if connection.is_write_closed() {

@@ -3,7 +3,7 @@
 use super::connection::Path;
 use super::ports::Transport;
 use super::queue::{Datagram, Datagrams};
-use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, turn_away, when};
+use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, reject, when};
 use crate::abi::memory::Source;
 use crate::os::call::{Reply, errno};
 use crate::os::descriptors::{READABLE, WRITABLE};
@@ -79,7 +79,7 @@ impl Net {
     ) {
         let (Body::Datagram { hosts, .. } | Body::Unreachable(hosts)) = packet.body else { return };
         let (local, remote) = ((hosts.to, packet.ports.to).into(), (hosts.from, packet.ports.from).into());
-        let Some(id) = self.addressee(Transport::Udp, local, remote) else { return turn_away(from, packet, outside) };
+        let Some(id) = self.addressee(Transport::Udp, local, remote) else { return reject(from, packet, outside) };
         let capacity = self[id].options.datagram_bytes();
         let udp = self.udp(id);
         match packet.body {
