@@ -12,5 +12,6 @@ mod files;
 mod harness;
 mod network;
 mod process;
+mod raw;
 mod sockets;
 mod store;
