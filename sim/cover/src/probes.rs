@@ -35,7 +35,7 @@ impl Kind {
 /// A counter in the code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probe {
-    /// What it counts.
+    /// The kind of code that it counts.
     pub kind: Kind,
     /// Its line.
     pub line: u32,
@@ -62,6 +62,10 @@ pub struct Probed {
 /// # Errors
 /// If it is not Rust; the message begins with the line.
 pub fn insert(text: &str, first: usize) -> Result<Probed, String> {
+    instrument(text, first).map_err(|error| format!("{}: {error}", error.span().start().line))
+}
+
+pub(crate) fn instrument(text: &str, first: usize) -> syn::Result<Probed> {
     let source = Source::parse(text)?;
     let (insertions, probes, lines) = Default::default();
     let mut walk = Walk { source: &source, first, insertions, probes, lines, current: None, exits: 0 };
@@ -106,7 +110,8 @@ impl Walk<'_> {
         if source::block_only_panics(block) {
             return;
         }
-        let (outer, end) = (self.current, self.source.bytes(&block.brace_token.span.close()).start);
+        let outer = self.current;
+        let end = self.source.bytes(&block.brace_token.span.close()).start;
         self.enter(block.stmts.first().map_or(end, |first| self.source.bytes(first).start), kind, line, what);
         self.visit_block(block);
         self.current = outer;
@@ -118,7 +123,8 @@ impl Walk<'_> {
             Expr::Block(it) => self.block(&it.block, kind, line, what),
             _ if source::only_panics(body) => {}
             _ => {
-                let (outer, bytes) = (self.current, self.source.bytes(body));
+                let outer = self.current;
+                let bytes = self.source.bytes(body);
                 self.insertions.add(bytes.start, "{ ");
                 self.enter(bytes.start, kind, line, what);
                 self.note_line(body);
@@ -129,9 +135,9 @@ impl Walk<'_> {
         }
     }
 
-    fn function(&mut self, signature: &syn::Signature, body: &Block) {
+    fn function(&mut self, name: &syn::Ident, body: &Block) {
         let exits = self.exits;
-        self.block(body, Kind::Function, line(&signature.ident), signature.ident.to_string());
+        self.block(body, Kind::Function, line(name), name.to_string());
         self.exits = exits;
     }
 
@@ -168,63 +174,50 @@ impl Walk<'_> {
         }
     }
 
-    fn conditional(&mut self, it: &syn::ExprIf) {
-        if self.source.is_planted(&it.cond) {
-            return it.else_branch.iter().for_each(|(_, otherwise)| self.visit_expr(otherwise));
+    fn conditional(&mut self, branch: &syn::ExprIf) {
+        if self.source.is_planted(&branch.cond) {
+            if let Some((_, otherwise)) = &branch.else_branch {
+                self.visit_expr(otherwise);
+            }
+            return;
         }
-        self.visit_expr(&it.cond);
-        let (head, at) = (excerpt(self.source.text(&it.cond)), line(&it.if_token));
-        let kind = self.kind(&head, Some(&it.cond), self.source.text(&it.then_branch));
-        self.block(&it.then_branch, kind, at, format!("if {head}"));
+        self.visit_expr(&branch.cond);
+        let head = excerpt(self.source.text(&branch.cond));
+        let at = line(&branch.if_token);
+        let kind = self.kind(&head, Some(&branch.cond), self.source.text(&branch.then_branch));
+        self.block(&branch.then_branch, kind, at, format!("if {head}"));
         let what = format!("else of `if {head}`");
-        match &it.else_branch {
+        match &branch.else_branch {
             Some((_, otherwise)) if matches!(**otherwise, Expr::If(_)) => self.visit_expr(otherwise),
             Some((_, otherwise)) => {
                 let pattern = if head.starts_with("let Ok(") { "Err(" } else { "" };
-                self.body(otherwise, self.kind(pattern, Some(&it.cond), self.source.text(otherwise)), at, what);
+                self.body(otherwise, self.kind(pattern, Some(&branch.cond), self.source.text(otherwise)), at, what);
             }
             None => {
-                let number = self.add(self.kind("", Some(&it.cond), ""), at, what);
-                let end = self.source.bytes(&it.then_branch).end;
+                let number = self.add(self.kind("", Some(&branch.cond), ""), at, what);
+                let end = self.source.bytes(&branch.then_branch).end;
                 self.insertions.add(end, format!(" else {{ ::stormproof_probe::hit({number}); }}"));
             }
         }
     }
 
-    fn question_mark(&mut self, it: &syn::ExprTry) {
-        let bytes = self.source.bytes(&it.expr);
+    fn question_mark(&mut self, tried: &syn::ExprTry) {
+        let bytes = self.source.bytes(&tried.expr);
         self.insertions.add(bytes.start, "::stormproof_probe::tried(");
-        self.visit_expr(&it.expr);
-        let what = format!("{}?", excerpt(self.source.text(&it.expr)));
-        let number = self.add(Kind::Exit, line(&it.question_token), what);
+        self.visit_expr(&tried.expr);
+        let what = format!("{}?", excerpt(self.source.text(&tried.expr)));
+        let number = self.add(Kind::Exit, line(&tried.question_token), what);
         self.insertions.add(bytes.end, format!(", {number})"));
         self.exits += 1;
     }
 }
 
 impl Visit<'_> for Walk<'_> {
-    fn visit_item(&mut self, item: &syn::Item) {
-        match item {
-            _ if !source::is_system(item) => {}
-            syn::Item::Fn(it) => self.function(&it.sig, &it.block),
-            _ => visit::visit_item(self, item),
-        }
-    }
-
-    fn visit_impl_item(&mut self, item: &syn::ImplItem) {
-        if let (true, syn::ImplItem::Fn(it)) = (source::is_system_method(item), item) {
-            self.function(&it.sig, &it.block);
-        }
-    }
-
-    fn visit_trait_item(&mut self, item: &syn::TraitItem) {
-        if let (true, syn::TraitItem::Fn(it)) = (source::is_system_default(item), item) {
-            it.default.iter().for_each(|body| self.function(&it.sig, body));
-        }
-    }
+    source::visit_system_functions!();
 
     fn visit_block(&mut self, block: &Block) {
-        let (outer, mut exits) = (self.current, self.exits);
+        let outer = self.current;
+        let mut exits = self.exits;
         for statement in &block.stmts {
             let text = self.source.text(statement);
             if matches!(statement, Stmt::Item(_)) {
@@ -256,7 +249,9 @@ impl Visit<'_> for Walk<'_> {
         if source::is_conditional(&arm.attrs) || guard.is_some_and(|it| self.source.is_planted(it)) {
             return;
         }
-        guard.into_iter().for_each(|guard| self.visit_expr(guard));
+        if let Some(guard) = guard {
+            self.visit_expr(guard);
+        }
         let head = self.source.slice(self.source.bytes(&arm.pat).start..self.source.bytes(&arm.fat_arrow_token).end);
         self.body(&arm.body, self.kind(head, guard, self.source.text(&arm.body)), line(&arm.pat), excerpt(head));
     }
@@ -287,8 +282,6 @@ impl Visit<'_> for Walk<'_> {
             _ => visit::visit_expr(self, code),
         }
     }
-
-    source::skip_constant_syntax!();
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use syn::spanned::Spanned;
-use syn::{Attribute, Expr, ImplItem, Item, Stmt, TraitItem};
+use syn::{Attribute, Expr, Item, Stmt};
 
 /// A parsed file.
 pub struct Source<'t> {
@@ -13,9 +13,8 @@ pub struct Source<'t> {
 }
 
 impl<'t> Source<'t> {
-    /// An error begins with its line.
-    pub fn parse(text: &'t str) -> Result<Source<'t>, String> {
-        let syntax = syn::parse_file(text).map_err(|error| format!("{}: {error}", error.span().start().line))?;
+    pub fn parse(text: &'t str) -> syn::Result<Source<'t>> {
+        let syntax = syn::parse_file(text)?;
         let mark = text.len() - text.strip_prefix('\u{feff}').unwrap_or(text).len();
         Ok(Source { text, skipped: mark + syntax.shebang.as_ref().map_or(0, String::len), syntax })
     }
@@ -38,6 +37,11 @@ impl<'t> Source<'t> {
         let text = self.text(condition);
         text.contains("Defect::") && !text.contains("||") && !text.starts_with('!')
     }
+}
+
+/// The message for a file that is not Rust.
+pub fn syntax_error(path: &str, error: &syn::Error) -> String {
+    format!("{path}:{}: {error}; correct the file, or leave it out with --skip", error.span().start().line)
 }
 
 pub fn line(node: &impl Spanned) -> u32 {
@@ -78,14 +82,6 @@ pub fn is_system(item: &Item) -> bool {
     }
 }
 
-pub fn is_system_method(item: &ImplItem) -> bool {
-    matches!(item, ImplItem::Fn(it) if !is_conditional(&it.attrs) && it.sig.constness.is_none())
-}
-
-pub fn is_system_default(item: &TraitItem) -> bool {
-    matches!(item, TraitItem::Fn(it) if !is_conditional(&it.attrs))
-}
-
 /// Whether code does nothing but panic. No run should reach it.
 pub fn only_panics(code: &Expr) -> bool {
     match code {
@@ -107,9 +103,32 @@ fn is_panic(call: &syn::Macro) -> bool {
     ["panic", "unreachable"].iter().any(|name| call.path.is_ident(name))
 }
 
-/// The methods of a visitor for syntax whose expressions are all constant, and so cannot call a probe.
-macro_rules! skip_constant_syntax {
+/// The methods of a visitor that pass each function of the system to its method `function`. They skip syntax whose
+/// expressions are all constant, and so cannot call a probe.
+macro_rules! visit_system_functions {
     () => {
+        fn visit_item(&mut self, item: &syn::Item) {
+            match item {
+                _ if !source::is_system(item) => {}
+                syn::Item::Fn(function) => self.function(&function.sig.ident, &function.block),
+                _ => syn::visit::visit_item(self, item),
+            }
+        }
+
+        fn visit_impl_item(&mut self, item: &syn::ImplItem) {
+            let syn::ImplItem::Fn(method) = item else { return };
+            if !source::is_conditional(&method.attrs) && method.sig.constness.is_none() {
+                self.function(&method.sig.ident, &method.block);
+            }
+        }
+
+        fn visit_trait_item(&mut self, item: &syn::TraitItem) {
+            let syn::TraitItem::Fn(syn::TraitItemFn { attrs, sig, default: Some(body), .. }) = item else { return };
+            if !source::is_conditional(attrs) {
+                self.function(&sig.ident, body);
+            }
+        }
+
         fn visit_attribute(&mut self, _: &syn::Attribute) {}
         fn visit_generic_argument(&mut self, _: &syn::GenericArgument) {}
         fn visit_generics(&mut self, _: &syn::Generics) {}
@@ -117,7 +136,7 @@ macro_rules! skip_constant_syntax {
         fn visit_type(&mut self, _: &syn::Type) {}
     };
 }
-pub(crate) use skip_constant_syntax;
+pub(crate) use visit_system_functions;
 
 /// Texts to insert into a file. Those at the same place keep the order in which they were added.
 #[derive(Default)]
@@ -130,7 +149,8 @@ impl Insertions {
 
     pub fn apply(mut self, text: &str) -> String {
         self.0.sort_by_key(|(at, _)| *at);
-        let (mut changed, mut copied) = (String::new(), 0);
+        let mut changed = String::new();
+        let mut copied = 0;
         for (at, inserted) in self.0 {
             assert!(!inserted.contains('\n'), "the copy keeps the line numbers");
             changed += &text[copied..at];

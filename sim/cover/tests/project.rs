@@ -40,7 +40,7 @@ pub fn unused(flag: &mut bool) {
 const PROGRAM: &str = r##"fn main() {
     let is_right = shop::total(&["3", "4"]) == Ok(7);
     match std::env::args().nth(1).as_deref() {
-        None => probe::totals().iter().for_each(|count| print!("{count} ")),
+        None => for count in probe::totals() { print!("{count} ") },
         Some("explain") => println!(r#"{{"places": [{{"file": "src/lib.rs", "line": 2}}]}}"#),
         Some(_) if is_right => println!("{{}}"),
         Some(_) => println!(r#"{{"signature": "wrong sum", "replay": "shop replay SP1:a"}}"#),
@@ -137,6 +137,8 @@ fn check_mutants(project: &Project, scope: &Scope, folder: &Path) {
 
     let journal = |basis: &str| Journal { file: folder.join("mutants.jsonl"), basis: basis.to_owned() };
     fs::write(journal("").file, "{\"basis\": \"cut sh").unwrap();
-    outcomes.iter().for_each(|outcome| journal("a").add(outcome).unwrap());
+    for outcome in &outcomes {
+        journal("a").add(outcome).unwrap();
+    }
     assert_eq!(["a", "b"].map(|basis| journal(basis).read().unwrap().len()), [outcomes.len(), 0]);
 }

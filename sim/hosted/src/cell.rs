@@ -40,7 +40,7 @@ impl Blueprint for Program {
     }
 }
 
-/// With the tape, this determines an incarnation.
+/// The parameters that, with the tape, determine an incarnation.
 #[derive(Clone)]
 struct Boot {
     setup: Arc<Setup>,
@@ -84,7 +84,7 @@ struct Hosted {
     boot: Boot,
     /// In a cell, so that looking at a clone can replay it.
     state: RefCell<State>,
-    /// Of the one alarm that counts.
+    /// The generation of the latest alarm. Earlier alarms are ignored.
     generation: u32,
     armed: Option<Time>,
 }
@@ -129,7 +129,9 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
         (End::Failed(why), RoleKind::System) => {
-            os.farewells().into_iter().for_each(|Farewell { to, payload }| host.send(to, payload));
+            for Farewell { to, payload } in os.farewells() {
+                host.send(to, payload);
+            }
             return Err(Halt::new(why));
         }
         (End::Failed(why), RoleKind::Workload) => {

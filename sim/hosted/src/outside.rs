@@ -14,7 +14,7 @@ const CHUNK: usize = 128;
 pub const DIVERGED: &str = "the program is not deterministic: it acted differently when its inputs were replayed. \
     Look for code that depends on an address (as ahash and foldhash do), or on the instructions RDTSC or RDRAND";
 
-/// What wakes a process.
+/// An event that wakes a process.
 #[derive(Clone, Debug)]
 pub enum Input {
     Time,
@@ -71,7 +71,9 @@ impl Hasher for Digest {
 
     fn write(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks();
-        words.iter().for_each(|word| self.write_u64(u64::from_le_bytes(*word)));
+        for word in words {
+            self.write_u64(u64::from_le_bytes(*word));
+        }
         self.write_u64(rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte)));
     }
 
@@ -120,7 +122,7 @@ pub struct Outside {
 }
 
 impl Outside {
-    /// With a tape that is yet to be replayed.
+    /// Starts at the beginning of `tape`, which the caller replays.
     pub fn new(seed: u64, message_bytes: usize, tape: Tape) -> Outside {
         let tape = Tape { digest: Digest::default(), ..tape };
         Outside { host: Lent::default(), tape, replayed: 0, now: Time::ZERO, random: Random(seed), message_bytes }
@@ -165,11 +167,17 @@ impl Outside {
                 contract::Value::Flag(flag) => flag.hash(digest),
                 contract::Value::Number(number) => number.hash(digest),
                 contract::Value::Text(text) => text.hash(digest),
-                contract::Value::List(values) => values.iter().for_each(|value| hash(value, digest)),
+                contract::Value::List(values) => {
+                    for value in values {
+                        hash(value, digest);
+                    }
+                }
             }
         }
         mark.kind.hash(&mut self.tape.digest);
-        mark.facts.iter().for_each(|(_, value)| hash(value, &mut self.tape.digest));
+        for (_, value) in &mark.facts {
+            hash(value, &mut self.tape.digest);
+        }
         if let Some(host) = self.host.get() {
             host.mark(mark);
         }

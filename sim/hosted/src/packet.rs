@@ -1,4 +1,4 @@
-//! What travels between nodes.
+//! The packets that travel between nodes.
 
 use contract::Blob;
 use serde::{Deserialize, Serialize};
@@ -111,7 +111,7 @@ impl Names {
 }
 
 impl Packet {
-    /// What a machine answers if it has no socket for this packet, as while its process is down.
+    /// A machine's reply if it has no socket for this packet, as while its process is down.
     pub fn refusal(self) -> Option<Packet> {
         let body = match self.body {
             Body::Reset(_) | Body::Unreachable(_) => return None,
@@ -132,7 +132,9 @@ impl Hash for Packet {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match &self.body {
             Body::Segment(Segment { names, seq, ack, content, .. }) => {
-                [names.to, *seq, *ack, content.span()].into_iter().for_each(|word| state.write_u64(word));
+                for word in [names.to, *seq, *ack, content.span()] {
+                    state.write_u64(word);
+                }
                 if let Content::Data(data) = content {
                     state.write(data);
                 }

@@ -14,7 +14,7 @@ pub(crate) struct Setup {
     pub kind: RoleKind,
     pub me: ProcessId,
     pub role: &'static str,
-    /// Of its node.
+    /// The name of its node.
     pub name: String,
     pub processes: Vec<plan::Entry>,
     pub index: usize,

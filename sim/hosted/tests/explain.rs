@@ -1,4 +1,4 @@
-//! The explanation of a failure names the planted line of an async program. Its twins start this program again.
+//! The explanation of a failure names the planted line of an async program. Tracing starts this program again.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "hosted programs use the standard library")]
@@ -24,7 +24,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-/// Tells a twin which run it repeats.
+/// Tells a traced process which run it repeats.
 const SEED: &str = "EXPLAINED_SEED";
 
 #[test]
@@ -55,15 +55,15 @@ fn a_panic_is_the_failure_of_a_program() {
 }
 
 #[test]
-fn a_twin_that_a_forced_condition_sends_into_a_loop_is_replaced() {
+fn a_traced_process_that_a_forced_condition_sends_into_a_loop_is_replaced() {
     let sim = Sim::new().servers("counter", 3, count).client("idle", || async { Ok(()) });
     let (registry, scenario) = parse(&sim);
-    let twin = twin(&scenario, &registry, || 0);
-    let Ok(program) = twin.program().inspect_err(untraceable) else { return };
-    let (mut lab, limit) = (twin.lab(&program), Duration::from_millis(100));
-    let statements: BTreeSet<u64> = twin.statements(&program).unwrap().iter().map(|it| it.at).collect();
+    let tracee = tracee(&scenario, &registry, || 0);
+    let Ok(program) = tracee.program().inspect_err(untraceable) else { return };
+    let (mut lab, limit) = (tracee.lab(&program), Duration::from_millis(100));
+    let statements: BTreeSet<u64> = tracee.statements(&program).unwrap().iter().map(|it| it.at).collect();
     assert_eq!(lab.reached(Variant::Own, &statements).as_ref(), Some(&statements));
-    let conditions = twin.conditions(&program).unwrap();
+    let conditions = tracee.conditions(&program).unwrap();
     let ends = conditions.iter().rfind(|it| it.lines[0].line == line("while black_box(n)")).unwrap();
     let ended = [true, false].map(|holds| lab.forced((ends, holds), Variant::Own, u64::MAX, limit).is_some());
     assert_ne!(ended[0], ended[1], "it loops if forced one way, and only then");
@@ -86,10 +86,10 @@ fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
         run::finished(&scenario, *seed, ended).verdict.signature.is_some_and(|it| it.starts_with(invariant))
     };
     let seed = LazyCell::new(|| (0..200).find(fails).expect("the bug is found"));
-    let twin = twin(&scenario, &registry, || *seed);
-    let report = Report::without_passing(&scenario, &registry, &drawn(&scenario, *seed)).with_spots(Some(&twin));
+    let tracee = tracee(&scenario, &registry, || *seed);
+    let report = Report::without_passing(&scenario, &registry, &drawn(&scenario, *seed)).with_spots(Some(&tracee));
     let story = story::text(&report);
-    if report.untraced.is_none() || twin.program().inspect_err(untraceable).is_ok() {
+    if report.untraced.is_none() || tracee.program().inspect_err(untraceable).is_ok() {
         let planted = line(&format!("= Bug::{bug:?} {{"));
         let first = report.spots.first().map(|it| (it.place.line, &*it.place.function, it.ran.contains(&planted)));
         assert_eq!(first, Some((planted, function, true)), "{story}");
@@ -97,8 +97,8 @@ fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
     story
 }
 
-/// A twin for the running test. In that twin, this carries out the orders and does not return.
-fn twin(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) -> Twin {
+/// The traced process of the running test. In that process, this carries out the orders and does not return.
+fn tracee(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) -> Twin {
     if twin::is_asked() {
         twin::be(scenario, registry, &drawn(scenario, std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
         std::process::exit(0);

@@ -25,7 +25,7 @@ impl Layout {
             .into_iter()
             .map(|suffix| Layout::Packages { parent: parent.to_owned(), suffix })
             .find(|layout| has_crate(layout.source(FACADE)))
-            .ok_or_else(|| failed(parent, "the crate `stormproof` is not there"))
+            .ok_or_else(|| failed(parent, "this folder does not have the sources of the crate `stormproof`"))
     }
 
     pub fn top(&self) -> Option<&Path> {

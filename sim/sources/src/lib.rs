@@ -47,7 +47,8 @@ impl Framework {
         }
         let mut open = vec![FACADE.to_owned()];
         while let Some(package) = open.pop() {
-            let (from, to) = (layout.source(&package), layout::folder(&package));
+            let from = layout.source(&package);
+            let to = layout::folder(&package);
             let path = format!("{to}/Cargo.toml");
             if framework.files.contains_key(&path) {
                 continue;

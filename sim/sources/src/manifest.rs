@@ -1,10 +1,11 @@
 //! Rewrites a manifest so that it needs neither its workspace nor a registry that has the framework.
 
 use crate::layout::{self, FACADE};
+use std::io;
 use toml::{Table, Value};
 
 /// Rewrites the manifest of the crate that is copied to `folder`. Returns the framework's packages that it depends on.
-pub fn detach(manifest: &mut Table, root: &Table, folder: &str) -> Result<Vec<String>, String> {
+pub fn detach(manifest: &mut Table, root: &Table, folder: &str) -> io::Result<Vec<String>> {
     for key in ["test", "bench", "example"] {
         manifest.remove(key);
     }
@@ -21,7 +22,7 @@ pub fn detach(manifest: &mut Table, root: &Table, folder: &str) -> Result<Vec<St
 }
 
 /// Spells out the dependencies in `table`, and points those on the framework at the copy.
-fn link(table: &mut Table, root: &Table, folder: &str) -> Result<Vec<String>, String> {
+fn link(table: &mut Table, root: &Table, folder: &str) -> io::Result<Vec<String>> {
     table.remove("dev-dependencies");
     let mut packages = Vec::new();
     for kind in ["dependencies", "build-dependencies"] {
@@ -49,7 +50,9 @@ fn merged(shared: Value, own: &Value) -> Table {
     for (key, value) in own.as_table().into_iter().flatten().filter(|(key, _)| *key != "workspace") {
         match (merged.get_mut(key), value) {
             (Some(Value::Array(features)), Value::Array(more)) => features.extend(more.iter().cloned()),
-            _ => drop(merged.insert(key.clone(), value.clone())),
+            _ => {
+                merged.insert(key.clone(), value.clone());
+            }
         }
     }
     merged
@@ -63,7 +66,7 @@ fn is_inherited(value: &Value) -> bool {
     value.get("workspace").is_some()
 }
 
-fn inherited(root: &Table, section: &str, key: &str) -> Result<Value, String> {
+fn inherited(root: &Table, section: &str, key: &str) -> io::Result<Value> {
     let value = root.get("workspace").and_then(|workspace| workspace.get(section)?.get(key));
-    value.cloned().ok_or_else(|| format!("`{key}` is not in [workspace.{section}]"))
+    value.cloned().ok_or_else(|| io::Error::other(format!("`{key}` is not in [workspace.{section}]")))
 }

@@ -4,32 +4,26 @@
 
 use sources::{Framework, Git};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use toml::Table;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-struct Folder(PathBuf);
+struct Folder(tempfile::TempDir);
 
 impl Folder {
-    fn new(test: &str) -> Folder {
-        Folder(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("sources-{test}-{}", std::process::id())))
+    fn new() -> Folder {
+        Folder(tempfile::tempdir().unwrap())
     }
 
     fn write(&self, path: &str, text: &str) {
-        let path = self.0.join(path);
+        let path = self.0.path().join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     }
 
     fn find(&self, near: &str) -> Framework {
-        Framework::find(&self.0.join(near)).unwrap()
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        Framework::find(&self.0.path().join(near)).unwrap()
     }
 }
 
@@ -39,7 +33,7 @@ fn manifest(framework: &Framework, folder: &str) -> Table {
 
 #[test]
 fn a_copy_inherits_nothing_and_has_no_tests() {
-    let folder = Folder::new("tree");
+    let folder = Folder::new();
     let root = r#"workspace.package.version = "1.2.3"
         [workspace.dependencies]
         journal = { package = "stormproof-log", path = "sim/log" }
@@ -70,11 +64,11 @@ fn a_copy_inherits_nothing_and_has_no_tests() {
 
 #[test]
 fn packages_are_linked_by_path_and_a_missing_one_is_named() {
-    let folder = Folder::new("packages");
+    let folder = Folder::new();
     let depends = |on: &str| format!("dependencies.{on} = {{ package = 'stormproof-{on}', version = '{VERSION}' }}");
     folder.write(&format!("stormproof-{VERSION}/Cargo.toml"), &depends("kernel"));
     folder.write(&format!("stormproof-kernel-{VERSION}/Cargo.toml"), &depends("contract"));
-    let error = Framework::find(&folder.0.join("program")).unwrap_err();
+    let error = Framework::find(&folder.0.path().join("program")).unwrap_err();
     assert!(error.to_string().contains("stormproof-contract-"), "{error}");
     folder.write(&format!("stormproof-contract-{VERSION}/Cargo.toml"), "");
     let kernel = manifest(&folder.find("program"), "sim/kernel");
@@ -89,14 +83,17 @@ fn the_real_framework_survives_packing_and_a_second_copy() {
     }
     assert!(Framework::unpack(&found.pack()).unwrap().files == found.files);
     assert_eq!(Framework::unpack(""), None);
-    let folder = Folder::new("again");
-    found.files.iter().for_each(|(path, text)| folder.write(path, text));
+    let folder = Folder::new();
+    for (path, text) in &found.files {
+        folder.write(path, text);
+    }
     assert!(folder.find("sim/runner").files == found.files);
 }
 
 #[test]
 fn only_a_url_that_other_machines_can_fetch_is_used() {
-    let (folder, rev) = (Folder::new("git"), "0123456789".repeat(4));
+    let folder = Folder::new();
+    let rev = "0123456789".repeat(4);
     let top = "git/checkouts/stormproof-1f/0123456";
     folder.write(&format!("{top}/sim/Cargo.toml"), "");
     folder.write(&format!("{top}/.git/HEAD"), "ref: refs/heads/master\n");

@@ -18,7 +18,7 @@ const FLOOD: &str = "flood";
 /// One write to the tracker.
 #[derive(Clone, Debug)]
 pub struct Change {
-    /// What it does.
+    /// The kind of change.
     pub action: Action,
     /// The issue afterwards.
     pub issue: Issue,
@@ -41,7 +41,8 @@ pub enum Action {
 
 /// The writes that bring `issues` up to date with the night.
 pub fn changes(night: &Night, mut issues: Vec<Issue>) -> Vec<Change> {
-    let (mut changes, mut known) = (Vec::new(), BTreeMap::new());
+    let mut changes = Vec::new();
+    let mut known = BTreeMap::new();
     issues.sort_by_key(|issue| issue.number);
     for issue in issues {
         match known.entry(issue.record.key.clone()) {

@@ -1,6 +1,7 @@
 //! Issues as Markdown files, `1.md`, `2.md` and so on. The first line is `# [open] TITLE`; people may edit both.
 
-use crate::{Issue, State, Tracker};
+use crate::{Issue, State, Tracker, describe};
+use anyhow::{Context, anyhow};
 use std::fs;
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -20,13 +21,13 @@ impl Folder {
         Ok(entries.iter().filter_map(|entry| entry.file_name().to_str()?.strip_suffix(".md")?.parse().ok()).collect())
     }
 
-    fn read(&self, number: u64) -> Result<Option<Issue>, String> {
+    fn read(&self, number: u64) -> anyhow::Result<Option<Issue>> {
         let path = self.0.join(format!("{number}.md"));
-        let text = input::read(&path).map_err(|error| format!("cannot read {error}"))?;
+        let text = input::read(&path).map_err(|error| anyhow!("cannot read {error}"))?;
         let first = text.lines().next().unwrap_or_default();
         let head = STATES.iter().find_map(|(state, start)| Some((*state, first.strip_prefix(start)?)));
         let wrong = || format!("{}:1: begin the file with `# [open]`, `# [closed]` or `# [muted]`", path.display());
-        let (state, title) = head.ok_or_else(wrong)?;
+        let (state, title) = head.with_context(wrong)?;
         Ok(Issue::parse(number, title, state, &text[first.len()..]))
     }
 
@@ -45,7 +46,7 @@ impl Folder {
 impl Tracker for Folder {
     fn issues(&self) -> Result<Vec<Issue>, String> {
         let numbers = self.numbers().map_err(|error| format!("cannot list {}: {error}", self.0.display()))?;
-        numbers.into_iter().filter_map(|number| self.read(number).transpose()).collect()
+        numbers.into_iter().filter_map(|number| self.read(number).map_err(describe).transpose()).collect()
     }
 
     fn write(&self, issue: &Issue) -> Result<u64, String> {

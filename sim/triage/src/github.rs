@@ -4,7 +4,7 @@
 //! request that a rate limit refused is repeated: one whose reply was lost may have filed an issue. A job that runs
 //! again lists them first.
 
-use crate::{Issue, State, Tracker};
+use crate::{Issue, State, Tracker, describe};
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime};
 use ureq::Agent;
@@ -36,9 +36,9 @@ impl GitHub {
         GitHub { agent: agent(), issues, token: token.to_owned() }
     }
 
-    fn request(&self, method: &str, rest: &str, body: Option<&Value>) -> Result<Value, String> {
+    fn request(&self, method: &str, rest: &str, body: Option<&Value>) -> anyhow::Result<Value> {
         let address = format!("{}{rest}", self.issues);
-        let failed = |why| format!("{method} {address}: {why}");
+        let failed = |why| anyhow::anyhow!("{method} {address}: {why}");
         let mut repeats = 0;
         loop {
             let request = (Request::builder().method(method).uri(&address))
@@ -79,7 +79,7 @@ fn rate_limit(reply: &Response<Value>, repeats: u32) -> Option<u64> {
 
 fn explain(error: &ureq::Error) -> String {
     let why = error.to_string();
-    let remedy = "; add its authority to the system's, or name it in SSL_CERT_FILE";
+    let remedy = "; add the server's certificate authority to the system's trust store, or name it in SSL_CERT_FILE";
     format!("{why}{}", if why.contains("UnknownIssuer") { remedy } else { "" })
 }
 
@@ -89,7 +89,7 @@ impl Tracker for GitHub {
         for page in 1.. {
             // Oldest first, so that an issue filed meanwhile moves no other to a different page.
             let query = format!("?labels={LABEL}&state=all&sort=created&direction=asc&per_page={PAGE}&page={page}");
-            let listed = self.request("GET", &query, None)?;
+            let listed = self.request("GET", &query, None).map_err(describe)?;
             let listed = listed.as_array().ok_or_else(|| format!("{} is not a list of issues", self.issues))?;
             issues.extend(listed.iter().filter(|it| it["pull_request"].is_null()).filter_map(issue));
             if listed.len() < PAGE {
@@ -102,7 +102,7 @@ impl Tracker for GitHub {
     fn write(&self, issue: &Issue) -> Result<u64, String> {
         let Some(number) = issue.number else {
             let new = json!({ "title": issue.title, "body": issue.body(), "labels": [LABEL] });
-            let filed = self.request("POST", "", Some(&new))?;
+            let filed = self.request("POST", "", Some(&new)).map_err(describe)?;
             // GitHub silently drops the labels of those who may not set any. The next night would file it again.
             let number = filed["number"].as_u64().filter(|_| !filed["labels"][0].is_null());
             return number
@@ -114,7 +114,8 @@ impl Tracker for GitHub {
             State::Muted => ("closed", "not_planned"),
         };
         let change = json!({ "body": issue.body(), "state": state, "state_reason": reason });
-        self.request("PATCH", &format!("/{number}"), Some(&change)).map(|_| number)
+        self.request("PATCH", &format!("/{number}"), Some(&change)).map_err(describe)?;
+        Ok(number)
     }
 }
 

@@ -10,11 +10,11 @@ const SCENARIO: (&str, &str) = ("\n\n### Smallest scenario\n\n`````toml\n", "\n`
 pub struct Issue {
     /// `None` until it is filed.
     pub number: Option<u64>,
-    /// People may change it.
+    /// The title, which people may edit.
     pub title: String,
-    /// People may change this too.
+    /// The state, which people may change.
     pub state: State,
-    /// What it is about, and when that was seen.
+    /// The cause, and when it was seen.
     pub record: Record,
     /// The latest occurrence, as Markdown.
     pub details: String,
@@ -25,22 +25,22 @@ pub struct Issue {
 /// Whether an issue needs work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It does.
+    /// The issue needs work.
     Open,
-    /// Not unless its cause comes back.
+    /// The issue is reopened if its cause comes back.
     Closed,
     /// It was closed as not planned or as a duplicate, and stays closed.
     Muted,
 }
 
-/// What later nights need to know about an issue.
+/// The history of a cause, stored in its issue for later nights.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Identifies the cause.
     pub key: String,
     /// The first night on which it was seen.
     pub first: String,
-    /// The last one.
+    /// The last night on which it was seen.
     pub last: String,
     /// On how many nights it was seen.
     pub nights: u64,
@@ -73,7 +73,8 @@ impl Issue {
         let scenario = scenario.rsplit_once(SCENARIO.1).map(|(text, _)| text.to_owned());
         // Keys become file names.
         let is_safe = record.key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
-        let (title, details) = (title.to_owned(), details.trim_end().to_owned());
+        let title = title.to_owned();
+        let details = details.trim_end().to_owned();
         is_safe.then_some(Issue { number: Some(number), title, state, record, details, scenario })
     }
 }

@@ -46,3 +46,9 @@ pub fn file(
     }
     Ok(changes)
 }
+
+/// An error with all its causes, for the public functions that return text.
+#[allow(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn describe(error: anyhow::Error) -> String {
+    format!("{error:#}")
+}

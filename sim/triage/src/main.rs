@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "it reads and writes a CI job's files")]
 
+use anyhow::{Context, Error, Result};
 use clap::{Args, Parser};
 use serde_json::{Value, json};
 use std::fs;
@@ -18,14 +19,14 @@ use triage::{Action, Change, Folder, GitHub, Night, State, Tracker};
   stormproof-triage file results --night 2026-12-25 --folder issues
   stormproof-triage file sweep-1 sweep-2 --night 2026-12-25 --github acme/store
   stormproof-triage fetch open --github acme/store && stormproof sweep open
-Exit 0 if the issues are up to date, however red the night was. After exit 7 it is safe to run it again."
+Exit 0 if the issues are up to date, even if sweeps failed. After exit 7 it is safe to run the command again."
 )]
 enum Command {
     /// Files, updates, closes and reopens issues.
     File(File),
     /// Saves the scenarios of all open issues. An issue is closed once a night's sweep of its scenario passes.
     Fetch {
-        /// The folder for them.
+        /// The folder for the scenarios.
         out: PathBuf,
         #[command(flatten)]
         target: Target,
@@ -34,10 +35,10 @@ enum Command {
 
 #[derive(Args)]
 struct File {
-    /// The folders that the sweeps were to write with --out. Name those that are missing, too.
+    /// The --out folders of all sweeps. Name missing folders too: they are reported as unfinished sweeps.
     #[arg(required = true)]
     results: Vec<PathBuf>,
-    /// When the night began, as 2026-12-25 or 2026-12-25T02:00. A job that is repeated must give the same.
+    /// When the night began, as 2026-12-25 or 2026-12-25T02:00. A job that is repeated must give the same date.
     #[arg(long, value_name = "DATE", value_parser = date)]
     night: String,
     #[command(flatten)]
@@ -71,12 +72,12 @@ struct Target {
 }
 
 impl Target {
-    fn open(&self) -> Result<Box<dyn Tracker>, String> {
+    fn open(&self) -> Result<Box<dyn Tracker>> {
         let Some(repository) = &self.github else {
             return Ok(Box::new(Folder(self.folder.clone().unwrap_or_default())));
         };
         let token =
-            std::env::var("GITHUB_TOKEN").map_err(|_| "set GITHUB_TOKEN to a token with access to the issues")?;
+            std::env::var("GITHUB_TOKEN").ok().context("set GITHUB_TOKEN to a token with access to the issues")?;
         let api = std::env::var("GITHUB_API_URL").unwrap_or_else(|_| "https://api.github.com".to_owned());
         Ok(Box::new(GitHub::new(&api, repository, &token)))
     }
@@ -92,7 +93,9 @@ fn main() -> ExitCode {
             Ok(())
         }
     };
-    output::finish(done.inspect_err(|why| eprintln!("error: {why}")).map_or(ExitCode::from(7), |()| ExitCode::SUCCESS))
+    output::finish(
+        done.inspect_err(|why| eprintln!("error: {why:#}")).map_or(ExitCode::from(7), |()| ExitCode::SUCCESS),
+    )
 }
 
 /// Prints a line that may quote the title of an issue.
@@ -107,7 +110,7 @@ fn date(text: &str) -> Result<String, &'static str> {
     fits.then(|| text.to_owned()).ok_or("write it as 2026-12-25 or 2026-12-25T02:00")
 }
 
-fn file(args: &File) -> Result<(), String> {
+fn file(args: &File) -> Result<()> {
     let log = args.broken_build.as_ref().map(|path| match input::bytes(path, input::FILE_BYTES_MAX) {
         // A build log may mix encodings, and is still worth reporting.
         Ok(log) => input::Text::new(path.display(), &log[..])
@@ -116,15 +119,17 @@ fn file(args: &File) -> Result<(), String> {
         Err(error) => format!("cannot read {error}"),
     });
     let mut night = Night::read(&args.night, &args.results, log.as_deref());
-    night.causes.values_mut().for_each(|cause| cause.link.clone_from(&args.link));
+    for cause in night.causes.values_mut() {
+        cause.link.clone_from(&args.link);
+    }
     let announce = |change: &Change| match (args.webhook.as_deref(), change.action) {
         (None | Some(""), _) | (_, Action::Update | Action::Merge) => Ok(()),
         (Some(address), _) => triage::post(address, &object(&night, change)),
     };
     let tracker = args.target.open()?;
     let changes = match args.dry_run {
-        true => triage::changes(&night, tracker.issues()?),
-        false => triage::file(&night, &*tracker, announce)?,
+        true => triage::changes(&night, tracker.issues().map_err(Error::msg)?),
+        false => triage::file(&night, &*tracker, announce).map_err(Error::msg)?,
     };
     for change in &changes {
         say(&if args.json { object(&night, change).to_string() } else { line(change) });
@@ -144,20 +149,21 @@ fn line(Change { action, issue }: &Change) -> String {
 
 /// Chat services show `text`. Other receivers can recognise a repetition by `id`.
 fn object(night: &Night, change: &Change) -> Value {
-    let (action, issue) = (word(change.action), &change.issue);
+    let action = word(change.action);
+    let issue = &change.issue;
     json!({
         "id": format!("{}/{}/{action}", night.name, issue.record.key), "text": line(change),
         "action": action, "number": issue.number, "title": issue.title, "body": issue.body(),
     })
 }
 
-fn fetch(out: &Path, target: &Target) -> Result<(), String> {
-    let broken = |error| format!("cannot write to {}: {error}", out.display());
-    fs::create_dir_all(out).map_err(broken)?;
-    for issue in target.open()?.issues()?.into_iter().filter(|issue| issue.state == State::Open) {
+fn fetch(out: &Path, target: &Target) -> Result<()> {
+    let unwritable = || format!("cannot write to {}", out.display());
+    fs::create_dir_all(out).with_context(unwritable)?;
+    for issue in target.open()?.issues().map_err(Error::msg)?.into_iter().filter(|issue| issue.state == State::Open) {
         let Some(scenario) = issue.scenario else { continue };
         let path = out.join(format!("{}.toml", issue.record.key));
-        output::replace(&path, scenario.as_bytes()).map_err(broken)?;
+        output::replace(&path, scenario.as_bytes()).with_context(unwritable)?;
         say(&format!("{}  #{} {}", path.display(), issue.number.unwrap_or_default(), issue.title));
     }
     Ok(())

@@ -2,6 +2,7 @@
 //!
 //! Not seeing a failure says little, because it may be rare. It counts as gone only if its own scenario ran and passed.
 
+use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,14 +19,14 @@ const TITLE_MAX: usize = 200;
 const LINES_MAX: usize = 16_000;
 const SCENARIO_MAX: usize = 40_000;
 
-/// What one night found.
+/// The results of one night.
 #[derive(Clone, Debug, Default)]
 pub struct Night {
     /// Later nights have names that sort later.
     pub name: String,
-    /// What is wrong, by key.
+    /// The causes of failures, by key.
     pub causes: BTreeMap<String, Cause>,
-    /// The keys of what was checked and found in order.
+    /// The keys of the checks that passed.
     pub checked: BTreeSet<String>,
 }
 
@@ -36,7 +37,7 @@ pub struct Cause {
     pub title: String,
     /// How many runs failed this way.
     pub runs: u64,
-    /// What happened, as plain text.
+    /// The description, as plain text.
     pub lines: Vec<String>,
     /// The command that repeats the first of the runs.
     pub replay: Option<String>,
@@ -90,7 +91,7 @@ impl Night {
             if let Err(why) = read
                 && (broken_build.is_none() || folder.join("sweep.json").exists())
             {
-                night.cause(UNFINISHED, "A sweep did not finish").lines.push(why);
+                night.cause(UNFINISHED, "A sweep did not finish").lines.push(format!("{why:#}"));
             }
         }
         if let Some(log) = broken_build {
@@ -110,7 +111,7 @@ impl Night {
         self.causes.entry(key.to_owned()).or_insert_with(|| Cause { title: title(), ..Cause::default() })
     }
 
-    fn sweep(&mut self, folder: &Path) -> Result<(), String> {
+    fn sweep(&mut self, folder: &Path) -> Result<()> {
         let planned: Vec<Planned> = scenarios(&folder.join("sweep.json"))?;
         self.checked.insert(BUILD.to_owned());
         // These are meant to fail.
@@ -131,11 +132,11 @@ impl Night {
     }
 
     /// Counts the failed runs. A damaged line does not hide those after it.
-    fn runs(&mut self, path: &Path, negative: &BTreeSet<String>) -> Result<(), String> {
-        let unreadable = |error| format!("{}: {error}", path.display());
-        let mut whole = Ok(());
-        for (line, number) in BufReader::new(File::open(path).map_err(unreadable)?).split(b'\n').zip(1_u64..) {
-            match serde_json::from_slice(&line.map_err(unreadable)?) {
+    fn runs(&mut self, path: &Path, negative: &BTreeSet<String>) -> Result<()> {
+        let name = || path.display().to_string();
+        let mut first_damaged = None;
+        for (line, number) in BufReader::new(File::open(path).with_context(name)?).split(b'\n').zip(1_u64..) {
+            match serde_json::from_slice(&line.with_context(name)?) {
                 Ok(Run { signature: Some(signature), scenario, seed, facts, replay })
                     if !negative.contains(&scenario) =>
                 {
@@ -147,10 +148,13 @@ impl Night {
                     }
                 }
                 Ok(_) => {}
-                Err(_) => whole = whole.and(Err(format!("{}:{number} is incomplete", path.display()))),
+                Err(_) => first_damaged = first_damaged.or(Some(number)),
             }
         }
-        whole
+        if let Some(number) = first_damaged {
+            bail!("{}:{number} is incomplete", path.display());
+        }
+        Ok(())
     }
 
     /// Adds what the sweep found out about its failures, as far as it got.
@@ -187,10 +191,10 @@ impl Cause {
     }
 }
 
-fn scenarios<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, String> {
-    let bytes = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+fn scenarios<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>> {
+    let bytes = fs::read(path).with_context(|| path.display().to_string())?;
     let read = serde_json::from_slice::<Scenarios<T>>(&bytes);
-    read.map(|read| read.scenarios).map_err(|error| format!("{}: {error}", path.display()))
+    read.map(|read| read.scenarios).with_context(|| path.display().to_string())
 }
 
 fn key(kind: &str, name: &str) -> String {

@@ -27,7 +27,9 @@ fn record(file: &File) -> Vec<String> {
         // LCOV rejects a branch or function on a line without a count.
         counts.entry(probe.line).or_insert(around.max(probe.count));
     }
-    functions.iter().for_each(|it| _ = counts.entry(it.line).or_insert(it.count));
+    for function in &functions {
+        counts.entry(function.line).or_insert(function.count);
+    }
     let branches = Totals::of([file].into_iter()).branches;
     lines.extend([format!("BRF:{}", branches.of), format!("BRH:{}", branches.reached)]);
     lines.extend(counts.iter().map(|(line, count)| format!("DA:{line},{count}")));

@@ -5,6 +5,7 @@ mod page;
 
 use crate::probes::{self, Kind, Probe};
 use crate::project::{Project, Scope, Texts};
+use crate::source::syntax_error;
 use search::checkout::Changes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,7 +65,7 @@ pub struct Totals {
 /// The place at which runs never got further.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Gap<'c> {
-    /// What was not reached.
+    /// The kind of code that was not reached.
     pub kind: Kind,
     /// The file.
     pub file: &'c str,
@@ -81,7 +82,7 @@ pub struct Gap<'c> {
 /// # Errors
 /// If a file is not Rust, or the build fails.
 pub fn build(project: &Project, scope: &Scope, note: &mut dyn FnMut(&str)) -> Result<(PathBuf, Coverage), String> {
-    let (mut coverage, changed) = Coverage::instrument(project.sources(scope)?)?;
+    let (mut coverage, changed) = Coverage::instrument(project.sources(scope)?).map_err(crate::describe)?;
     let built = project.build(&changed, note)?;
     coverage.files.retain(|file| built.has(&file.path));
     if coverage.files.is_empty() {
@@ -91,12 +92,12 @@ pub fn build(project: &Project, scope: &Scope, note: &mut dyn FnMut(&str)) -> Re
 }
 
 impl Coverage {
-    fn instrument(sources: Texts) -> Result<(Coverage, Texts), String> {
-        let (mut coverage, mut changed) =
-            (Coverage { format: FORMAT, runs: 0, probes: 0, files: Vec::new() }, Texts::new());
+    fn instrument(sources: Texts) -> anyhow::Result<(Coverage, Texts)> {
+        let mut coverage = Coverage { format: FORMAT, runs: 0, probes: 0, files: Vec::new() };
+        let mut changed = Texts::new();
         for (path, text) in sources {
-            let probed = probes::insert(&text, coverage.probes);
-            let probed = probed.map_err(|why| format!("{path}:{why}; correct it, or leave it out with --skip"))?;
+            let probed = probes::instrument(&text, coverage.probes)
+                .map_err(|error| anyhow::Error::msg(syntax_error(&path, &error)))?;
             if !probed.probes.is_empty() {
                 let first = coverage.probes;
                 coverage.probes += probed.probes.len();
@@ -129,8 +130,8 @@ impl Coverage {
         };
         match coverage.format {
             FORMAT if coverage.files.iter().all(is_sound) => Ok(coverage),
-            FORMAT => Err("it is damaged".to_owned()),
-            other => Err(format!("it has format {other}, and this program reads {FORMAT}")),
+            FORMAT => Err("the coverage data is damaged".to_owned()),
+            other => Err(format!("the coverage data has format {other}, and this program reads {FORMAT}")),
         }
     }
 
@@ -154,7 +155,9 @@ impl Coverage {
         self.runs += runs;
         for file in &mut self.files {
             let own = counts.iter().skip(file.first);
-            file.probes.iter_mut().zip(own).for_each(|(probe, count)| probe.count += count);
+            for (probe, count) in file.probes.iter_mut().zip(own) {
+                probe.count += count;
+            }
         }
     }
 
@@ -170,10 +173,14 @@ impl Coverage {
                 continue;
             };
             if !ours.text.lines().eq(theirs.text.lines()) || ours.probes.len() != theirs.probes.len() {
-                return Err(format!("it has another version of {}; merge only shards of one commit", ours.path));
+                return Err(format!(
+                    "this shard has another version of {}; merge only shards of one commit",
+                    ours.path
+                ));
             }
-            let add = |(ours, theirs): (&mut Probe, Probe)| ours.count = ours.count.saturating_add(theirs.count);
-            ours.probes.iter_mut().zip(theirs.probes).for_each(add);
+            for (ours, theirs) in ours.probes.iter_mut().zip(theirs.probes) {
+                ours.count = ours.count.saturating_add(theirs.count);
+            }
         }
         self.files.sort_by(|a, b| a.path.cmp(&b.path));
         Ok(())
@@ -186,8 +193,10 @@ impl Coverage {
             let has = |line: &u32| changed.iter().any(|lines| lines.contains(line));
             let mut file = file.clone();
             file.lines.retain(|line, _| has(line));
-            // The others stay, because lines refer to them.
-            file.probes.iter_mut().filter(|probe| !has(&probe.line)).for_each(|probe| probe.kind = Kind::Block);
+            // Probes on unchanged lines stay, because lines refer to them.
+            for probe in file.probes.iter_mut().filter(|probe| !has(&probe.line)) {
+                probe.kind = Kind::Block;
+            }
             Some(file)
         };
         Coverage { files: self.files.iter().filter_map(of_file).collect(), ..*self }
@@ -237,7 +246,9 @@ impl Totals {
     fn of<'f>(files: impl Iterator<Item = &'f File>) -> Totals {
         let mut totals = Totals::default();
         for file in files {
-            file.lines.values().for_each(|probe| totals.lines.add(&file.probes[*probe]));
+            for probe in file.lines.values() {
+                totals.lines.add(&file.probes[*probe]);
+            }
             for probe in file.probes.iter().filter(|probe| probe.kind.is_branch()) {
                 totals.branches.add(probe);
                 if probe.kind != Kind::Exit {

@@ -24,7 +24,8 @@ impl Coverage {
     fn section(&self, gaps: &[Gap<'_>]) -> String {
         let item = |Gap { file, line, what, .. }: &Gap<'_>| {
             let nth = self.files.iter().position(|it| it.path == *file).unwrap_or_default();
-            let (file, what) = (escape_html(file), escape_html(what));
+            let file = escape_html(file);
+            let what = escape_html(what);
             format!("<li><a href=\"#f{nth}-{line}\">{file}:{line}</a> <code>{what}</code>\n")
         };
         let Some(first) = gaps.first() else { return String::new() };

@@ -49,7 +49,10 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
     let (sender, lines) = mpsc::channel();
     forward(child.stdout.take(), Line::Out, sender.clone());
     forward(child.stderr.take(), Line::Err, sender);
-    let (begun, mut notes, mut took, mut is_stopping) = (Instant::now(), Vec::new(), Duration::ZERO, false);
+    let begun = Instant::now();
+    let mut notes = Vec::new();
+    let mut took = Duration::ZERO;
+    let mut is_stopping = false;
     let end = loop {
         let line = lines.recv_timeout(POLL);
         took = processor_time(child.id()).unwrap_or_else(|| begun.elapsed()).max(took);

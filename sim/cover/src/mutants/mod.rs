@@ -12,7 +12,7 @@ pub use places::{Kind, Mutant};
 pub use score::{Journal, Score};
 
 use crate::project::{CompileError, Failure, Project, Scope, Texts};
-use crate::source::Insertions;
+use crate::source::{Insertions, syntax_error};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -46,12 +46,11 @@ pub fn build(
     let sources = project.sources(scope)?;
     let mut all = Vec::new();
     for (path, text) in &sources {
-        all.extend(
-            places::find(path, text).map_err(|why| format!("{path}:{why}; correct it, or leave it out with --skip"))?,
-        );
+        all.extend(places::find(path, text).map_err(|error| syntax_error(path, &error))?);
     }
     let all = shuffled(all, seed);
-    let (mut taken, mut rejected) = (count.saturating_mul(SPARE).max(30), BTreeSet::new());
+    let mut taken = count.saturating_mul(SPARE).max(30);
+    let mut rejected = BTreeSet::new();
     loop {
         let candidates: Vec<&Mutant> = all.iter().take(taken).filter(|it| !rejected.contains(&it.number)).collect();
         match project.build(&switched(&sources, &candidates), note) {
@@ -103,8 +102,12 @@ fn switched(sources: &Texts, mutants: &[&Mutant]) -> Texts {
         own.sort_by_key(|it| (it.bytes.start, std::cmp::Reverse(it.bytes.end)));
         let mut insertions = Insertions::default();
         // Inner switches close first, and all close before the next one opens.
-        own.iter().rev().for_each(|it| insertions.add(it.bytes.end, it.closing()));
-        own.iter().for_each(|it| insertions.add(it.bytes.start, it.opening()));
+        for mutant in own.iter().rev() {
+            insertions.add(mutant.bytes.end, mutant.closing());
+        }
+        for mutant in &own {
+            insertions.add(mutant.bytes.start, mutant.opening());
+        }
         (!own.is_empty()).then(|| (path.clone(), insertions.apply(text)))
     };
     sources.iter().filter_map(of_file).collect()

@@ -69,7 +69,7 @@ pub struct Mutant {
 }
 
 impl Mutant {
-    /// What goes before the original code.
+    /// The text that goes before the original code.
     pub(super) fn opening(&self) -> String {
         let first = self.mutated.as_ref().map_or("{}, { ".to_owned(), |mutated| format!("{mutated}, "));
         format!("::stormproof_probe::switch!({}, {first}", self.number)
@@ -80,20 +80,31 @@ impl Mutant {
     }
 }
 
-/// The mutants of a file. An error begins with its line.
-pub fn find(path: &str, text: &str) -> Result<Vec<Mutant>, String> {
+/// The mutants of a file.
+pub fn find(path: &str, text: &str) -> syn::Result<Vec<Mutant>> {
     let source = Source::parse(text)?;
-    let mut walk =
-        Walk { source: &source, path, function: (String::new(), 0..=0), found: Vec::new(), equal: BTreeMap::new() };
+    let mut walk = Walk {
+        source: &source,
+        path,
+        function: Function { name: String::new(), lines: 0..=0 },
+        found: Vec::new(),
+        equal: BTreeMap::new(),
+    };
     walk.visit_file(&source.syntax);
     Ok(walk.found)
+}
+
+#[derive(Clone)]
+struct Function {
+    name: String,
+    lines: RangeInclusive<u32>,
 }
 
 struct Walk<'s> {
     source: &'s Source<'s>,
     path: &'s str,
-    /// The name and the lines of the function that is being visited.
-    function: (String, RangeInclusive<u32>),
+    /// The function that is being visited.
+    function: Function,
     found: Vec<Mutant>,
     /// How many mutants have each description so far.
     equal: BTreeMap<String, u32>,
@@ -108,7 +119,7 @@ impl Walk<'_> {
         let original = excerpt(self.source.text(code));
         let change =
             mutated.as_ref().map_or(format!("no `{original}`"), |it| format!("`{}` for `{original}`", excerpt(it)));
-        let (function, function_lines) = self.function.clone();
+        let Function { name: function, lines: function_lines } = self.function.clone();
         let description = format!("{} {function} {change}", self.path);
         let nth = self.equal.entry(description.clone()).and_modify(|nth| *nth += 1).or_default();
         let hash = xxh3_64(format!("{description} {nth}").as_bytes());
@@ -128,21 +139,23 @@ impl Walk<'_> {
 
     /// The code with another text for one of its parts.
     fn with(&self, code: &Expr, part: &impl Spanned, text: &str) -> String {
-        let (whole, part) = (self.source.bytes(code), self.source.bytes(part));
+        let whole = self.source.bytes(code);
+        let part = self.source.bytes(part);
         [self.source.slice(whole.start..part.start), text, self.source.slice(part.end..whole.end)].concat()
     }
 
     fn function(&mut self, name: &syn::Ident, body: &syn::Block) {
-        let outer = std::mem::replace(&mut self.function, (name.to_string(), line(name)..=last_line(body)));
+        let inner = Function { name: name.to_string(), lines: line(name)..=last_line(body) };
+        let outer = std::mem::replace(&mut self.function, inner);
         self.visit_block(body);
         self.function = outer;
     }
 
-    fn binary(&mut self, code: &Expr, it: &syn::ExprBinary) {
-        let (kind, operator) = match it.op {
-            BinOp::Add(_) | BinOp::Sub(_) if self.source.text(&it.right) == "1" => {
-                self.add(Kind::Value, code, Some(self.source.text(&it.left).to_owned()));
-                return self.visit_expr(&it.left);
+    fn binary(&mut self, code: &Expr, binary: &syn::ExprBinary) {
+        let (kind, operator) = match binary.op {
+            BinOp::Add(_) | BinOp::Sub(_) if self.source.text(&binary.right) == "1" => {
+                self.add(Kind::Value, code, Some(self.source.text(&binary.left).to_owned()));
+                return self.visit_expr(&binary.left);
             }
             BinOp::Add(_) => (Kind::Value, "-"),
             BinOp::Sub(_) => (Kind::Value, "+"),
@@ -156,7 +169,7 @@ impl Walk<'_> {
             BinOp::Or(_) => (Kind::Condition, "&&"),
             _ => return visit::visit_expr(self, code),
         };
-        self.add(kind, code, Some(self.with(code, &it.op, operator)));
+        self.add(kind, code, Some(self.with(code, &binary.op, operator)));
         visit::visit_expr(self, code);
     }
 }
@@ -185,25 +198,7 @@ fn is_omissible(statement: &Expr) -> bool {
 }
 
 impl Visit<'_> for Walk<'_> {
-    fn visit_item(&mut self, item: &syn::Item) {
-        match item {
-            _ if !source::is_system(item) => {}
-            syn::Item::Fn(it) => self.function(&it.sig.ident, &it.block),
-            _ => visit::visit_item(self, item),
-        }
-    }
-
-    fn visit_impl_item(&mut self, item: &syn::ImplItem) {
-        if let (true, syn::ImplItem::Fn(it)) = (source::is_system_method(item), item) {
-            self.function(&it.sig.ident, &it.block);
-        }
-    }
-
-    fn visit_trait_item(&mut self, item: &syn::TraitItem) {
-        if let (true, syn::TraitItem::Fn(it)) = (source::is_system_default(item), item) {
-            it.default.iter().for_each(|body| self.function(&it.sig.ident, body));
-        }
-    }
+    source::visit_system_functions!();
 
     fn visit_stmt(&mut self, statement: &Stmt) {
         if self.source.text(statement).starts_with("#[cfg(") {
@@ -225,7 +220,10 @@ impl Visit<'_> for Walk<'_> {
     fn visit_expr(&mut self, code: &Expr) {
         match code {
             Expr::If(it) if self.source.is_planted(&it.cond) => {
-                return it.else_branch.iter().for_each(|(_, otherwise)| self.visit_expr(otherwise));
+                if let Some((_, otherwise)) = &it.else_branch {
+                    self.visit_expr(otherwise);
+                }
+                return;
             }
             Expr::If(it)
                 if it.else_branch.is_none() && !binds(&it.cond) && !source::block_only_panics(&it.then_branch) =>
@@ -248,7 +246,9 @@ impl Visit<'_> for Walk<'_> {
                     }
                     _ => None,
                 };
-                other.into_iter().for_each(|other| self.add(Kind::Value, code, Some(other)));
+                if other.is_some() {
+                    self.add(Kind::Value, code, other);
+                }
             }
             // A constant cannot ask for a switch.
             Expr::Const(_) => return,
@@ -257,8 +257,6 @@ impl Visit<'_> for Walk<'_> {
         }
         visit::visit_expr(self, code);
     }
-
-    source::skip_constant_syntax!();
 }
 
 #[cfg(test)]

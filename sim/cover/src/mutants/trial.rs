@@ -2,6 +2,7 @@
 
 use super::child::{self, End, Ended};
 use super::{Kind, Mutant};
+use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::process::Command;
@@ -15,7 +16,7 @@ const RUN_LIMIT: Duration = Duration::from_secs(10);
 /// The most processor time for one `shrink`, `explain` or `replay`.
 const STEP_MAX: Duration = Duration::from_secs(60);
 
-/// What all trials share.
+/// The settings of all trials.
 pub struct Trials<'a> {
     /// The program with the mutants.
     pub program: &'a Path,
@@ -35,7 +36,7 @@ pub struct Trials<'a> {
     pub interrupted: &'a AtomicBool,
 }
 
-/// What became of a mutant.
+/// The result of a mutant's trial.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
     /// See [`Mutant::id`].
@@ -77,8 +78,13 @@ impl Trials<'_> {
     /// # Errors
     /// If the program cannot run, or also fails without the mutant.
     pub fn run(&self, mutant: &Mutant) -> Result<Outcome, String> {
+        self.try_mutant(mutant).map_err(crate::describe)
+    }
+
+    fn try_mutant(&self, mutant: &Mutant) -> Result<Outcome> {
         let Ended { end, took, notes } = self.sweep(mutant)?;
-        let (mut scenario, mut places) = (None, Vec::new());
+        let mut scenario = None;
+        let mut places = Vec::new();
         let found = match end {
             End::Printed(failure) if failure["signature"].is_string() => {
                 // A path may have spaces and quotes, which the command has escaped.
@@ -96,7 +102,7 @@ impl Trials<'_> {
             End::Exited(None | Some(101)) => Some("the program crashes".to_owned()),
             // The mutant makes the roles reject a scenario.
             End::Exited(_) if notes.iter().any(|it| it == probe::REACHED) => Some("a scenario is refused".to_owned()),
-            End::Exited(_) => return Err(format!("the sweep did not start:\n{}", notes.join("\n"))),
+            End::Exited(_) => bail!("the sweep did not start:\n{}", notes.join("\n")),
         };
         let Mutant { id, kind, file, lines, change, .. } = mutant.clone();
         let reached = found.is_some() || notes.iter().any(|it| it == probe::REACHED);
@@ -114,7 +120,7 @@ impl Trials<'_> {
         })
     }
 
-    fn sweep(&self, mutant: &Mutant) -> Result<Ended, String> {
+    fn sweep(&self, mutant: &Mutant) -> Result<Ended> {
         let mut sweep = self.command(Some(mutant), "sweep");
         // The time limit is ours, because the sweep's own also counts the time in which it waits for a processor.
         sweep.args(self.paths).args(["--json", "--jobs=1", "--time=1000h"]);
@@ -126,16 +132,16 @@ impl Trials<'_> {
     }
 
     /// A failure that the mutant did not cause must not count for it.
-    fn check_control(&self, token: &str) -> Result<(), String> {
+    fn check_control(&self, token: &str) -> Result<()> {
         match self.finish(self.command(None, "replay").args([token, "--json"]), STEP_MAX)?.end {
             End::Printed(run) if run["signature"].is_string() => {
-                Err(format!("{token} also fails without a mutant: fix that first, or leave its scenario out"))
+                bail!("{token} also fails without a mutant: fix that first, or leave its scenario out")
             }
             _ => Ok(()),
         }
     }
 
-    fn places(&self, mutant: &Mutant, token: String) -> Result<Vec<Shown>, String> {
+    fn places(&self, mutant: &Mutant, token: String) -> Result<Vec<Shown>> {
         let Some(time) = self.shrink_time else { return Ok(Vec::new()) };
         let file = self.folder.join(format!("{}.toml", mutant.id));
         let mut shrink = self.command(Some(mutant), "shrink");
@@ -150,7 +156,8 @@ impl Trials<'_> {
             return Ok(Vec::new());
         };
         let shown = |place: &serde_json::Value| {
-            let (file, line) = (place["file"].as_str()?, place["line"].as_u64()? as u32);
+            let file = place["file"].as_str()?;
+            let line = place["line"].as_u64()? as u32;
             let file = file.rsplit_once("instrumented/source/").map_or(file, |(_, inside)| inside);
             let near = mutant.lines.start().saturating_sub(NEAR)..=mutant.lines.start() + NEAR;
             Some(Shown { file: file.to_owned(), line, right: file == mutant.file && near.contains(&line) })
@@ -165,8 +172,8 @@ impl Trials<'_> {
         command
     }
 
-    fn finish(&self, command: &mut Command, time: Duration) -> Result<Ended, String> {
+    fn finish(&self, command: &mut Command, time: Duration) -> Result<Ended> {
         let ended = child::run(command, time, 2 * RUN_LIMIT, self.interrupted);
-        ended.map_err(|why| format!("cannot run {}: {why}", self.program.display()))
+        ended.with_context(|| format!("cannot run {}", self.program.display()))
     }
 }

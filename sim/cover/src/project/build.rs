@@ -73,7 +73,9 @@ pub fn run(
         .stderr(writer)
         .spawn()
         .map_err(broken)?;
-    let (mut programs, mut errors, mut other_lines) = (Vec::new(), Vec::new(), Vec::new());
+    let mut programs = Vec::new();
+    let mut errors = Vec::new();
+    let mut other_lines = Vec::new();
     for line in BufReader::new(messages).lines().map_while(Result::ok) {
         match serde_json::from_str::<Value>(&line) {
             Ok(it) if it["message"]["level"] == "error" => errors.push(compile_error(&it["message"])),
@@ -90,7 +92,7 @@ pub fn run(
     }
     let own = std::env::current_exe().unwrap_or_default();
     let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
-    let unclear = || Failure::Other("it is not clear which program to run: add `-- --bin NAME`".to_owned());
+    let unclear = || Failure::Other("cargo built several programs, or none: add `-- --bin NAME`".to_owned());
     let program = program.ok_or_else(unclear)?.clone();
     Ok(Built { inputs: inputs(&program, copy)?, program, copy: copy.to_owned() })
 }

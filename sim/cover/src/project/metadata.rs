@@ -105,7 +105,8 @@ fn remote(source: &str, version: &str) -> Table {
 
 /// The names of the framework's packages.
 fn framework<'v>(packages: &[&'v Value]) -> BTreeSet<&'v str> {
-    let (mut found, mut open) = (BTreeSet::new(), FRAMEWORK.to_vec());
+    let mut found = BTreeSet::new();
+    let mut open = FRAMEWORK.to_vec();
     while let Some(name) = open.pop() {
         if found.insert(name) {
             let needs = packages.iter().filter(|it| it["name"] == name).flat_map(|it| list(&it["dependencies"]));

@@ -143,7 +143,8 @@ impl Project {
     /// # Errors
     /// If the copy cannot be written or built.
     pub fn build(&self, changed: &Texts, note: &mut dyn FnMut(&str)) -> Result<Built, Failure> {
-        let (root, copy) = (self.root(), self.folder.join("source"));
+        let root = self.root();
+        let copy = self.folder.join("source");
         let owners: Vec<&Path> = changed.keys().filter_map(|file| self.metadata.owner(&root.join(file))).collect();
         let text = |file: &Path| match file.parent() {
             Some(folder) if file.ends_with("Cargo.toml") => {

@@ -8,7 +8,7 @@ use std::ffi::CString;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-/// What the host tells a process. The process only reads it.
+/// The host's parameters for a process, which only reads them.
 pub struct Launch {
     pub setup: Arc<Setup>,
     /// [`Setup::main`] in the copy.
@@ -37,7 +37,9 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
         RAISE.get_or_init(|| launch.raise);
         let mut name = [0; 256];
         let given = launch.setup.name.as_bytes();
-        name.iter_mut().zip(given).take(255).for_each(|(to, byte)| *to = *byte as c_char);
+        for (to, byte) in name.iter_mut().zip(given).take(255) {
+            *to = *byte as c_char;
+        }
         // This frame lasts as long as the process. A program's own allocator may need its constructor first.
         let arguments = [name.as_ptr(), std::ptr::null()];
         for at in launch.constructors.clone().step_by(size_of::<Constructor>()) {

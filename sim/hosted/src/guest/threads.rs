@@ -150,7 +150,9 @@ pub(super) unsafe extern "C" fn pthread_key_create(key: *mut u32, destructor: us
 }
 
 pub(super) extern "C" fn pthread_key_delete(key: u32) -> i32 {
-    DESTRUCTORS.get(key as usize).map(|slot| slot.store(0, Relaxed)).map_or(libc::EINVAL, |()| 0)
+    let Some(slot) = DESTRUCTORS.get(key as usize) else { return libc::EINVAL };
+    slot.store(0, Relaxed);
+    0
 }
 
 pub(super) extern "C" fn pthread_getspecific(key: u32) -> usize {

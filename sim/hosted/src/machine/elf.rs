@@ -1,4 +1,4 @@
-//! What it takes to load this program again: its segments, its relocations and its thread-local variables.
+//! The data needed to load this program again: its segments, its relocations and its thread-local variables.
 
 #![allow(clippy::disallowed_types, reason = "it maps the program's own file")]
 
@@ -135,7 +135,8 @@ fn initial_tls(modules: &[Module]) -> Vec<u8> {
     let mut bytes = vec![0; fixed().map(|module| top - module.tls).max().unwrap_or(0)];
     for module in fixed() {
         let Some(header) = module.header(libc::PT_TLS) else { continue };
-        let (image, len) = (module.base + header.p_vaddr as usize, header.p_filesz as usize);
+        let image = module.base + header.p_vaddr as usize;
+        let len = header.p_filesz as usize;
         let at = bytes.len() - (top - module.tls);
         // SAFETY: the image is part of a loaded segment, and nothing changes it.
         bytes[at..at + len].copy_from_slice(unsafe { std::slice::from_raw_parts(image as *const u8, len) });
@@ -207,7 +208,11 @@ impl Program {
                     let fixup = self.bind(at, &symbol(), tables);
                     self.fixups.push(Fixup { value: fixup.value.wrapping_add(addend), ..fixup });
                 }
-                R_COPY => (at..at + symbol().st_size as usize).step_by(8).for_each(|at| self.keep(at, end)),
+                R_COPY => {
+                    for at in (at..at + symbol().st_size as usize).step_by(8) {
+                        self.keep(at, end);
+                    }
+                }
                 R_IRELATIVE | R_DTPMOD64..=R_TPOFF64 => self.keep(at, end),
                 _ => return Err("the program has a kind of relocation that is not supported: link it with lld"),
             }
@@ -225,7 +230,8 @@ impl Program {
 
     /// An even entry is an address; an odd one is a bitmap of the 63 words that follow.
     fn relocate_packed(&mut self, table: Range<usize>) {
-        let (mut next, mut all) = (0, Vec::new());
+        let mut next = 0;
+        let mut all = Vec::new();
         for entry in table.step_by(8).map(|entry| self.at::<usize>(entry)) {
             if entry & 1 == 0 {
                 all.push(entry);
@@ -263,7 +269,9 @@ impl Program {
             Import::Refused => {
                 let known = self.refused.iter().position(|other| *other == text);
                 let number = known.unwrap_or(self.refused.len());
-                self.refused.extend(known.is_none().then(|| text.into_owned()));
+                if known.is_none() {
+                    self.refused.push(text.into_owned());
+                }
                 return Fixup { at, value: imports::stub(number) - self.base, is_relative: true };
             }
         };

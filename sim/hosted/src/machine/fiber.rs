@@ -96,8 +96,12 @@ impl Fiber {
             ((tls + program.tls_at) as *mut u8).copy_from_nonoverlapping(image, program.tls_image.len());
             (pointer as *mut u8).write_bytes(0, PAGE);
             let word = |offset: usize| (pointer + offset) as *mut usize;
-            SELF.into_iter().for_each(|offset| *word(offset) = pointer);
-            GUARDS.into_iter().for_each(|offset| *word(offset) = *((thread_pointer() + offset) as *const usize));
+            for offset in SELF {
+                *word(offset) = pointer;
+            }
+            for offset in GUARDS {
+                *word(offset) = *((thread_pointer() + offset) as *const usize);
+            }
             *word(MULTIPLE_THREADS) = 1;
             *word(THREAD_ID) = id as usize;
             *word(SERVE) = gate::serve as *const () as usize;

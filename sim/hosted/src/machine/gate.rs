@@ -10,11 +10,11 @@ use crate::os::{End, Next, Os};
 use std::arch::asm;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// What the threads of one process need to reach the host.
+/// The state through which the threads of one process reach the host.
 pub struct Port {
     pub os: *mut Os,
     pub pages: Pages,
-    /// Of the real thread that runs the process now.
+    /// The thread pointer of the real thread that runs the process now.
     pub thread_pointer: usize,
     pub watch: *const Watch,
     /// Stack pointers: the scheduler's while a thread runs, and the thread's once it has stopped.

@@ -78,7 +78,8 @@ impl Process {
     }
 
     fn run(&mut self, thread: ThreadId) {
-        let (port, index) = (self.port, thread.index());
+        let port = self.port;
+        let index = thread.index();
         if self.fibers.len() <= index {
             self.fibers.resize_with(index + 1, || None);
         }

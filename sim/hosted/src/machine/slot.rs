@@ -88,14 +88,19 @@ impl Slot {
         // SAFETY: all of this happens inside the reserved range, at the places that the program's headers give.
         unsafe {
             map(base + HEAP.start..base + HEAP.end, PROT_READ | PROT_WRITE, None);
-            program.segments.iter().for_each(|segment| slot.map_segment(segment));
-            ON_COPY.get().inspect(|tell| tell(base));
+            for segment in &program.segments {
+                slot.map_segment(segment);
+            }
+            if let Some(on_copy) = ON_COPY.get() {
+                on_copy(base);
+            }
             for fixup in &program.fixups {
                 let value = if fixup.is_relative { base.wrapping_add(fixup.value) } else { fixup.value };
                 ((base + fixup.at) as *mut usize).write_unaligned(value);
             }
             for segment in program.segments.iter().filter(|it| it.p_flags & libc::PF_W != 0) {
-                let (start, end) = (segment.p_vaddr as usize, (segment.p_vaddr + segment.p_memsz) as usize);
+                let start = segment.p_vaddr as usize;
+                let end = (segment.p_vaddr + segment.p_memsz) as usize;
                 let start = if program.constant.contains(&start) { program.constant.end } else { start };
                 // Copy relocations put values among the zeros.
                 let relocated = program.fixups.iter().map(|it| it.at + 8).filter(|at| (start..=end).contains(at));
@@ -114,8 +119,10 @@ impl Slot {
         let rights = [(libc::PF_R, PROT_READ), (libc::PF_W, PROT_WRITE), (libc::PF_X, libc::PROT_EXEC)];
         let protection = rights.iter().filter(|(flag, _)| segment.p_flags & flag != 0).map(|(_, right)| right).sum();
         let start = self.base + segment.p_vaddr as usize;
-        let (filled, end) = (start + segment.p_filesz as usize, start + segment.p_memsz as usize);
-        let (first, last) = (start / PAGE * PAGE, filled.next_multiple_of(PAGE));
+        let filled = start + segment.p_filesz as usize;
+        let end = start + segment.p_memsz as usize;
+        let first = start / PAGE * PAGE;
+        let last = filled.next_multiple_of(PAGE);
         let source = Source { program: self.program, offset: segment.p_offset as usize - (start - first) };
         // SAFETY: the ranges are the segment's place in the slot. A segment that ends in zeros is writable.
         unsafe {
@@ -136,7 +143,9 @@ impl Slot {
 fn hashed_to_zero(first: usize) -> usize {
     let hash = |address: usize| address.wrapping_mul(FIBONACCI);
     // Euclid's algorithm gives ever longer strides that raise or lower the hash by ever less.
-    let (mut shift, mut raising, mut lowering) = (0, SHIFT_STEP, SHIFT_STEP);
+    let mut shift = 0;
+    let mut raising = SHIFT_STEP;
+    let mut lowering = SHIFT_STEP;
     while shift + lowering <= SHIFT_MAX {
         let fall = hash(lowering).wrapping_neg();
         if fall <= hash(first + shift) {

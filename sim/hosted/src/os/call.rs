@@ -12,7 +12,7 @@ pub struct Call {
     pub began: Time,
     /// Whether this is a later attempt.
     pub has_waited: bool,
-    /// What earlier attempts have achieved, such as the bytes that they wrote.
+    /// The bytes that earlier attempts have transferred.
     pub progress: usize,
 }
 

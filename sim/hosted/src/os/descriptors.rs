@@ -71,7 +71,8 @@ impl Descriptors {
 
     pub fn open(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
         self.check_room(1)?;
-        let (descriptor, handle) = (vacancy(&mut self.numbers, 0), Handle(vacancy(&mut self.descriptions, 0)));
+        let descriptor = vacancy(&mut self.numbers, 0);
+        let handle = Handle(vacancy(&mut self.descriptions, 0));
         let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND);
         self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
         self.numbers[descriptor] = Some(handle);
@@ -209,8 +210,9 @@ impl Os {
             Some(Object::File(file)) => self.file_close(file),
             Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
             Some(Object::Epoll(_)) => {
-                let all = self.descriptors.descriptions.iter_mut().flatten();
-                all.for_each(|it| it.interests.retain(|interest| interest.epoll != handle));
+                for description in self.descriptors.descriptions.iter_mut().flatten() {
+                    description.interests.retain(|interest| interest.epoll != handle);
+                }
             }
             _ => {}
         }

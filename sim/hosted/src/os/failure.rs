@@ -17,7 +17,7 @@ use std::sync::LazyLock;
 
 /// So much of the latest output is kept, to explain an abort.
 const OUTPUT_KEPT: usize = 300;
-/// Of each thread in a deadlock.
+/// The stack frames shown for each thread in a deadlock.
 const FRAMES_SHOWN: usize = 4;
 
 pub enum End {
@@ -46,7 +46,7 @@ fn lines(origin: &Origin) -> Vec<Place> {
         /// Finding a line takes long, and a sweep may meet the same failure thousands of times.
         static SYMBOLS: RefCell<Symbols> = RefCell::default();
     }
-    // A twin meets thousands of failures, and nobody reads them.
+    // A process that `explain` traces meets thousands of failures, and nobody reads them.
     if scenario::program::is_twin() { Vec::new() } else { SYMBOLS.with_borrow_mut(|symbols| symbols.of(origin)) }
 }
 
@@ -93,7 +93,7 @@ impl Os {
             EndCall::Panic { message, place } => {
                 let place = place.to_string_lossy()?;
                 let file = place.rsplit_once(':').map_or("", |(file, _)| file);
-                let caller = if places::is_component(file.as_ref()) { None } else { caller() };
+                let caller = if places::is_own(file.as_ref()) { None } else { caller() };
                 self.fail(Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller });
             }
             EndCall::Unwind if self.failure.expected > 0 => {
@@ -164,7 +164,8 @@ impl Os {
     fn report_deadlock(&mut self) {
         let mut stacks = std::mem::take(&mut self.failure).stacks;
         stacks.sort_by_key(|(thread, _)| thread.index());
-        let (mut message, mut place) = ("deadlock: every thread waits for another one".to_owned(), None);
+        let mut message = "deadlock: every thread waits for another one".to_owned();
+        let mut place = None;
         for (thread, origin) in stacks {
             let lines = lines(&origin);
             place = place.or(lines.first().map(shown));

@@ -30,14 +30,14 @@ const UNLISTED: &str = "leave it out of the simulated program, behind a paramete
 const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
 const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
-/// And after so many calls of any kind in one turn.
+/// A thread also sleeps after so many calls of any kind in one turn.
 const TURN_CALLS: u32 = 20_000;
 
 /// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
 /// together, and in an order that the seed chooses.
 const BUSY_MICROS: [u64; 4] = [2, 10, 50, 200];
 
-/// What a thread does after an attempt at a call.
+/// A thread's next step after an attempt at a call.
 #[derive(Clone, Copy)]
 pub enum Next {
     Return(isize),
@@ -61,7 +61,7 @@ pub struct Os {
     timers: Vec<Handle>,
     net: net::Net,
     files: files::Files,
-    /// For the program. A stream of its own, so that the choices of this Linux do not shift it.
+    /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
     failure: failure::Evidence,
     idle_calls: u32,
@@ -114,7 +114,7 @@ impl Os {
         self.announce();
     }
 
-    /// Does what has become due.
+    /// Fires the timers of sockets, `timerfd`s and threads that are due.
     fn expire(&mut self) {
         let now = self.outside.now;
         self.expire_sockets();
@@ -122,7 +122,7 @@ impl Os {
         self.threads.wake(|_, until| until.is_some_and(|until| until <= now));
     }
 
-    /// When it needs a turn even if no packet arrives.
+    /// When the process needs a turn even if no packet arrives.
     #[inline]
     pub fn due(&self) -> Option<Time> {
         let free = self.threads.is_any_ready().then_some(self.busy_until);
@@ -146,7 +146,9 @@ impl Os {
         }
         if let Some(End::Succeeded | End::Failed(_)) = self.end {
             let open: Vec<usize> = self.descriptors.all().map(|(descriptor, _)| descriptor).collect();
-            open.into_iter().for_each(|descriptor| drop(self.close(descriptor as i32)));
+            for descriptor in open {
+                let _ = self.close(descriptor as i32);
+            }
             self.changed.clear();
         }
         if self.end.is_some() {
@@ -196,7 +198,7 @@ impl Os {
         if self.yields(call, result, self.outside.now != before) { Next::Yield(result) } else { Next::Return(result) }
     }
 
-    /// Decides whether the running thread goes on after a call.
+    /// Decides whether the running thread lets others run after a call.
     #[inline]
     fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
         let is_clock = matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time);

@@ -9,12 +9,12 @@ use crate::abi::syscall::PollCall;
 use contract::{Duration, Time};
 use libc::{epoll_event, pollfd};
 
-/// Reported without being asked for.
+/// The events that are reported without being asked for.
 const ALWAYS: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
 
 #[derive(Debug, Default)]
 pub struct Epoll {
-    /// What may have events.
+    /// The descriptors that may have events.
     pub ready: Vec<Candidate>,
 }
 

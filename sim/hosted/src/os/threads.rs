@@ -27,7 +27,7 @@ impl ThreadId {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// Or running.
+    /// Runnable or running.
     Ready,
     Waiting {
         on: Wait,
@@ -39,7 +39,7 @@ enum State {
 struct Thread {
     state: State,
     name: String,
-    /// Until it first runs.
+    /// The first function, until the thread runs.
     start: Option<Start>,
     /// Whether its wait on a futex was ended by another thread.
     is_woken: bool,

@@ -106,8 +106,9 @@ impl Judge for Commits {
         let history = self.stores.entry(seen.process).or_default();
         match fact {
             Fact::Opening {} => {
-                let buffered = history.batches.iter_mut().filter(|it| it.promise == Promise::WhileOpen);
-                buffered.for_each(|batch| batch.promise = Promise::Nothing);
+                for batch in history.batches.iter_mut().filter(|it| it.promise == Promise::WhileOpen) {
+                    batch.promise = Promise::Nothing;
+                }
             }
             Fact::Began { batch: number, puts, deletes } => {
                 history.batches.push(Begun { number, puts, deletes, promise: Promise::Nothing, event: seen.event });

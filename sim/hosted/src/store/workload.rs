@@ -1,4 +1,4 @@
-//! What the role does to its store, from each start until it has closed the store for the last time.
+//! The workload of a store, from each start until it has closed the store for the last time.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it runs in a hosted process")]
 
@@ -21,11 +21,11 @@ const VALUE_BYTES_MIN: usize = 16;
 component::config! {
     pub struct Config {
         steps: u64 = count(40, 1..=100_000, "commits and other steps after each start"),
-        keys: u64 = count(16, 1..=10_000, "different keys"),
+        keys: u64 = count(16, 1..=10_000, "the number of different keys"),
         batch_keys: u64 = count(4, 1..=1_000, "the most keys in a batch"),
         value_bytes: usize = bytes(8_192, 16..=1 << 24, "the longest value"),
         pause: Duration = millis(10, 0..=10_000, "the longest time between two steps"),
-        persists: bool = flag(true, "whether it may go on after an error, and not only exit"),
+        persists: bool = flag(true, "whether the workload may continue after an error, instead of always exiting"),
     }
 }
 
@@ -90,7 +90,8 @@ fn commit(store: &mut impl Store, config: &Config) -> Result {
 }
 
 fn read_back(store: &mut impl Store, config: &Config) -> Result {
-    let (mut keys, mut batches) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
+    let mut batches = Vec::new();
     for key in 0..config.keys {
         let Some(found) = store.get(&name(key))? else { continue };
         let batch = found.first_chunk().map_or(0, |number| u64::from_le_bytes(*number));

@@ -2,7 +2,7 @@
 
 use crate::harness::{alone, said, say};
 use std::fmt::Debug;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Seeds vary short reads and the order of threads, which no program here may depend on.
 const SEEDS: std::ops::Range<u64> = 0..8;
@@ -31,7 +31,7 @@ macro_rules! conform {
         mod conforms {
             $(#[test]
             fn $program() {
-                crate::conformance::compare(stringify!($program), super::$program, || {
+                crate::conformance::compare(super::$program, || {
                     crate::conformance::simulated(super::$program);
                 });
             })+
@@ -44,15 +44,15 @@ pub fn simulated(program: Program) {
     let mut notes = Notes::default();
     std::fs::create_dir_all("/tmp/conformance").unwrap();
     program(Path::new("/tmp/conformance"), &mut notes);
-    notes.0.iter().for_each(|note| say(format_args!("{note}")));
+    for note in &notes.0 {
+        say(format_args!("{note}"));
+    }
 }
 
-pub fn compare(name: &str, program: Program, hosted: impl Fn() + Copy + 'static) {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("conformance-{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+pub fn compare(program: Program, hosted: impl Fn() + Copy + 'static) {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let mut linux = Notes::default();
-    program(&folder, &mut linux);
-    std::fs::remove_dir_all(&folder).unwrap();
+    program(folder.path(), &mut linux);
     assert!(!linux.0.is_empty(), "the program observes something");
     for seed in SEEDS {
         let simulated = said(&alone(hosted), seed);

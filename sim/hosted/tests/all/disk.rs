@@ -178,7 +178,9 @@ fn a_removed_directory_takes_no_space_after_a_power_loss() {
         }
         fs::create_dir("old").unwrap();
         fs::write("old/file", [0; 6_000]).unwrap();
-        ["old/file", "old", "."].into_iter().for_each(sync);
+        for path in ["old/file", "old", "."] {
+            sync(path);
+        }
         fs::remove_dir_all("old").unwrap();
         sync(".");
     };
@@ -245,7 +247,9 @@ fn a_client_that_ends_after_long_disk_calls_is_done() {
 #[test]
 fn the_seed_orders_a_listing() {
     let sim = alone(|| {
-        ["a", "b", "c"].iter().for_each(|name| fs::write(name, "").unwrap());
+        for name in ["a", "b", "c"] {
+            fs::write(name, "").unwrap();
+        }
         say(fs::read_dir(".").unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>());
     });
     assert_eq!(outcomes(&sim).len(), 6);

@@ -57,8 +57,12 @@ const PATHS: [&str; 19] = [
 /// Replaces what is in the folder. `file` and `same` are one file.
 fn plant(folder: &Path) {
     fs::remove_dir_all(folder).unwrap();
-    ["empty", "full/sub"].iter().for_each(|name| fs::create_dir_all(folder.join(name)).unwrap());
-    ["file", "other", "full/inner"].iter().for_each(|name| fs::write(folder.join(name), name).unwrap());
+    for name in ["empty", "full/sub"] {
+        fs::create_dir_all(folder.join(name)).unwrap();
+    }
+    for name in ["file", "other", "full/inner"] {
+        fs::write(folder.join(name), name).unwrap();
+    }
     fs::hard_link(folder.join("file"), folder.join("same")).unwrap();
 }
 
@@ -237,7 +241,9 @@ fn open_files_outlive_their_names(folder: &Path, notes: &mut Notes) {
 fn listings(folder: &Path, notes: &mut Notes) {
     let many = folder.join("a/b/many");
     notes.result("create all", fs::create_dir_all(&many).and(fs::create_dir_all(&many)));
-    (0..150).for_each(|n| fs::write(many.join(format!("{n:0width$}", width = n % 90)), "").unwrap());
+    for n in 0..150 {
+        fs::write(many.join(format!("{n:0width$}", width = n % 90)), "").unwrap();
+    }
     notes.value("more than one buffer", tree(folder));
     let is_right = |entry: fs::DirEntry| entry.ino() == entry.metadata().unwrap().ino();
     notes.value("inodes", fs::read_dir(&many).unwrap().map(Result::unwrap).all(is_right));

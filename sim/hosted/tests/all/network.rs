@@ -28,7 +28,9 @@ fault = [
 /// Expects the same words from each seed.
 #[track_caller]
 fn check(sim: &Sim, seeds: u64, expected: &[&str]) {
-    (0..seeds).for_each(|seed| assert_eq!(said(sim, seed), expected, "seed {seed}"));
+    for seed in 0..seeds {
+        assert_eq!(said(sim, seed), expected, "seed {seed}");
+    }
 }
 
 /// One fault of the server, a second into the run. With this scope it does not wait for the server's next effect.

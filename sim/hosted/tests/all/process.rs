@@ -212,7 +212,9 @@ fn the_seed_orders_the_tasks_whose_packets_arrive_together() {
     fn client() {
         let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
         std::thread::sleep(Duration::from_secs(1));
-        (1..=4).for_each(|port| assert_eq!(socket.send_to(&[0], ("server", port)).unwrap(), 1));
+        for port in 1..=4 {
+            assert_eq!(socket.send_to(&[0], ("server", port)).unwrap(), 1);
+        }
         std::thread::sleep(Duration::from_secs(1));
     }
     // The network keeps their order.

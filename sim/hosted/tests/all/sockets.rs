@@ -187,12 +187,16 @@ fn binding(_: &Path, notes: &mut Notes) {
     notes.result("held without reuse", TcpListener::bind(address).map(drop));
 
     let (first, second) = (tcp(), tcp());
-    [&first, &second].iter().for_each(|socket| socket.set_reuse_address(true).unwrap());
+    for socket in [&first, &second] {
+        socket.set_reuse_address(true).unwrap();
+    }
     first.bind(&ANY_PORT.parse::<SocketAddr>().unwrap().into()).unwrap();
     notes.result("reused", second.bind(&first.local_addr().unwrap()));
     notes.result("one listens", first.listen(1));
     notes.result("the other does not", second.listen(1));
-    [&first, &second].iter().for_each(|socket| socket.set_reuse_port(true).unwrap());
+    for socket in [&first, &second] {
+        socket.set_reuse_port(true).unwrap();
+    }
     notes.result("unless they share the port", second.listen(1));
 }
 
@@ -399,7 +403,9 @@ fn datagrams(_: &Path, notes: &mut Notes) {
     receiver.set_nonblocking(true).unwrap();
     notes.result("no more", receiver.recv(&mut buffer));
     socket.set_recv_buffer_size(50_000).unwrap();
-    (0..1_000).for_each(|_| assert_eq!(sender.send_to(&[0; 1_000], to).unwrap(), 1_000));
+    for _ in 0..1_000 {
+        assert_eq!(sender.send_to(&[0; 1_000], to).unwrap(), 1_000);
+    }
     settle();
     notes
         .value("some are dropped", (10..200).contains(&std::iter::from_fn(|| receiver.recv(&mut buffer).ok()).count()));
@@ -477,7 +483,9 @@ fn datagram_pairs(_: &Path, notes: &mut Notes) {
     for message in ["abcdef", "", "gh"] {
         notes.result("send", left.send(message.as_bytes()));
     }
-    (0..3).for_each(|_| notes.result("receive", right.recv(&mut [0; 4])));
+    for _ in 0..3 {
+        notes.result("receive", right.recv(&mut [0; 4]));
+    }
     right.set_nonblocking(true).unwrap();
     notes.result("no more", right.recv(&mut [0; 4]));
     drop(right);

@@ -84,7 +84,7 @@ pub fn copied(base: usize) {
 pub fn limit(time: Duration) {
     let set = |timer: &mut Timer| timer.set(Expiration::OneShot(time.into()), TimerSetTimeFlags::empty());
     // If that fails, the limit on the whole order remains.
-    TIMER.with_borrow_mut(|timer| _ = timer.as_mut().map(set));
+    let _ = TIMER.with_borrow_mut(|timer| timer.as_mut().map(set));
 }
 
 /// How long this thread has run on a processor.
@@ -108,7 +108,7 @@ fn read_message(messages: &mut impl BufRead) -> io::Result<String> {
         }
         line.clear();
     }
-    Err(broken("the child cannot be followed: it ended before it began"))
+    Err(broken("the child process ended before it could be traced"))
 }
 
 /// Why a child has stopped.
@@ -175,14 +175,15 @@ impl Tracee {
     pub(super) fn start(command: &mut Command, code: u64) -> io::Result<Tracee> {
         let program = Path::new(command.get_program()).canonicalize()?;
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let (pid, pipes) = (pid(&child), child.stdin.take().zip(child.stdout.take()));
+        let pid = pid(&child);
+        let pipes = child.stdin.take().zip(child.stdout.take());
         let mut process = Running { child, thread: pid, ended: false };
         let (orders, out) = pipes.ok_or_else(|| broken("the child has no pipes"))?;
         let mut messages = BufReader::new(out);
         process.thread = Pid::from_raw(read_message(&mut messages)?.parse().map_err(broken)?);
         let stopped = process.wait()?;
         if !matches!(stopped, WaitStatus::Stopped(_, Signal::SIGSTOP)) {
-            return Err(broken(format!("the child cannot be followed: {stopped:?}")));
+            return Err(broken(format!("the child process did not stop for tracing: {stopped:?}")));
         }
         let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         let maps = std::fs::read_to_string(format!("/proc/{pid}/maps"))?;
@@ -214,7 +215,12 @@ impl Tracee {
         let mut old = vec![0; code.len()];
         self.read(at, &mut old)?;
         let parts = (at..).step_by(PAGE).zip(code.chunks(PAGE).zip(old.chunks(PAGE)));
-        parts.filter(|(_, (new, old))| new != old).try_for_each(|(at, (new, _))| self.write(at, new))
+        for (at, (new, old)) in parts {
+            if new != old {
+                self.write(at, new)?;
+            }
+        }
+        Ok(())
     }
 
     fn bases(&self) -> impl Iterator<Item = u64> {
@@ -243,13 +249,15 @@ impl Tracee {
                 WaitStatus::Stopped(_, Signal::SIGTRAP) => {
                     let at = ptrace::getregs(self.process.thread)?.rip.wrapping_sub(1);
                     let offset = self.bases().filter_map(|base| at.checked_sub(base)).min();
-                    return offset.map(Stop::Breakpoint).ok_or_else(|| broken("a breakpoint outside of the program"));
+                    return offset
+                        .map(Stop::Breakpoint)
+                        .ok_or_else(|| broken("the child stopped outside of the program"));
                 }
                 WaitStatus::Stopped(_, COPY) => self.adopt()?,
                 WaitStatus::Stopped(_, MOMENT) => return Ok(Stop::Moment(read_message(&mut self.messages)?)),
                 WaitStatus::Stopped(_, ANSWER) => return Ok(Stop::Answer(read_message(&mut self.messages)?)),
                 WaitStatus::Stopped(_, other) if !FATAL.contains(&other) => signal = Some(other),
-                end => return Err(broken(format!("the child has ended: {end:?}"))),
+                end => return Err(broken(format!("the traced process has ended: {end:?}"))),
             }
         }
     }

@@ -70,7 +70,8 @@ fn add(bytes: &[u8], amount: i8) -> Option<Vec<u8>> {
         _ => return None,
     };
     let (low, high) = bytes.get(at..at + size)?.split_first()?;
-    let (old, least) = (low.cast_signed(), if instruction.mnemonic() == Mnemonic::Mov { 0 } else { -1 });
+    let old = low.cast_signed();
+    let least = if instruction.mnemonic() == Mnemonic::Mov { 0 } else { -1 };
     let is_small = high.iter().all(|byte| byte.cast_signed() == old >> 7);
     // A stored byte is a truth value, or a variant's tag that must stay valid.
     let most = if instruction.mnemonic() == Mnemonic::Mov && size == 1 { 1 } else { CONSTANT_MAX };

@@ -65,7 +65,9 @@ impl Program {
     pub fn of(command: &mut Command, wants: fn(&str) -> bool) -> io::Result<Program> {
         let loader = Loader::new(Path::new(command.get_program())).map_err(broken)?;
         let text = loader.get_section_range(b".text").ok_or_else(|| broken("the program has no code"))?;
-        let (mut lines, mut ranges, mut last_wanted) = (BTreeMap::new(), Vec::new(), 0);
+        let mut lines = BTreeMap::new();
+        let mut ranges = Vec::new();
+        let mut last_wanted = 0;
         // There are millions of places, in a few thousand files.
         let mut wanted = BTreeMap::new();
         for (address, length, place) in loader.find_location_range(text.begin, text.end).map_err(broken)? {
@@ -113,13 +115,15 @@ impl Program {
     }
 
     fn byte(&self, at: u64) -> io::Result<u8> {
-        self.code.get(self.place(at)).copied().ok_or_else(|| broken("an address outside of the program"))
+        self.code.get(self.place(at)).copied().ok_or_else(|| broken("the address is outside of the program"))
     }
 
     /// The code with breakpoints at these addresses.
     fn armed<'a>(&self, addresses: impl Iterator<Item = &'a u64>) -> Vec<u8> {
         let mut armed = self.code.clone();
-        addresses.for_each(|at| armed[self.place(*at)] = BREAKPOINT);
+        for at in addresses {
+            armed[self.place(*at)] = BREAKPOINT;
+        }
         armed
     }
 
@@ -152,7 +156,11 @@ impl Program {
 /// Whether the condition of an instruction holds with these flags.
 fn holds(instruction: &Instruction, flags: u64) -> bool {
     let flag = |bit: u32| flags >> bit & 1 == 1;
-    let (carry, parity, zero, sign, overflow) = (flag(0), flag(2), flag(6), flag(7), flag(11));
+    let carry = flag(0);
+    let parity = flag(2);
+    let zero = flag(6);
+    let sign = flag(7);
+    let overflow = flag(11);
     let less = sign != overflow;
     // In the processor's order, in which each condition is followed by its negation.
     let code = (instruction.condition_code() as usize).saturating_sub(1);
@@ -165,7 +173,8 @@ impl Traced<'_> {
     pub fn follow(mut self, order: &str, on_moment: &mut dyn FnMut(&str, Vec<&Line>) -> bool) -> io::Result<()> {
         let program = self.program;
         let armed = program.armed(program.lines.keys());
-        let (mut hit, mut is_armed) = (Vec::new(), false);
+        let mut hit = Vec::new();
+        let mut is_armed = false;
         self.child.order(order)?;
         loop {
             match self.child.resume()? {
@@ -211,7 +220,8 @@ impl Traced<'_> {
     fn first_runs(mut self, order: &str, armed: &[u8]) -> io::Result<Vec<(Statement, u64)>> {
         let program = self.program;
         let loader = program.loader.lock().map_err(broken)?;
-        let (mut found, mut last) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut last = None;
         self.child.order(order)?;
         loop {
             match self.child.resume()? {
@@ -236,7 +246,9 @@ impl Traced<'_> {
     /// # Errors
     /// If the child crashes, or an address is not that of a [`Statement`]. Start another child then.
     pub fn reached(&mut self, order: &str, among: &BTreeSet<u64>) -> io::Result<BTreeSet<u64>> {
-        among.iter().try_for_each(|at| self.child.write(*at, &[BREAKPOINT]))?;
+        for at in among {
+            self.child.write(*at, &[BREAKPOINT])?;
+        }
         self.child.order(order)?;
         let mut reached = BTreeSet::new();
         loop {
@@ -246,7 +258,9 @@ impl Traced<'_> {
                 Stop::Answer(_) => break,
             }
         }
-        among.difference(&reached).try_for_each(|at| self.child.write(*at, &[self.program.byte(*at)?]))?;
+        for at in among.difference(&reached) {
+            self.child.write(*at, &[self.program.byte(*at)?])?;
+        }
         Ok(reached)
     }
 
@@ -267,7 +281,8 @@ impl Traced<'_> {
         let program = self.program;
         let original = edited.and_then(|(condition, _)| program.instructions(condition.at).next());
         if let Some((original, (_, edit))) = original.zip(edited) {
-            let patch = edit::apply(program.bytes(&original), edit).ok_or_else(|| broken("a strange instruction"))?;
+            let patch = edit::apply(program.bytes(&original), edit)
+                .ok_or_else(|| broken("the edit does not apply to this instruction"))?;
             self.child.write(original.ip(), &patch)?;
         }
         self.child.order(order)?;
@@ -278,7 +293,9 @@ impl Traced<'_> {
                 Stop::Answer(answer) => break answer,
             }
         };
-        original.map_or(Ok(()), |it| self.child.write(it.ip(), program.bytes(&it)))?;
+        if let Some(original) = original {
+            self.child.write(original.ip(), program.bytes(&original))?;
+        }
         Ok(answer)
     }
 

@@ -158,18 +158,21 @@ fn a_rate_limit_is_waited_out_or_named_and_a_missing_permission_is_not() {
 #[test]
 fn an_enterprise_server_is_trusted_if_the_system_trusts_its_authority() {
     let (api, certificate) = stand_in::start_private();
-    let file = format!("{}/authority-{}.pem", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    let file = tempfile::NamedTempFile::new().unwrap();
     let run = |authority: &str| {
         std::fs::write(&file, authority).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormproof-triage"));
         command.args(["file", "missing", "--night", "2026-12-25", "--github", "acme/store"]);
-        command.envs([("GITHUB_API_URL", &*api), ("GITHUB_TOKEN", "good"), ("SSL_CERT_FILE", &file)]).output().unwrap()
+        command
+            .envs([("GITHUB_API_URL", &*api), ("GITHUB_TOKEN", "good")])
+            .env("SSL_CERT_FILE", file.path())
+            .output()
+            .unwrap()
     };
     let refused = run("");
     assert!(String::from_utf8_lossy(&refused.stderr).contains("name it in SSL_CERT_FILE"), "{refused:?}");
     let trusted = run(&certificate);
     assert!(trusted.status.success() && trusted.stdout.starts_with(b"file #1"), "{trusted:?}");
-    std::fs::remove_file(&file).unwrap();
 }
 
 proptest! {

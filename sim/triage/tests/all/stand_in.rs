@@ -49,7 +49,11 @@ pub fn start_private() -> (String, String) {
 pub fn start() -> (String, Arc<Mutex<Hub>>) {
     let (listener, hub) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Hub>>::default());
     let started = (format!("http://{}", listener.local_addr().unwrap()), hub.clone());
-    std::thread::spawn(move || listener.incoming().for_each(|stream| hub.lock().unwrap().serve(stream.unwrap())));
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            hub.lock().unwrap().serve(stream.unwrap());
+        }
+    });
     started
 }
 

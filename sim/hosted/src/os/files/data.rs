@@ -56,7 +56,9 @@ impl Os {
         let (Kind::Regular { file, syncs }, true) = (&self.files[open.id].kind, self.may_write(open)) else {
             return errno(libc::EBADF);
         };
-        let (file, syncs, bytes) = (*file, *syncs, from.gather(0, usize::MAX)?);
+        let file = *file;
+        let syncs = *syncs;
+        let bytes = from.gather(0, usize::MAX)?;
         if bytes.is_empty() {
             return Ok(offset..offset);
         }

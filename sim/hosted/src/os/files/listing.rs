@@ -7,7 +7,7 @@ use crate::os::Os;
 use crate::os::call::{Reply, Stop, errno};
 use contract::disk::{Stat, Storage};
 
-/// Of a `dirent64`, before the name.
+/// The size of a `dirent64` before the name.
 const HEADER_BYTES: usize = std::mem::offset_of!(libc::dirent64, d_name);
 
 pub struct Entry {
@@ -64,7 +64,9 @@ impl Entry {
     fn record(&self, next: u64) -> Vec<u8> {
         let len = (HEADER_BYTES + self.name.len() + 1).next_multiple_of(align_of::<libc::dirent64>());
         let kind = if self.stat.directory { libc::DT_DIR } else { libc::DT_REG };
-        let (inode, next, size) = (self.stat.inode.to_ne_bytes(), next.to_ne_bytes(), (len as u16).to_ne_bytes());
+        let inode = self.stat.inode.to_ne_bytes();
+        let next = next.to_ne_bytes();
+        let size = (len as u16).to_ne_bytes();
         let mut record = [&inode[..], &next, &size, &[kind], self.name.as_bytes()].concat();
         record.resize(len, 0);
         record

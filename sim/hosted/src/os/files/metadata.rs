@@ -33,7 +33,7 @@ pub struct Inodes {
 
 #[derive(Clone, Copy)]
 struct Attributes {
-    /// `None` for the usual ones.
+    /// `None` for the default permissions.
     permissions: Option<u32>,
     links: u32,
     created: Duration,
@@ -41,7 +41,7 @@ struct Attributes {
     modified: Duration,
 }
 
-/// What a call asks about.
+/// The file that a call asks about.
 #[derive(Clone, Copy)]
 enum Subject {
     /// `is_named` if it was found by a name, and so has at least one link.
@@ -50,7 +50,7 @@ enum Subject {
     Special(u32),
 }
 
-/// What `stat` and `statx` have in common.
+/// The fields that `stat` and `statx` have in common.
 struct Status {
     mode: u32,
     inode: u64,
@@ -105,7 +105,8 @@ impl Os {
     fn open_subject(&mut self, descriptor: i32) -> Result<Subject, Stop> {
         Ok(match self.descriptors[self.descriptors.handle(descriptor)?].object {
             Object::File(id) => {
-                let (len, file) = (self.file_len(id)?, &self.files[id]);
+                let len = self.file_len(id)?;
+                let file = &self.files[id];
                 let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
                 Subject::Stored { stat, is_named: !file.location.is_removed }
             }

@@ -84,7 +84,7 @@ impl Os {
         Ok((written.end - written.start) as usize)
     }
 
-    /// Its last descriptor has been closed.
+    /// Releases a file whose last descriptor has been closed.
     pub(super) fn file_close(&mut self, id: FileId) {
         self.release_locks(id);
         if let Some(OpenFile { kind: Kind::Regular { file, .. }, .. }) = self.files.open[id.0].take() {
@@ -111,7 +111,7 @@ impl Os {
     }
 }
 
-/// What the descriptor of a file or directory refers to.
+/// An open file or directory, with its description.
 #[derive(Clone, Copy)]
 struct Descriptor {
     handle: Handle,

@@ -54,7 +54,8 @@ impl Os {
 
     pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>) -> Reply {
         let from = self.target(existing)?;
-        let (stat, to) = (from.stat()?, self.target(new)?);
+        let stat = from.stat()?;
+        let to = self.target(new)?;
         if to.found.is_some() {
             return errno(libc::EEXIST);
         } else if to.has_slash {
@@ -79,7 +80,8 @@ impl Os {
         if flags & !libc::RENAME_NOREPLACE != 0 {
             return errno(libc::EINVAL);
         }
-        let (from, to) = (self.target(old)?, self.target(new)?);
+        let from = self.target(old)?;
+        let to = self.target(new)?;
         if from.is_fixed() {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {
@@ -99,14 +101,18 @@ impl Os {
         }
         let result = self.outside.rename(&from.path, &to.path);
         if result.is_ok() || self.stat_path(&from.path).is_err() {
-            to.found.into_iter().for_each(|replaced| self.forget_name(&to.path, replaced));
+            if let Some(replaced) = to.found {
+                self.forget_name(&to.path, replaced);
+            }
             self.move_name(&from.path, &to.path);
         }
         Ok(result.map(|()| 0)?)
     }
 
     fn forget_name(&mut self, path: &str, stat: Stat) {
-        self.locations().filter(|it| it.path == path).for_each(|it| it.is_removed = true);
+        for location in self.locations().filter(|it| it.path == path) {
+            location.is_removed = true;
+        }
         self.note_links(stat.inode, -1);
         self.note_entry(path);
     }
@@ -121,7 +127,7 @@ impl Os {
         self.note_entry(to);
     }
 
-    /// Of all that is open and still has its name.
+    /// The working directory and the open files, unless they were removed.
     fn locations(&mut self) -> impl Iterator<Item = &mut Location> {
         let open = self.files.open.iter_mut().flatten().map(|file| &mut file.location);
         open.chain([&mut self.files.working]).filter(|it| !it.is_removed)

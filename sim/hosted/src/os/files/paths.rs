@@ -9,9 +9,9 @@ use contract::DiskError;
 use contract::disk::{Stat, Storage};
 
 pub const NAME_MAX: usize = 255;
-/// With the final zero.
+/// The longest path, with its final zero.
 const PATH_MAX: usize = libc::PATH_MAX as usize;
-/// It always seems to exist, and is made on the disk when it gets its first entry.
+/// `/tmp` always seems to exist, and is made on the disk when it gets its first entry.
 pub const TEMPORARY: &str = "tmp";
 /// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
 const FIRST_INODE: u64 = 2;
@@ -95,7 +95,7 @@ impl Os {
         Ok(Target { found: found?, path, last, has_slash: text.ends_with('/') })
     }
 
-    /// With the inode number that the program sees.
+    /// Looks a path up, with the inode number that the program sees.
     pub(super) fn stat_path(&mut self, path: &str) -> Result<Stat, DiskError> {
         if path == TEMPORARY {
             return Ok(Stat { len: 0, directory: true, inode: TEMPORARY_INODE });
@@ -110,7 +110,7 @@ impl Os {
         directory == TEMPORARY && self.outside.stat(TEMPORARY).is_err()
     }
 
-    /// Call it before giving anything this path.
+    /// Creates `/tmp` if `path` is about to become its first entry.
     pub(super) fn prepare_parent(&mut self, path: &str) -> Result<(), DiskError> {
         if self.is_unmade(parent(path)) { self.outside.mkdir(TEMPORARY) } else { Ok(()) }
     }

@@ -218,7 +218,8 @@ impl Os {
 
     fn shutdown(&mut self, Target { handle, id }: Target, how: i32) -> Reply {
         let (libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR) = how else { return errno(libc::EINVAL) };
-        let (reading, writing) = (how != libc::SHUT_WR, how != libc::SHUT_RD);
+        let reading = how != libc::SHUT_WR;
+        let writing = how != libc::SHUT_RD;
         self.changed.push(handle);
         match &mut self.net[id].kind {
             Kind::Connection(connection) if connection.state == State::Established => {

@@ -60,7 +60,7 @@ pub struct Connection {
     pub tuning: Tuning,
     pub sender: Sender,
     pub receiver: Receiver,
-    /// Reported once.
+    /// The pending error, which is reported once.
     pub error: Option<i32>,
     pub is_read_shut: bool,
     /// Whether neither a descriptor nor a listener refers to it.
@@ -79,7 +79,8 @@ pub struct Connection {
 impl Connection {
     /// Sends the SYN, or answers one if the peer has a name.
     pub fn open(path: Path, names: Names, tuning: Tuning, outside: &mut Outside) -> Connection {
-        let (now, is_active) = (outside.now, names.to == NAMELESS);
+        let now = outside.now;
+        let is_active = names.to == NAMELESS;
         let first_retry = if is_active { FIRST_SYN_RETRY } else { RETRY_MIN };
         let mut connection = Connection {
             path,
@@ -159,7 +160,9 @@ impl Connection {
             self.gap_reports = 0;
             // After a timeout only the first segment was repeated. Now that the peer answers, the others follow.
             if self.retry.take().is_some_and(|retry| retry.count > 0) {
-                (0..self.sender.flight.len()).for_each(|nth| self.resend(nth, outside));
+                for nth in 0..self.sender.flight.len() {
+                    self.resend(nth, outside);
+                }
             } else if flag == Flag::Gap {
                 self.resend(0, outside);
             }
@@ -237,7 +240,9 @@ impl Connection {
     /// the FIN reports the gap, and is reset in answer.
     pub fn farewell(&self, is_abortive: bool) -> Option<Packet> {
         let is_orderly = !is_abortive && self.receiver.input.is_empty() && !self.sender.has_unsent();
-        let (names, seq, ack) = (self.names, self.sender.end(), self.receiver.expected);
+        let names = self.names;
+        let seq = self.sender.end();
+        let ack = self.receiver.expected;
         Some(self.packet(match self.state {
             State::Closed if self.has_sent_reset => Body::Reset(names),
             State::SynSent | State::Closed => return None,
@@ -315,7 +320,8 @@ impl Connection {
 
     /// Sends what the peer has not answered, or else a probe.
     fn repeat(&mut self, outside: &mut Outside) {
-        let (Path { local, remote, .. }, limit) = (self.path, self.receiver.offer(&self.tuning));
+        let Path { local, remote, .. } = self.path;
+        let limit = self.receiver.offer(&self.tuning);
         let hosts = Hosts { from: local.ip(), to: remote.ip() };
         let body = match self.state {
             State::SynSent => Body::Syn { hosts, name: self.names.from, limit },
@@ -348,7 +354,8 @@ impl Connection {
     #[inline]
     fn segment(&mut self, seq: u64, content: Content, flag: Flag) -> Packet {
         self.ack_at = None;
-        let (ack, limit) = (self.receiver.expected, self.receiver.offer(&self.tuning));
+        let ack = self.receiver.expected;
+        let limit = self.receiver.offer(&self.tuning);
         self.packet(Body::Segment(Segment { names: self.names, seq, ack, limit, flag, content }))
     }
 

@@ -22,7 +22,8 @@ const MESSAGE_BYTES: usize = HEADER_BYTES + 4;
 /// If an invariant breaks, or a packet changes when it is encoded and decoded again.
 pub fn fuzz_packets(mut bytes: &[u8]) -> usize {
     let mut outside = Outside::new(bytes.len() as u64, MESSAGE_BYTES, Tape::default());
-    let (mut net, mut read) = (sockets(&mut outside), 0);
+    let mut net = sockets(&mut outside);
+    let mut read = 0;
     while let Ok((mut packet, used)) = codec::decode_front::<Packet>(bytes) {
         bytes = &bytes[used..];
         let encoded = codec::encode(&packet).expect("a decoded packet can be encoded");
@@ -127,7 +128,9 @@ mod tests {
             let mut bytes: Vec<u8> = (0..200).flat_map(|_| codec::encode(&packet(random)).unwrap()).collect();
             read += fuzz_packets(&bytes);
             let at = random.below(bytes.len());
-            bytes[at..].iter_mut().step_by(1 + random.below(9)).for_each(|byte| *byte = random.bits() as u8);
+            for byte in bytes[at..].iter_mut().step_by(1 + random.below(9)) {
+                *byte = random.bits() as u8;
+            }
             fuzz_packets(&bytes);
         }
         assert!(read > 2_000, "the packets reach established connections: {read} bytes were read");

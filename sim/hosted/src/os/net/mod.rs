@@ -43,7 +43,7 @@ const READ_CLOSED: u32 = READABLE | libc::EPOLLRDHUP as u32;
 const HUNG_UP: u32 = libc::EPOLLHUP as u32;
 const ERROR: u32 = libc::EPOLLERR as u32;
 
-/// `Os::changed`.
+/// The descriptions whose readiness may have grown: `Os::changed`.
 type Changed = Vec<Handle>;
 
 #[inline]
@@ -80,7 +80,7 @@ pub struct Net {
     bindings: BTreeSet<ports::Binding>,
     /// No timer of a connection expires before this. It is not moved when a timer is cancelled.
     due: Option<Time>,
-    /// Of the connections that were removed since the last packet arrived. A crash may yet undo them.
+    /// The resets of the connections that were removed since the last packet arrived. A crash may yet undo them.
     resets: Vec<Addressed>,
 }
 
@@ -97,8 +97,16 @@ impl Net {
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
         let profile = Profile::draw(outside);
-        let (sockets, vacant, resets) = (Vec::new(), Vec::new(), Vec::new());
-        Net { me, processes, profile, sockets, vacant, bindings: BTreeSet::new(), due: None, resets }
+        Net {
+            me,
+            processes,
+            profile,
+            sockets: vec![],
+            vacant: vec![],
+            bindings: BTreeSet::new(),
+            due: None,
+            resets: vec![],
+        }
     }
 
     /// When `Os::expire_sockets` has something to do. Called after every turn.
@@ -224,7 +232,7 @@ impl std::ops::IndexMut<SocketId> for Net {
 }
 
 impl Os {
-    /// Its last descriptor has been closed.
+    /// Releases a socket whose last descriptor has been closed.
     pub(super) fn socket_close(&mut self, id: SocketId) {
         self.net.close(id, &mut self.outside, &mut self.changed);
     }
@@ -238,7 +246,7 @@ impl Os {
         self.net.expire(&mut self.outside, &mut self.changed);
     }
 
-    /// What the machine sends when the process is killed or exits with an error.
+    /// The packets that the machine sends when the process is killed or exits with an error.
     pub fn farewells(&self) -> Vec<Farewell> {
         let all = self.net.sockets.iter().flatten().filter_map(Socket::farewell).chain(self.net.resets.iter().cloned());
         all.filter(|it| it.to != self.net.me).map(|it| Farewell { to: it.to, payload: Box::new(it.packet) }).collect()

@@ -136,7 +136,8 @@ fn field<const N: usize>(value: &[u8], nth: usize) -> Result<[u8; N], Stop> {
 
 /// From a `timeval`, in which zero means no limit.
 fn timeout(value: &[u8]) -> Result<Option<Duration>, Stop> {
-    let (seconds, micros) = (i64::from_ne_bytes(field(value, 0)?), i64::from_ne_bytes(field(value, 1)?));
+    let seconds = i64::from_ne_bytes(field(value, 0)?);
+    let micros = i64::from_ne_bytes(field(value, 1)?);
     Ok(match (u32::try_from(seconds), micros) {
         (_, ..0 | 1_000_000..) => return errno(libc::EDOM),
         _ if seconds < 0 => Some(Duration::ZERO),
@@ -152,7 +153,8 @@ fn timeval(timeout: Option<Duration>) -> Vec<u8> {
 
 impl Net {
     pub(super) fn tuning(&self, id: SocketId, peer: ProcessId) -> Tuning {
-        let (options, sizes) = (&self[id].options, if peer == self.me { LARGE } else { self.profile.sizes });
+        let options = &self[id].options;
+        let sizes = if peer == self.me { LARGE } else { self.profile.sizes };
         let number = |key| options.number(key).expect("it has a rule") as u32;
         let seconds = |key| Duration::from_secs(number(key).into());
         let keepalive =
@@ -202,7 +204,8 @@ impl Net {
     }
 
     pub(super) fn option(&mut self, id: SocketId, key: Key) -> Result<Vec<u8>, Stop> {
-        let (sizes, socket) = (self.profile.sizes, &mut self[id]);
+        let sizes = self.profile.sizes;
+        let socket = &mut self[id];
         socket.check_level(key.level, libc::EOPNOTSUPP)?;
         let options = &socket.options;
         let is_tcp = !matches!(socket.kind, Kind::Udp(_) | Kind::Pair(_));

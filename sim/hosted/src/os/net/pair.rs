@@ -20,11 +20,11 @@ pub enum Style {
 
 pub struct End {
     pub style: Style,
-    /// Until that is closed.
+    /// The other end, until it is closed.
     pub other: Option<SocketId>,
     pub bytes: Queue,
     pub datagrams: Datagrams,
-    /// Reported once.
+    /// The pending error, which is reported once.
     pub error: Option<i32>,
     pub is_read_shut: bool,
     is_write_shut: bool,
@@ -106,7 +106,8 @@ impl Net {
 
     /// Writes what fits of the bytes after the first `skip`. Fails with `EAGAIN` if that is nothing.
     pub(super) fn send_pair(&mut self, id: SocketId, from: Source<'_>, skip: usize, changed: &mut Changed) -> Reply {
-        let (End { style, other, is_write_shut, .. }, len) = (&*self.end(id), from.len() - skip);
+        let End { style, other, is_write_shut, .. } = &*self.end(id);
+        let len = from.len() - skip;
         let other = match (*style, *other) {
             (Style::PipeReader, _) => return errno(libc::EBADF),
             (Style::PipeWriter, _) if len == 0 => return Ok(0),
@@ -151,7 +152,8 @@ impl Net {
     pub(super) fn close_end(&mut self, id: SocketId) -> Option<Handle> {
         self.shut_end(id, true, true);
         let end = self.end(id);
-        let (other, is_reset) = (end.other?, end.style == Style::Stream && !end.bytes.is_empty());
+        let other = end.other?;
+        let is_reset = end.style == Style::Stream && !end.bytes.is_empty();
         let end = self.end(other);
         (end.other, end.error) = (None, is_reset.then_some(libc::ECONNRESET));
         self[other].handle

@@ -75,7 +75,8 @@ impl Net {
 
     /// Whether another socket keeps this one from holding `address`.
     pub(super) fn is_taken(&self, id: SocketId, address: SocketAddr) -> bool {
-        let (socket, ip) = (&self[id], address.ip());
+        let socket = &self[id];
+        let ip = address.ip();
         self.holders(socket.transport(), address.port()).filter(|other| *other != id).any(|other| {
             let other = &self[other];
             let held = other.bound.expect("a holder is bound").ip();
@@ -87,7 +88,8 @@ impl Net {
     }
 
     pub(super) fn bind(&mut self, id: SocketId, address: SocketAddr, random: &mut Random) -> Result<(), Stop> {
-        let (socket, ip) = (&self[id], address.ip().to_canonical());
+        let socket = &self[id];
+        let ip = address.ip().to_canonical();
         let is_mine = ip.is_unspecified() || ip.is_loopback() || addresses::owner(ip, self.processes) == Some(self.me);
         if ip.is_multicast() {
             return refuse("multicast", UNICAST);
@@ -129,7 +131,8 @@ impl Net {
     /// The listener or UDP socket for a packet. The most specific one wins, and equal ones share by the remote port.
     pub(super) fn addressee(&self, transport: Transport, local: SocketAddr, remote: SocketAddr) -> Option<SocketId> {
         let rank = |id: SocketId| {
-            let (socket, ip) = (&self[id], self[id].local().ip());
+            let socket = &self[id];
+            let ip = self[id].local().ip();
             let is_open = match &socket.kind {
                 Kind::Udp(udp) => udp.path.is_none_or(|path| path.remote == remote),
                 kind => matches!(kind, Kind::Listener(_)),

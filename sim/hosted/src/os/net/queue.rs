@@ -1,4 +1,4 @@
-//! What waits to be read: a stream of bytes, or datagrams.
+//! Receive queues: a stream of bytes, or datagrams.
 
 use crate::abi::memory::Sink;
 use crate::os::call::Reply;
@@ -13,7 +13,7 @@ const DATAGRAM_OVERHEAD: usize = 768;
 #[derive(Default)]
 pub struct Queue {
     pieces: VecDeque<Blob>,
-    /// What has been read of the first piece.
+    /// The bytes already read of the first piece.
     offset: usize,
     len: usize,
 }
@@ -38,7 +38,8 @@ impl Queue {
     /// Copies the first `count` bytes, and stores them after the first `skip` of `into`.
     #[inline]
     pub fn copy(&self, into: Sink<'_>, skip: usize, count: usize) -> Reply {
-        let (mut copied, mut offset) = (0, self.offset);
+        let mut copied = 0;
+        let mut offset = self.offset;
         for piece in &self.pieces {
             if copied == count {
                 break;

@@ -36,7 +36,7 @@ pub struct Sender {
     pub next: u64,
     /// The end of the peer's window.
     pub limit: u64,
-    /// Smoothed.
+    /// The smoothed round-trip time.
     pub round_trip: Duration,
     /// The end of the last segment that asked for a prompt acknowledgement.
     prompted: u64,

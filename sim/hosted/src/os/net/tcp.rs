@@ -119,7 +119,8 @@ impl Net {
     /// Each copy of a SYN opens a connection of its own. The peer completes one, and resets the others.
     fn receive_syn(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside) {
         let Body::Syn { hosts, name: name @ 1.., limit } = packet.body else { return };
-        let (local, remote) = ((hosts.to, packet.ports.to).into(), (hosts.from, packet.ports.from).into());
+        let local = (hosts.to, packet.ports.to).into();
+        let remote = (hosts.from, packet.ports.from).into();
         let Some(listener) = self.addressee(Transport::Tcp, local, remote) else {
             return reject(from, packet, outside);
         };

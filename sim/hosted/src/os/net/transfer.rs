@@ -109,11 +109,13 @@ impl Os {
     /// Reads from a stream, and fails with `EAGAIN` where the call needs more.
     #[inline]
     fn read_stream(&mut self, call: &mut Call, Target { handle, id }: Target, into: Sink<'_>, flags: i32) -> Reply {
-        let (is_peek, wants_all) = (flags & MSG_PEEK != 0, flags & MSG_WAITALL != 0);
+        let is_peek = flags & MSG_PEEK != 0;
+        let wants_all = flags & MSG_WAITALL != 0;
         if is_peek {
             call.progress = 0;
         }
-        let (wanted, available) = (into.len() - call.progress, self.net.unread(id));
+        let wanted = into.len() - call.progress;
+        let available = self.net.unread(id);
         let mut count = wanted.min(available);
         if !is_peek && !wants_all && matches!(self.net[id].kind, Kind::Connection(_)) {
             count = self.shorten(handle, count);
@@ -151,7 +153,8 @@ impl Os {
     }
 
     fn read_datagram(&mut self, call: &Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
-        let (Target { handle, id }, is_peek) = (target, flags & MSG_PEEK != 0);
+        let Target { handle, id } = target;
+        let is_peek = flags & MSG_PEEK != 0;
         if let Some(error) = self.net[id].take_error() {
             return errno(error);
         }
@@ -159,7 +162,8 @@ impl Os {
             (udp.input.take(is_peek), udp.is_read_shut)
         } else {
             let end = self.net.end(id);
-            let (datagram, is_shut) = (end.datagrams.take(is_peek), end.is_read_shut);
+            let datagram = end.datagrams.take(is_peek);
+            let is_shut = end.is_read_shut;
             self.changed.extend(self.net.other_handle(id).filter(|_| datagram.is_some()));
             (datagram, is_shut)
         };
@@ -208,7 +212,8 @@ impl Os {
     /// Writes what fits of the bytes after the first `skip`. Fails with `EAGAIN` if that is nothing.
     #[inline]
     fn write_tcp(&mut self, Target { handle, id }: Target, from: Source<'_>, skip: usize, is_blocking: bool) -> Reply {
-        let (connection, wanted) = (self.net.connection(id), from.len() - skip);
+        let connection = self.net.connection(id);
+        let wanted = from.len() - skip;
         let mut count = wanted.min(connection.sender.room(&connection.tuning));
         if connection.is_write_closed() {
             // A call that has written something leaves the error to the next one.

@@ -4,9 +4,9 @@ use crate::outside::Outside;
 use crate::packet::HEADER_BYTES;
 use contract::Duration;
 
-/// What Linux grows the buffers to, and its segments on loopback.
+/// The sizes that Linux grows the buffers to, and its segments on loopback.
 pub const LARGE: Sizes = Sizes { send_bytes: 4 << 20, receive_bytes: 2 << 20, segment_bytes: 65_483 };
-/// What a new connection over Ethernet has on Linux. No program that works there needs more.
+/// The sizes that a new connection over Ethernet has on Linux. No program that works there needs more.
 const SMALL: Sizes = Sizes { send_bytes: 87_040, receive_bytes: 131_072, segment_bytes: 1_448 };
 /// In a process that has short reads and writes, one in so many is short.
 const SHORT_ONE_IN: usize = 16;
@@ -43,7 +43,7 @@ impl Profile {
     }
 }
 
-/// What a connection needs to know of the profile and the options.
+/// A connection's settings, from the profile and the socket's options.
 #[derive(Clone, Copy)]
 pub struct Tuning {
     pub send_bytes: usize,

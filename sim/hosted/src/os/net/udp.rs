@@ -22,7 +22,7 @@ pub struct Udp {
     /// Set by `connect`.
     pub path: Option<Path>,
     pub input: Datagrams,
-    /// Reported once.
+    /// The pending error, which is reported once.
     pub error: Option<i32>,
     pub is_read_shut: bool,
     pub is_write_shut: bool,
@@ -56,7 +56,8 @@ impl Net {
             Some(to) => self.route(id, to, &mut outside.random)?,
             None => self.udp(id).path.map_or(errno(libc::EDESTADDRREQ), Ok)?,
         };
-        let (len, most) = (from.len(), if remote.is_ipv4() { V4_BYTES_MAX } else { V6_BYTES_MAX });
+        let len = from.len();
+        let most = if remote.is_ipv4() { V4_BYTES_MAX } else { V6_BYTES_MAX };
         if len > most.min(self.profile.payload_bytes) {
             return errno(libc::EMSGSIZE);
         } else if let Some(error) = self.udp(id).error.take() {
@@ -64,7 +65,8 @@ impl Net {
         } else if self.udp(id).is_write_shut {
             return errno(libc::EPIPE);
         }
-        let (hosts, data) = (Hosts { from: local.ip(), to: remote.ip() }, from.gather(0, len)?[..].into());
+        let hosts = Hosts { from: local.ip(), to: remote.ip() };
+        let data = from.gather(0, len)?[..].into();
         let ports = Ports { from: local.port(), to: remote.port() };
         outside.send(peer, Packet { ports, body: Body::Datagram { hosts, data } });
         Ok(len)
@@ -78,7 +80,8 @@ impl Net {
         changed: &mut Changed,
     ) {
         let (Body::Datagram { hosts, .. } | Body::Unreachable(hosts)) = packet.body else { return };
-        let (local, remote) = ((hosts.to, packet.ports.to).into(), (hosts.from, packet.ports.from).into());
+        let local = (hosts.to, packet.ports.to).into();
+        let remote = (hosts.from, packet.ports.from).into();
         let Some(id) = self.addressee(Transport::Udp, local, remote) else { return reject(from, packet, outside) };
         let capacity = self[id].options.datagram_bytes();
         let udp = self.udp(id);
