@@ -11,7 +11,7 @@ use std::arch::asm;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// The state through which the threads of one process reach the host.
-pub struct Port {
+pub(crate) struct Port {
     pub os: *mut Os,
     pub pages: Pages,
     /// The thread pointer of the real thread that runs the process now.

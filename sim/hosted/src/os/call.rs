@@ -6,7 +6,7 @@ use contract::{Duration, Time};
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
 #[derive(Clone, Copy, Debug)]
-pub struct Call {
+pub(crate) struct Call {
     pub number: i64,
     /// When it was first attempted.
     pub began: Time,
