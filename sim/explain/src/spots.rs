@@ -97,7 +97,13 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
     if leads.is_empty() {
         leads = match anywhere(&case, &mut sources) {
             Ok(leads) => leads,
-            Err(why) => return sources.check().map(|()| Search::Nothing(why)),
+            Err(mut why) => {
+                sources.check()?;
+                if let Some(left_out) = scenario::places::guessed_equipment(program.unwanted()) {
+                    why = format!("{why} {left_out}");
+                }
+                return Ok(Search::Nothing(why));
+            }
         };
     }
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);

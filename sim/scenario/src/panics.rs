@@ -90,7 +90,7 @@ fn describe(info: &PanicHookInfo<'_>) -> Caught {
     let message = info.payload_as_str().unwrap_or("a panic without a message").to_owned();
     let place =
         info.location().map_or_else(String::new, |at| format!("{}:{}", at.file().replace('\\', "/"), at.line()));
-    let own = info.location().is_none_or(|at| places::is_component(Path::new(at.file())));
+    let own = info.location().is_none_or(|at| places::is_own(Path::new(at.file())));
     // A twin meets thousands of panics, and nobody reads them.
     Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } }
 }

@@ -67,7 +67,12 @@ const LAYERS: &[Layer] = &[
         real: false,
     },
     Layer { folder: "sim/probe", may_know: &[], tests_may_know: &[], real: false },
-    Layer { folder: "sim/cover", may_know: &["input", "output", "probe", "search"], tests_may_know: &[], real: true },
+    Layer {
+        folder: "sim/cover",
+        may_know: &["input", "output", "probe", "scenario", "search"],
+        tests_may_know: &[],
+        real: true,
+    },
     Layer {
         folder: "sim/runner",
         may_know: &[

@@ -139,7 +139,8 @@ impl Slot {
 ///
 /// parking_lot 0.12, which tokio may use, finds a lock's bucket by that hash of its address, and each bucket has its own
 /// random sequence of fair unlocks. The hash is linear, so with heaps that start here a lock has the same bucket in
-/// every copy, unless its hash is within about 2^-22 of the bucket's end.
+/// every copy, unless its hash is within about 2^-22 of the bucket's end. With another hash, runs would be less
+/// repeatable, but still safe.
 fn hashed_to_zero(first: usize) -> usize {
     let hash = |address: usize| address.wrapping_mul(FIBONACCI);
     // Euclid's algorithm gives ever longer strides that raise or lower the hash by ever less.
@@ -209,6 +210,35 @@ mod tests {
             let start = hashed_to_zero(base + HEAP.start);
             assert!(start.is_multiple_of(SHIFT_STEP) && start + HEAP_BYTES <= base + HEAP.end);
             assert!(start.wrapping_mul(FIBONACCI) < 1 << (64 - 21), "{base:#x}");
+        }
+    }
+
+    /// parking_lot's hash is private, but it locks a key's bucket during a callback, which blocks the other keys there.
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "it watches whether a real thread blocks")]
+    fn parking_lot_gives_a_lock_the_same_bucket_in_every_heap() {
+        fn with_bucket(key: usize, work: impl FnOnce()) {
+            let callback = |_| {
+                work();
+                parking_lot_core::DEFAULT_UNPARK_TOKEN
+            };
+            // SAFETY: no thread is parked on the key, and the callback does not call parking_lot on this thread.
+            unsafe { parking_lot_core::unpark_one(key, callback) };
+        }
+        let blocks = |held: usize, other: usize, millis: u64| {
+            let (sender, entered) = std::sync::mpsc::channel();
+            let mut is_blocked = false;
+            with_bucket(held, || {
+                std::thread::spawn(move || with_bucket(other, || _ = sender.send(())));
+                is_blocked = entered.recv_timeout(std::time::Duration::from_millis(millis)).is_err();
+            });
+            is_blocked
+        };
+        let heap = |copy: u64| hashed_to_zero((COPIES.start + copy * COPY_SPACING) as usize + HEAP.start);
+        assert!(!blocks(heap(0), heap(0) + 1, 60_000), "neighbouring keys have different buckets");
+        for copy in 1..8 {
+            let offset = 1_000 * copy as usize;
+            assert!(blocks(heap(0) + offset, heap(copy) + offset, 50), "parking_lot's hash has changed");
         }
     }
 }

@@ -40,7 +40,8 @@ Survivors do not change the exit code: some are harmless.")]
 /// What to instrument, and how to build it.
 #[derive(Args)]
 struct BuildArgs {
-    /// Instruments only this file or folder; by default all of the workspace but the framework. May be repeated.
+    /// Instruments only this file or folder, even if it is test equipment. By default: all of the workspace but the
+    /// framework. May be repeated.
     #[arg(long, value_name = "PATH")]
     only: Vec<PathBuf>,
     /// Leaves this file or folder out. May be repeated.
@@ -69,6 +70,9 @@ impl BuildArgs {
     ) -> Result<(Project, T), Exit> {
         let project = Project::open(&self.cargo).map_err(|why| session.refused(why))?;
         let (scope, mut pace) = (Scope { only: self.only.clone(), skip: self.skip.clone() }, Pace::start());
+        for line in project.left_out(&scope) {
+            session.console.note(line);
+        }
         session.console.note("building an instrumented copy of the project");
         let built = build(&project, &scope, &mut |line| pace.tell(session.console, || line.to_owned()));
         Ok((project, built.map_err(|why| session.refused(why))?))
