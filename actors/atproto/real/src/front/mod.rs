@@ -30,7 +30,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xrpc::{Refusal, answer};
 
 /// Connections at a time; more are closed.
@@ -59,31 +59,31 @@ pub struct Config {
 struct Front {
     config: Config,
     feed: Arc<SharedFeed>,
-    places: Arc<Semaphore>,
 }
 
 /// Serves until the listener fails for good.
 pub async fn serve(listener: TcpListener, config: Config) {
+    accept(listener, config, Arc::new(Semaphore::new(CONNECTIONS))).await;
+}
+
+async fn accept(listener: TcpListener, config: Config, permits: Arc<Semaphore>) {
     let feed = SharedFeed::begin(config.relay.clone());
-    let front = Arc::new(Front { config, feed, places: Arc::new(Semaphore::new(CONNECTIONS)) });
+    let front = Arc::new(Front { config, feed });
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let Ok(place) = Arc::clone(&front.places).try_acquire_owned() else { continue };
-        let front = Arc::clone(&front);
-        tokio::spawn(async move {
-            connection(front, stream).await;
-            drop(place);
-        });
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else { continue };
+        tokio::spawn(connection(Arc::clone(&front), stream, Arc::new(permit)));
     }
 }
 
-async fn connection(front: Arc<Front>, stream: TcpStream) {
+async fn connection(front: Arc<Front>, stream: TcpStream, permit: Arc<OwnedSemaphorePermit>) {
     // Without it, events wait for those that follow.
     let _ = stream.set_nodelay(true);
-    let service = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(Arc::clone(&permit));
         let front = Arc::clone(&front);
         async move { Ok::<_, Infallible>(respond(&front, request).await) }
     });
@@ -118,7 +118,7 @@ async fn respond(front: &Arc<Front>, request: Request<Incoming>) -> Response<Ful
 }
 
 /// Turns the connection into a stream of events.
-fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Refusal> {
+fn subscribe(front: &Arc<Front>, mut request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Refusal> {
     let query = xrpc::query(request.uri());
     let cursor = query.get("cursor").map(|cursor| cursor.parse::<u64>());
     let cursor = cursor.transpose().map_err(|_| Refusal::invalid("cursor must be a sequence number"))?;
@@ -131,7 +131,8 @@ fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<
     let consumer =
         Consumer::new(Arc::clone(&front.feed), front.config.relay.clone(), front.config.archive.clone(), cursor);
     tokio::spawn(async move {
-        if let Ok(upgraded) = hyper::upgrade::on(request).await {
+        // The HTTP connection ends at the upgrade. The request holds its permit for as long as the WebSocket is open.
+        if let Ok(upgraded) = hyper::upgrade::on(&mut request).await {
             consumer.serve(tokio_websockets::ServerBuilder::new().serve(TokioIo::new(upgraded))).await;
         }
     });
@@ -144,4 +145,24 @@ fn subscribe(front: &Arc<Front>, request: Request<Incoming>) -> Result<Response<
     headers
         .insert(header::SEC_WEBSOCKET_ACCEPT, accepted.map_err(|_| Refusal::invalid("Sec-WebSocket-Key is invalid"))?);
     Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dial::Reach;
+    use tokio::time::timeout;
+
+    #[tokio::test]
+    async fn a_consumer_counts_as_a_connection() {
+        let silent_relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let relay = Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
+        let config = Config { relay, archive: None, dialer: Dialer::new(Reach::Public).unwrap(), password: None };
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("ws://{}/xrpc/com.atproto.sync.subscribeRepos", listener.local_addr().unwrap());
+        tokio::spawn(accept(listener, config, Arc::new(Semaphore::new(1))));
+        let consumer = tokio_websockets::ClientBuilder::new().uri(&url).unwrap();
+        let _first = consumer.connect().await.unwrap();
+        assert!(timeout(HEADER_TIMEOUT, consumer.connect()).await.unwrap().is_err());
+    }
 }
