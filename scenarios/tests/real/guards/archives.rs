@@ -41,6 +41,7 @@ fn move_log(setup: &Running, log: &str, from: &str, to: &str) {
 
 fn is_refused_until_restored(setup: &Running, log: &str) {
     let before = setup.check(&["archive", "scan"], 0);
+    assert_eq!(setup.check(&["archive", "scan", "--limit", "0"], 0), "");
     move_log(setup, log, "archive", "aside");
     for command in ["scan", "verify", "ingest"] {
         assert!(setup.check(&["archive", command], 4).contains(&format!("{log} is missing")), "{command}");

@@ -59,7 +59,10 @@ pub(super) fn scan(args: &Scan) -> Result<Outcome, Error> {
     let mut left = args.limit.unwrap_or(usize::MAX);
     let mut out = output::Stdout;
     folder.scan(args.from, args.did.as_deref(), &mut |message| {
-        left = left.saturating_sub(1);
+        if left == 0 {
+            return false;
+        }
+        left -= 1;
         // `main` reports an error, unless the reader has only closed the pipe.
         let printed = writeln!(out, "{}", line(message, args.common.json));
         left > 0 && printed.is_ok()
