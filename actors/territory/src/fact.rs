@@ -118,3 +118,18 @@ impl Fact {
         }
     }
 }
+
+component::facts! {
+    /// The marks from which an oracle checks the length of outages.
+    pub(crate) enum OutageFact {
+        /// A manager has read the records, and leads.
+        Leads { token: u64 } = "territory.manager",
+        /// Since its last statement, it has heard no serving host of the `silent` territories. The `settled` ones had a host,
+        /// and no outage left to log.
+        Watched { token: u64, silent: Vec<u32>, settled: Vec<u32> } = "territory.watched",
+        /// It has given a territory to a host.
+        Appointed { token: u64, territory: u32, epoch: u64 } = "territory.appointed",
+        /// A log has an outage of so many milliseconds.
+        Recovered { territory: u32, epoch: u64, lasted: u64 } = "territory.recovered",
+    }
+}

@@ -14,7 +14,7 @@ pub(crate) mod refill;
 pub mod store;
 
 use crate::chain::{Stretch, are_related};
-use crate::judges::copies::Fact;
+use crate::fact::Fact;
 use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};

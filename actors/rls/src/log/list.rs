@@ -9,8 +9,8 @@
 use super::metadata::Finished;
 use super::{Phase, Runs, TerritoryLog};
 use crate::chain::{Chain, Ledger};
+use crate::fact::Fact;
 use crate::history::is_restored;
-use crate::judges::copies::Fact;
 use crate::message::{Holder, Reply};
 use component::Ctx;
 use contract::mark;

@@ -8,7 +8,7 @@
 use super::metadata::Finished;
 use super::{Config, Phase, Runs, TerritoryLog};
 use crate::chain::Member;
-use crate::judges::copies::Fact;
+use crate::fact::Fact;
 use crate::message::{BookieRequest, LSN_MAX};
 use component::Ctx;
 use contract::{Duration, mark};

@@ -5,6 +5,7 @@
 //!
 //! Managers state only what they hear, not how long it took. Both bounds allow for the largest `clock_drift`, which is half.
 
+use crate::fact::OutageFact;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Duration, Observed, Time};
@@ -14,21 +15,6 @@ use std::collections::BTreeMap;
 const GAP_MAX: Duration = Duration::from_millis(1_800);
 /// For rounding, and for the delay of a mark.
 const SLACK: Duration = Duration::from_millis(100);
-
-component::facts! {
-    /// The marks that this oracle reads.
-    pub(crate) enum Fact {
-        /// A manager has read the records, and leads.
-        Leads { token: u64 } = "territory.manager",
-        /// Since its last statement, it has heard no serving host of the `silent` territories. The `settled` ones had a host,
-        /// and no outage left to log.
-        Watched { token: u64, silent: Vec<u32>, settled: Vec<u32> } = "territory.watched",
-        /// It has given a territory to a host.
-        Appointed { token: u64, territory: u32, epoch: u64 } = "territory.appointed",
-        /// A log has an outage of so many milliseconds.
-        Recovered { territory: u32, epoch: u64, lasted: u64 } = "territory.recovered",
-    }
-}
 
 /// The oracle.
 #[derive(Clone, Debug, Default)]
@@ -88,14 +74,14 @@ impl Outages {
 }
 
 impl Judge for Outages {
-    type Fact = Fact;
+    type Fact = OutageFact;
     const NAME: &'static str = "outages";
     const ABOUT: &'static str = "a territory's log has the true length of each outage (R5)";
     const INVARIANTS: &'static [&'static str] = &["R5", Violation::MARKS];
 
-    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+    fn see(&mut self, fact: OutageFact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::Leads { token } if token >= self.token => {
+            OutageFact::Leads { token } if token >= self.token => {
                 if token > self.token {
                     (self.token, self.stated) = (token, seen.at);
                 }
@@ -105,16 +91,18 @@ impl Judge for Outages {
                     territory.least.clear();
                 }
             }
-            Fact::Watched { token, silent, settled } if token == self.token => self.watched(&silent, &settled, seen.at),
-            Fact::Appointed { token, territory, epoch } if token == self.token => {
+            OutageFact::Watched { token, silent, settled } if token == self.token => {
+                self.watched(&silent, &settled, seen.at)
+            }
+            OutageFact::Appointed { token, territory, epoch } if token == self.token => {
                 let territory = self.territories.entry(territory).or_default();
                 territory.least.insert(epoch, territory.silence);
             }
-            Fact::Recovered { territory, epoch, lasted } => {
+            OutageFact::Recovered { territory, epoch, lasted } => {
                 return self.recovered(territory, epoch, Duration::from_millis(lasted), seen.at);
             }
             // From a manager that has not noticed its successor.
-            Fact::Leads { .. } | Fact::Watched { .. } | Fact::Appointed { .. } => {}
+            OutageFact::Leads { .. } | OutageFact::Watched { .. } | OutageFact::Appointed { .. } => {}
         }
         Ok(())
     }

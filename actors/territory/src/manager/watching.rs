@@ -5,7 +5,7 @@
 use super::downtime::{Booked, Downtime, millis};
 use super::{ELECTION, Manager, Phase, sound};
 use crate::event::Outage;
-use crate::judges::outages::Fact;
+use crate::fact::OutageFact;
 use crate::message::{Duty, Report};
 use crate::planted::storage::Defect;
 use crate::upgrade::FORMAT;
@@ -53,7 +53,7 @@ pub(super) struct Watch {
     /// The open write, by its ticket.
     saving: Option<(u64, Handover)>,
     saved_at: Time,
-    /// Since the last [`Fact::Watched`]: the territories that were up, and those that had no outage left to log.
+    /// Since the last [`OutageFact::Watched`]: the territories that were up, and those that had no outage left to log.
     heard: BTreeSet<u32>,
     settled: BTreeSet<u32>,
     stated_at: Time,
@@ -136,7 +136,7 @@ impl Manager {
         self.count(ctx.now());
         self.watch.down.entry(territory).or_default().appoint(epoch);
         self.state_watch(ctx);
-        ctx.state(Fact::Appointed { token: self.watch.token, territory, epoch });
+        ctx.state(OutageFact::Appointed { token: self.watch.token, territory, epoch });
     }
 
     /// Called before each round of orders.
@@ -176,7 +176,7 @@ impl Manager {
         let silent = self.view.posts.keys().copied().filter(|territory| !heard.contains(territory)).collect();
         let settled = std::mem::take(&mut self.watch.settled).into_iter().collect();
         self.watch.stated_at = ctx.now();
-        ctx.state(Fact::Watched { token: self.watch.token, silent, settled });
+        ctx.state(OutageFact::Watched { token: self.watch.token, silent, settled });
     }
 
     /// The outage of a duty with its measured length, in place of the difference between two dates.

@@ -1,26 +1,27 @@
 //! A host serves for 100 s, and the next one logs the outage 10 s later.
 
-use crate::judges::outages::{Fact, Outages};
+use crate::fact::OutageFact;
+use crate::judges::outages::Outages;
 use component::trial::check;
 use component::{Facts, judge};
 use contract::{Duration, Observed, ProcessId, Time};
 
 fn accepts(lasted: u64) -> bool {
     let mut oracle = (judge::<Outages>().make)();
-    let mut state = |second, fact: Fact| {
+    let mut state = |second, fact: OutageFact| {
         let at = Time::default() + Duration::from_secs(second);
         oracle.observe(&Observed { at, process: ProcessId(0), incarnation: 1, event: 0, mark: fact.into_mark() })
     };
-    state(0, Fact::Leads { token: 5 }).unwrap();
+    state(0, OutageFact::Leads { token: 5 }).unwrap();
     for second in 1..=100 {
-        state(second, Fact::Watched { token: 5, silent: vec![], settled: vec![0] }).unwrap();
+        state(second, OutageFact::Watched { token: 5, silent: vec![], settled: vec![0] }).unwrap();
     }
     for second in 101..=109 {
-        state(second, Fact::Watched { token: 5, silent: vec![0], settled: vec![] }).unwrap();
-        state(second, Fact::Watched { token: 4, silent: vec![], settled: vec![0] }).unwrap();
+        state(second, OutageFact::Watched { token: 5, silent: vec![0], settled: vec![] }).unwrap();
+        state(second, OutageFact::Watched { token: 4, silent: vec![], settled: vec![0] }).unwrap();
     }
-    state(109, Fact::Appointed { token: 5, territory: 0, epoch: 2 }).unwrap();
-    state(110, Fact::Recovered { territory: 0, epoch: 2, lasted }).is_ok()
+    state(109, OutageFact::Appointed { token: 5, territory: 0, epoch: 2 }).unwrap();
+    state(110, OutageFact::Recovered { territory: 0, epoch: 2, lasted }).is_ok()
 }
 
 #[test]
