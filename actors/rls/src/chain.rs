@@ -11,9 +11,11 @@
 //!
 //! It is not a record of [`consensus::rcs::schema`]: those are JSON for people, and a long list would be too long.
 
+#[doc(hidden)]
+pub use crate::compat::Swap;
 use crate::message::LedgerId;
 use crate::producers::Producers;
-use consensus::rcs::message::{Answer, Compare, Done, Keys, Relation, Step, StepDone, Target, Transaction};
+use consensus::rcs::message::{Compare, Keys, Relation, Step, Target, Transaction};
 use contract::{Blob, codec};
 use serde::{Deserialize, Serialize};
 
@@ -188,13 +190,6 @@ impl Chain {
         gone > 0
     }
 
-    /// The transaction that writes this list, if the one of `revision` is still there; 0 for none. `None` if the list is
-    /// too long.
-    pub fn replace(&self, log: u32, revision: u64) -> Option<Transaction> {
-        let put = Step::Put { key: Chain::key(log), value: codec::encode(self).ok()?.into(), lease: 0 };
-        Some(Chain::if_unchanged(log, revision, vec![put]))
-    }
-
     /// The transaction that takes these steps if the list of `revision` is still there, and reads the list otherwise.
     pub(crate) fn if_unchanged(log: u32, revision: u64, then: Vec<Step>) -> Transaction {
         let key = Chain::key(log);
@@ -203,30 +198,6 @@ impl Chain {
             compare: vec![Compare { key: key.clone(), target, relation }],
             then,
             otherwise: vec![Step::Range { keys: Keys::One(key), limit: 0 }],
-        }
-    }
-}
-
-/// The outcome of [`Chain::replace`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Swap {
-    /// The list was written, in this revision.
-    Made(u64),
-    /// Nothing was written; this is the current list and its revision.
-    Lost(Chain, u64),
-}
-
-impl Swap {
-    /// Reads the answer; `None` if the transaction was refused or the list cannot be read.
-    pub fn read(answer: &Answer) -> Option<Swap> {
-        let Answer::Done { revision, done: Done::Transacted { held, steps } } = answer else { return None };
-        match &steps[..] {
-            [StepDone::Put] if *held => Some(Swap::Made(*revision)),
-            [StepDone::Range(range)] => match range.rows.first() {
-                Some(row) => Some(Swap::Lost(Chain::decode(&row.value)?, row.modified)),
-                None => Some(Swap::Lost(Chain::default(), 0)),
-            },
-            _ => None,
         }
     }
 }

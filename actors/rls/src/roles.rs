@@ -3,10 +3,10 @@
 use crate::bookie::refill::BookieNode;
 use crate::log::node::LogNode;
 use crate::single::Single;
-use crate::workload::admin::Admin;
-use crate::workload::copies::Copies;
-use crate::workload::host::Host;
-use crate::workload::reader::Reader;
+use crate::testing::workload::admin::Admin;
+use crate::testing::workload::copies::Copies;
+use crate::testing::workload::host::Host;
+use crate::testing::workload::reader::Reader;
 
 component::roles! {
     system "bookie": "a bookie: keeps copies of the records of all logs"

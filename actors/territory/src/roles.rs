@@ -7,13 +7,13 @@ use crate::hubs::proxy::Proxy;
 use crate::manager::CurrentManager;
 use crate::observer::Observer;
 use crate::shadow::Shadow;
+use crate::testing::workload::appraiser::Appraiser;
+use crate::testing::workload::check::Check;
+use crate::testing::workload::client::{Client, Random};
+use crate::testing::workload::gardener::Gardener;
+use crate::testing::workload::operator::Operator;
+use crate::testing::workload::reader::Reader;
 use crate::upgrade::Versioned;
-use crate::workload::appraiser::Appraiser;
-use crate::workload::check::Check;
-use crate::workload::client::{Client, Random};
-use crate::workload::gardener::Gardener;
-use crate::workload::operator::Operator;
-use crate::workload::reader::Reader;
 
 component::roles! {
     system "territory": "a host that can serve a territory: a shard of a graph, kept in a replicated log"

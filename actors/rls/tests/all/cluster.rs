@@ -12,7 +12,7 @@ pub fn rig() -> Rig {
         counts: vec![("rcs", 3), ("bookie", 4), ("rls", 2), ("rls_client", 1)],
         struck: (3..9).map(NodeId).collect(),
         requests: REQUESTS,
-        judges: [rls::judges(), oracles::all()].concat(),
+        judges: [rls::oracles(), oracles::all()].concat(),
         pid_max: 4_096,
         survives: |kind| !kind.damages(),
         choices: vec![

@@ -11,8 +11,8 @@ use contract::plan::{Plan, Population};
 use contract::{Duration, Halt, mark};
 use kit::Explorer;
 use kit::explorer::{Bounds, Explored, Found};
-use rls::judges::territory_log::Fact;
 use rls::message::{Action, Batch, Claim, Reply, Request};
+use rls::testing::oracles::territory_log::Fact;
 use std::sync::Arc;
 
 /// Records that the host appends, all at once.
@@ -181,7 +181,7 @@ fn explore(bookies: usize, late: usize, crashes: u32, defects: &[&str]) -> Resul
     };
     let populations = [("rcs", 1), ("bookie", bookies), ("rls", 2), ("host", 1)].map(population);
     let plan = Plan::build(&populations, &defects.iter().map(|id| (*id).to_owned()).collect(), 0).unwrap();
-    let judges = rls::judges().into_iter().filter(|judge| judge.name == "territory_log").collect();
+    let judges = rls::oracles().into_iter().filter(|judge| judge.name == "territory_log").collect();
     let bounds = Bounds { late, crashes, waits: 20 };
     Explorer { plan, judges, from: "rls.opened", crashing: &["bookie", "rls"], bounds }.explore()
 }

@@ -1,7 +1,7 @@
 //! Histories of growths and policies.
 
-use crate::judges::growths::Growths;
-use crate::judges::policies::Policies;
+use crate::testing::oracles::growths::Growths;
+use crate::testing::oracles::policies::Policies;
 use component::judge;
 use component::trial::check;
 

@@ -1,6 +1,6 @@
 //! Histories of a snapshot store that restarts, with or without its disk.
 
-use crate::judges::recoverable::Recoverable;
+use crate::testing::oracles::recoverable::Recoverable;
 use component::judge;
 use component::trial::check;
 

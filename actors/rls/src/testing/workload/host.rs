@@ -11,9 +11,9 @@
 //! acknowledged again, under the same numbers. It keeps its progress in memory only, so faults must not kill it.
 
 use super::{Servers, payload};
-use crate::judges::territory_log::Fact;
 use crate::limits::{ENVELOPE, OVERHEAD};
 use crate::message::{Action, Batch, Claim, Reply, Request};
+use crate::testing::oracles::territory_log::Fact;
 use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};

@@ -19,7 +19,7 @@ mod tests;
 pub mod topology;
 
 /// The judges that scenario files can name.
-pub fn judges() -> Vec<OracleKind> {
+pub fn oracles() -> Vec<OracleKind> {
     vec![
         rewinding::<territories::Territories>(),
         rewinding::<managers::Managers>(),

@@ -1,6 +1,6 @@
 //! Histories of proxies and of the stream.
 
-use crate::judges::hubs::Hubs;
+use crate::testing::oracles::hubs::Hubs;
 use component::judge;
 use component::trial::check;
 

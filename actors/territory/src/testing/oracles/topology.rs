@@ -6,8 +6,8 @@
 //!   graph is in one part, unless the observer does not reach some host.
 
 use crate::fact::Fact;
-use crate::judges::decay::splitmix64;
-use crate::judges::fold::Logs;
+use crate::testing::oracles::decay::splitmix64;
+use crate::testing::oracles::fold::Logs;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};

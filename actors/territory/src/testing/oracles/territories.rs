@@ -6,7 +6,7 @@
 //! - **T3** Changes are made once, whatever moves meanwhile: what joins is what has left, and what clients were told is there.
 
 use crate::fact::Fact;
-use crate::judges::fold::Logs;
+use crate::testing::oracles::fold::Logs;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};

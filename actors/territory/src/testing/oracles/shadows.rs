@@ -4,7 +4,7 @@
 //! - **W2** It refuses another log that is too slow or where writes wait for each other, and no other one.
 
 use crate::fact::Fact;
-use crate::judges::fold::Logs;
+use crate::testing::oracles::fold::Logs;
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;

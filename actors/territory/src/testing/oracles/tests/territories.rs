@@ -1,6 +1,6 @@
 //! Histories of hosts.
 
-use crate::judges::territories::Territories;
+use crate::testing::oracles::territories::Territories;
 use component::judge;
 use component::trial::check;
 

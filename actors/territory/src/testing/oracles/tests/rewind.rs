@@ -1,7 +1,7 @@
 //! Histories with a backup and a restore, for `Rewinding` around the oracle `territories`.
 
-use crate::judges::rewind::rewinding;
-use crate::judges::territories::Territories;
+use crate::testing::oracles::rewind::rewinding;
+use crate::testing::oracles::territories::Territories;
 use component::trial::check;
 
 /// Checks what follows a backup at entry 2, one more change, and a stop.

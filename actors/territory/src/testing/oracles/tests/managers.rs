@@ -1,6 +1,6 @@
 //! Histories of managers.
 
-use crate::judges::managers::Managers;
+use crate::testing::oracles::managers::Managers;
 use component::judge;
 use component::trial::check;
 

@@ -1,7 +1,7 @@
 //! Histories of observers.
 
 use crate::graph::subgraph_of;
-use crate::judges::topology::Topology;
+use crate::testing::oracles::topology::Topology;
 use component::judge;
 use component::trial::check;
 

@@ -11,6 +11,6 @@ pub mod territory_log;
 mod tests;
 
 /// The judges that scenario files can name.
-pub fn judges() -> Vec<OracleKind> {
+pub fn oracles() -> Vec<OracleKind> {
     vec![judge::<Operated<territory_log::TerritoryLog>>(), judge::<Operated<copies::Copies>>()]
 }

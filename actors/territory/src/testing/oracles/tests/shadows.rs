@@ -1,6 +1,6 @@
 //! Histories of shadows.
 
-use crate::judges::shadows::Shadows;
+use crate::testing::oracles::shadows::Shadows;
 use component::judge;
 use component::trial::check;
 

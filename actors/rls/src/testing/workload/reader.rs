@@ -5,8 +5,8 @@
 
 use super::{Servers, identify};
 use crate::history::is_restored;
-use crate::judges::territory_log::Fact;
 use crate::message::{Action, Claim, Holder, Reply, Request};
+use crate::testing::oracles::territory_log::Fact;
 use component::{Answer, Backoff, Ctx, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};

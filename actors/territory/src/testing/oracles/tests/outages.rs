@@ -1,7 +1,7 @@
 //! A host serves for 100 s, and the next one logs the outage 10 s later.
 
 use crate::fact::OutageFact;
-use crate::judges::outages::Outages;
+use crate::testing::oracles::outages::Outages;
 use component::trial::check;
 use component::{Facts, judge};
 use contract::{Duration, Observed, ProcessId, Time};

@@ -5,10 +5,10 @@
 
 use super::{COMMAND_RETRY, Servers, identify, payload};
 use crate::admin::Guard;
-use crate::judges::operator::Event;
-use crate::judges::territory_log::Fact;
 use crate::message::{Action, Batch, Claim, Holder, Reply, Request, Status};
 use crate::owners::Kind;
+use crate::testing::oracles::operator::Event;
+use crate::testing::oracles::territory_log::Fact;
 use component::config::{Given, Place, Source};
 use component::{Answer, Backoff, Ctx, Service};
 use contract::plan::PlanError;

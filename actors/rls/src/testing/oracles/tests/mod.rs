@@ -5,5 +5,5 @@ mod territory_log;
 
 /// The oracle that scenarios get under this name.
 fn kind(name: &str) -> component::oracle::OracleKind {
-    super::judges().into_iter().find(|kind| kind.name == name).unwrap()
+    super::oracles().into_iter().find(|kind| kind.name == name).unwrap()
 }

@@ -6,7 +6,7 @@
 //! - **X4** An answer contains everything that clients were told longer ago than the proxy's bound.
 
 use crate::fact::Fact;
-use crate::judges::fold::Logs;
+use crate::testing::oracles::fold::Logs;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};
