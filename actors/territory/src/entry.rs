@@ -11,6 +11,7 @@
 use crate::decay::Rounding;
 use crate::event::{Change, Event, Outage};
 use crate::fact::Fact;
+use crate::growth::Position;
 use component::Facts;
 use contract::{Blob, Halt, Mark, Value, codec};
 use serde::{Deserialize, Serialize};
@@ -35,13 +36,6 @@ pub struct Entry {
     pub(crate) position: Option<Position>,
     /// Set if it is a fragment. The event then changes nothing.
     pub(crate) fragment: Option<Fragment>,
-}
-
-/// The place of a change among those of its source.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Position {
-    pub source: u64,
-    pub sequence: u64,
 }
 
 /// Some bytes of a migration's entry, which takes effect with the last of them.

@@ -10,7 +10,6 @@
 //! steps themselves are what remains of a host that is lost: the next one goes on. The edge exists from `Grow` on. After
 //! `Fail`, the destination releases its reservation, and rejects one that arrives late.
 
-use crate::entry::Position;
 use crate::graph::{Edge, mix};
 use crate::planted::{Defect, Planted};
 use crate::slices::{NUMBER_BYTES, Slices};
@@ -127,6 +126,13 @@ pub struct Growing {
     settled: BTreeMap<u64, u64>,
     /// How many synapses each vertex has from growths.
     pub synapses: BTreeMap<u32, u32>,
+}
+
+/// The place of a change among those of its source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub source: u64,
+    pub sequence: u64,
 }
 
 impl Growing {

@@ -1,6 +1,6 @@
 //! Reads the newest snapshot of a territory into a state.
 
-use crate::host::name;
+use crate::naming::name;
 use crate::state::State;
 use component::Ctx;
 use contract::Halt;

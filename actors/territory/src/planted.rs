@@ -1,9 +1,5 @@
 //! Planted defects, one switch each, to prove that the simulator finds them.
 
-use crate::manager::view::{Record, Write};
-use crate::state::State;
-use consensus::rcs::schema::{Found, Invalid, Migration, keys, migration, replace};
-
 component::defects! {
     P21 BackdatedSnapshot = "the snapshot after a recovery has the log entry from before the decay, but its weights from after it",
     P22 UnloggedDecay = "a host that recovers lets the weights decay by itself, without a log entry",
@@ -32,22 +28,5 @@ pub mod storage {
         P96 OutageByDates = "an outage is the difference between two dates of the managers",
         P97 UnsplitHead = "what a subgraph remembers goes into one part of a snapshot or migration, whatever its size",
         P98 NoSpare = "a host keeps no copy of its snapshots, so one crash after the loss of the store's disk loses the territory",
-    }
-}
-
-/// Takes a step that the states of a migration do not allow.
-pub(crate) fn force(subgraph: u32, found: &Found<Migration>, state: migration::State) -> Result<Write, Invalid> {
-    let record = Migration { state, ..found.record.clone() };
-    let transaction = replace(keys::migration(&subgraph.to_string())?, found, &record);
-    Ok((Record::Migration(subgraph, record), transaction))
-}
-
-/// Remembers the id of a write that was taken back, in place of the oldest one.
-pub(crate) fn leak_id(state: &mut State, subgraph: u32, id: u64) {
-    if let Some(found) = state.subgraphs.get_mut(&subgraph)
-        && !found.head.recent.contains(&id)
-        && found.head.recent.pop_front().is_some()
-    {
-        found.head.recent.push_back(id);
     }
 }

@@ -1,9 +1,10 @@
 //! Applies the log's entries, and replies to the clients that wait for them.
 
 use super::{Host, Seat, planted};
-use crate::entry::{Entry, Position};
+use crate::entry::Entry;
 use crate::event::{Change, Event};
 use crate::fact::Fact;
+use crate::growth::Position;
 use crate::growth::Step;
 use crate::message::Reply;
 use crate::planted::Defect;

@@ -2,8 +2,9 @@
 
 use super::{Config, Heard, Host, Seat};
 use crate::decay::Rounding;
-use crate::entry::{Entry, Position};
+use crate::entry::Entry;
 use crate::event::{Change, EDITS_MAX, Event, Outage};
+use crate::growth::Position;
 use crate::growth::SEQUENCE_MAX;
 use crate::limits::Limits;
 use crate::message::{Feed, Reply, Request};

@@ -26,6 +26,7 @@ use crate::limits::Limits;
 use crate::loading::Loading;
 use crate::locator::Locator;
 use crate::message::{self, Duty, Fetch, Inspect, Mandate, Mandated, Order, Read, Reply, Report, Request, Status};
+pub use crate::naming::name;
 use crate::observer::message::Survey;
 use crate::planted::{Defect, Planted, storage};
 use crate::policy::Rules;
@@ -43,7 +44,6 @@ use moving::{Copy, Pull};
 use rls::client::{self, Client};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-pub use storing::name;
 use storing::{Capture, Retained};
 
 /// Requests for subgraphs that are about to join; clients retry those that do not fit.

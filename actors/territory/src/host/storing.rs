@@ -1,7 +1,7 @@
 //! Snapshots: the one that a host starts from, and those that it takes.
 
 use super::spare::Draft;
-use super::{Host, Mode, Phase, Seat, planted};
+use super::{Host, Mode, Phase, Seat, name, planted};
 use crate::limits::Limits;
 use crate::loading::{Loaded, Loading};
 use crate::planted::{Defect, storage};
@@ -13,11 +13,6 @@ use dss::objects::Answer;
 use dss::upload::{self, Source, Upload};
 use rls::message::Holder;
 use std::sync::Arc;
-
-/// The name of a territory in the routing service and in the snapshot store.
-pub fn name(territory: u32) -> String {
-    format!("territory-{territory}")
-}
 
 /// Beyond this size, a territory takes snapshots less often.
 const LARGE_EDGES: u64 = 2_000_000;

@@ -12,6 +12,7 @@
 
 mod current;
 mod downtime;
+mod planted;
 pub mod view;
 mod watching;
 

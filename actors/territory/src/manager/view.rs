@@ -4,9 +4,11 @@
 //!
 //! Before the route changes, a migration fails if one of the territories is down. After that it only goes on.
 
-use crate::host::name;
+use super::planted;
 use crate::message::{Duty, Move, Report, Stage};
-use crate::planted::{self, Defect, Planted};
+use crate::naming::name;
+pub use crate::naming::number;
+use crate::planted::{Defect, Planted};
 use component::date;
 use consensus::rcs::message::{self, Row, Transaction};
 use consensus::rcs::schema;
@@ -95,11 +97,6 @@ pub fn millis(wall: Wall) -> i64 {
 /// All records that a manager has written, for [`View::learn`].
 pub fn listing() -> Listing {
     Listing::new(keys::posts()).and(keys::routes()).and(keys::migrations()).and(keys::policies())
-}
-
-/// The number at the end of a territory's name.
-pub fn number(name: &str) -> Option<u32> {
-    name.rsplit('-').next()?.parse().ok()
 }
 
 impl View {

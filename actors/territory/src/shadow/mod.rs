@@ -12,12 +12,13 @@
 pub mod figures;
 pub mod message;
 pub mod mirror;
+mod planted;
 
 use crate::event::{Change, Event};
 use crate::fact::Fact;
 use crate::follower::{self, Follower};
 use crate::loading::Loaded;
-use crate::planted::{self, Defect, Planted};
+use crate::planted::{Defect, Planted};
 use crate::state::Subgraph;
 use component::{Answer, Ask, Ctx, Service, To, once};
 use contract::calls::Retry;
