@@ -19,7 +19,7 @@ const LOG: &str = "single.log";
 /// The journal is cut once it has so many entries that nobody needs.
 const CUT_AFTER: u64 = 1_000;
 /// Readers who have everything get an answer after so long.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LONG_POLL: Duration = Duration::from_secs(1);
 
 component::config! {
     /// Configuration of the log.
@@ -263,7 +263,7 @@ impl Single {
         } else {
             self.readers.push((call, question));
             if !ctx.timer_is_set(Timer::Idle) {
-                ctx.set_timer(Timer::Idle, PATIENCE);
+                ctx.set_timer(Timer::Idle, LONG_POLL);
             }
         }
     }

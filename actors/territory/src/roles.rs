@@ -1,10 +1,10 @@
 //! The roles that scenario files can name.
 
-use crate::host::CurrentHost;
+use crate::host::HostRole;
 use crate::hubs::broker::Broker;
 use crate::hubs::egress::Egress;
 use crate::hubs::proxy::Proxy;
-use crate::manager::CurrentManager;
+use crate::manager::ManagerRole;
 use crate::observer::Observer;
 use crate::shadow::Shadow;
 use crate::testing::workload::appraiser::Appraiser;
@@ -19,12 +19,12 @@ component::roles! {
     system "territory": "a host that can serve a territory: a shard of a graph, kept in a replicated log"
         core contract::plan::Core::Majority,
     {
-        "host" => Versioned<CurrentHost>,
+        "host" => Versioned<HostRole>,
     }
     system "manager": "gives territories to hosts, and moves subgraphs between them"
         core contract::plan::Core::AtLeast(1),
     {
-        "manager" => CurrentManager,
+        "manager" => ManagerRole,
     }
     system "egress": "publishes what happens in a territory: a node for each of them" {
         "egress" => Versioned<Egress>,

@@ -4,7 +4,7 @@
 //! not grow with the number of writers. As only one owner appends to a log, and its records are numbered, their LSNs follow
 //! from the last one that is acknowledged.
 
-use crate::{Error, Log, PATIENCE};
+use crate::{Error, Log, NODE_TIMEOUT};
 use client::AskError;
 use contract::{Blob, Duration};
 use futures_util::StreamExt;
@@ -62,7 +62,7 @@ impl Appender {
 
     /// Opens the log for this owner, in a new epoch: nothing that is still on its way can be appended afterwards.
     async fn claim(&mut self, mut claim: Claim, deadline: Duration) -> Result<u64, Error> {
-        let mut asking = self.log.ask(Action::Open(claim), PATIENCE, Some(deadline)).await?;
+        let mut asking = self.log.ask(Action::Open(claim), NODE_TIMEOUT, Some(deadline)).await?;
         loop {
             match asking.next().await? {
                 Reply::Opened { epoch, next } => {
@@ -73,7 +73,7 @@ impl Appender {
                 Reply::NotOpen => asking.elsewhere(None),
                 Reply::Replaced { epoch } if matches!(claim, Claim::New { after, .. } if after < epoch) => {
                     claim = Claim::New { owner: self.owner, after: epoch };
-                    asking = self.log.ask(Action::Open(claim), PATIENCE, Some(deadline)).await?;
+                    asking = self.log.ask(Action::Open(claim), NODE_TIMEOUT, Some(deadline)).await?;
                 }
                 reply => return Err(Error::of(reply)),
             }
@@ -128,7 +128,8 @@ impl Appender {
         let append = self.append(before, count);
         let (log, deadline) = (self.log.clone(), self.log.deadline);
         self.batches.push_back((count, bytes));
-        self.replies.push_back(Box::pin(async move { log.ask(append, PATIENCE, Some(deadline)).await?.next().await }));
+        self.replies
+            .push_back(Box::pin(async move { log.ask(append, NODE_TIMEOUT, Some(deadline)).await?.next().await }));
     }
 
     /// The request that appends `count` open records from the `skip`-th on.
@@ -169,7 +170,7 @@ impl Appender {
             let bytes = self.open.iter().scan(0, |sum, job| Some(std::mem::replace(sum, *sum + job.payload.len())));
             let count = bytes.take(BATCH_MAX).take_while(|before| *before < BATCH_BYTES).count();
             let append = self.append(0, count);
-            let reply = async { self.log.ask(append, PATIENCE, Some(left())).await?.next().await };
+            let reply = async { self.log.ask(append, NODE_TIMEOUT, Some(left())).await?.next().await };
             match reply.await.map_err(|error| Error::Unknown(error.to_string()))? {
                 Reply::Appended { number, lsn } => self.acknowledge(number, lsn),
                 Reply::NotOpen => drop(self.claim(self.again(), left()).await.map_err(unknown)?),

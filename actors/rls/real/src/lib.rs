@@ -64,9 +64,9 @@ pub const ROLE: &str = "rls";
 const DEADLINE: Duration = Duration::from_secs(10);
 /// A process that is silent for longer may be cut off from its bookies, and another one should take the log over. If it
 /// is dead, that is noticed earlier.
-const PATIENCE: Duration = Duration::from_secs(2);
+const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A read at the end of the log is answered after `look_every` at the latest, which is at most 10 s.
-const READ_PATIENCE: Duration = Duration::from_secs(11);
+const READ_TIMEOUT: Duration = Duration::from_secs(11);
 
 /// One territory's log. Clones share connections.
 #[derive(Clone, Debug)]
@@ -134,7 +134,7 @@ impl Log {
             0 => self.epoch_since(None, deadline).await?,
             known => known,
         };
-        let reply = self.request(Action::Read { from, limit }, READ_PATIENCE, deadline).await?;
+        let reply = self.request(Action::Read { from, limit }, READ_TIMEOUT, deadline).await?;
         self.read_in.store(self.epoch_since(Some(before), deadline).await?, Ordering::Relaxed);
         match reply {
             Reply::Rows { from, records } => {
@@ -147,7 +147,7 @@ impl Log {
 
     /// The current epoch, unless a backup was restored since the epoch `seen`.
     async fn epoch_since(&self, seen: Option<u64>, deadline: Option<Duration>) -> Result<u64, Error> {
-        match self.request(Action::Status, PATIENCE, deadline).await? {
+        match self.request(Action::Status, NODE_TIMEOUT, deadline).await? {
             Reply::Status(status) if seen.is_some_and(|seen| is_restored(seen, status.epoch)) => Err(Error::Replaced),
             Reply::Status(status) => Ok(status.epoch),
             reply => Err(Error::of(reply)),
@@ -167,7 +167,7 @@ impl Log {
     pub async fn release(&self, holder: Holder, below: u64) -> Result<(), Error> {
         // A log whose list of ledgers is full may not open until it is trimmed.
         let epoch = self.newest().await.map(|status| status.epoch);
-        match self.request(Action::Release { holder, below, epoch }, PATIENCE, Some(self.deadline)).await? {
+        match self.request(Action::Release { holder, below, epoch }, NODE_TIMEOUT, Some(self.deadline)).await? {
             Reply::Released => Ok(()),
             reply => Err(Error::of(reply)),
         }
@@ -181,7 +181,7 @@ impl Log {
         if let Some(newest) = self.newest().await {
             return Ok(newest);
         }
-        match self.request(Action::Status, PATIENCE, Some(self.deadline)).await? {
+        match self.request(Action::Status, NODE_TIMEOUT, Some(self.deadline)).await? {
             Reply::Status(status) => Ok(status),
             reply => Err(Error::of(reply)),
         }
@@ -209,9 +209,9 @@ impl Log {
     }
 
     /// Asks the process that has the log. If nobody has it, a process opens it for reading.
-    async fn request(&self, action: Action, patience: Duration, deadline: Option<Duration>) -> Result<Reply, AskError> {
+    async fn request(&self, action: Action, timeout: Duration, deadline: Option<Duration>) -> Result<Reply, AskError> {
         let nodes = self.asks.cluster().nodes();
-        let mut asking = self.ask(action, patience, deadline).await?;
+        let mut asking = self.ask(action, timeout, deadline).await?;
         let mut refusals = 0;
         loop {
             match asking.next().await? {
@@ -219,7 +219,11 @@ impl Log {
                     refusals += 1;
                     if refusals % (2 * nodes.len()) == 0 {
                         // It prefers the node that has the log now, for this question too.
-                        self.ask(Action::Open(Claim::Reader), PATIENCE, Some(PATIENCE)).await?.next().await.ok();
+                        self.ask(Action::Open(Claim::Reader), NODE_TIMEOUT, Some(NODE_TIMEOUT))
+                            .await?
+                            .next()
+                            .await
+                            .ok();
                     }
                     asking.elsewhere(Some(&nodes[refusals % nodes.len()].name));
                 }
@@ -231,11 +235,11 @@ impl Log {
     async fn ask(
         &self,
         action: Action,
-        patience: Duration,
+        timeout: Duration,
         deadline: Option<Duration>,
     ) -> Result<client::Asking<Request>, AskError> {
         let (first, longest) = (Duration::from_millis(50), Duration::from_millis(400));
         let retry = Retry { first, longest, deadline };
-        Ok(self.asks.open(Request { log: self.territory, action }, retry).await?.patient(patience))
+        Ok(self.asks.open(Request { log: self.territory, action }, retry).await?.patient(timeout))
     }
 }

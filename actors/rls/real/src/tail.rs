@@ -1,6 +1,6 @@
 //! A log from one LSN on, record by record, as it grows.
 
-use crate::{Entry, Error, Log, READ_PATIENCE};
+use crate::{Entry, Error, Log, READ_TIMEOUT};
 use contract::Duration;
 use rls::message::{Action, Reply};
 
@@ -45,7 +45,7 @@ impl Tail {
         if self.epoch.is_none() {
             self.check_history(deadline).await?;
         }
-        let reply = self.log.request(Action::Read { from: self.next, limit }, READ_PATIENCE, deadline).await?;
+        let reply = self.log.request(Action::Read { from: self.next, limit }, READ_TIMEOUT, deadline).await?;
         self.check_history(deadline).await?;
         match reply {
             Reply::Rows { from, records } if from == self.next => {

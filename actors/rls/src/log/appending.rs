@@ -1,6 +1,6 @@
 //! Appends: records that arrive for the first time go to the bookies, others get the answer that was lost.
 
-use super::writer::Open;
+use super::writer::Pending;
 use super::{Phase, Runs, TerritoryLog};
 use crate::chain::Member;
 use crate::limits::record_bytes_max;
@@ -19,17 +19,17 @@ impl TerritoryLog {
             _ => return call.answer(Reply::NotOpen, ctx),
         };
         let Some(end) = batch.last() else { return ctx.mark(mark!("rls.invalid")) };
-        let is_own = |open: &&mut Open| open.record.producer == batch.producer;
-        let (open, known) = (writer.open.iter_mut().rev().find(is_own), self.producers.last(batch.producer));
-        let last = open.map(|open| open.record.number).or(known.map(|last| last.number)).unwrap_or_default();
+        let is_own = |pending: &&mut Pending| pending.record.producer == batch.producer;
+        let (pending, known) = (writer.pending.iter_mut().rev().find(is_own), self.producers.last(batch.producer));
+        let last = pending.map(|pending| pending.record.number).or(known.map(|last| last.number)).unwrap_or_default();
         if self.config.planted.has(Defect::AppendsRetryAgain) {
             return self.accept(call, last, batch, ctx);
         }
         if last >= batch.first {
             ctx.mark(mark!("rls.sent_again"));
-            let waits = writer.open.iter_mut().rev().filter(is_own).find(|open| open.record.number <= end);
+            let waits = writer.pending.iter_mut().rev().filter(is_own).find(|pending| pending.record.number <= end);
             return match (waits, known) {
-                (Some(open), _) => open.call = Some(call),
+                (Some(pending), _) => pending.call = Some(call),
                 (None, Some(last)) => call.answer(Reply::Appended { number: last.number, lsn: last.lsn }, ctx),
                 (None, None) => unreachable!("a number is known from a record"),
             };
@@ -52,14 +52,14 @@ impl TerritoryLog {
         if self.bookies.lack_space(writer.quorum) {
             return ctx.mark(mark!("rls.bookies_full", log = self.territory));
         }
-        let is_full = writer.bytes() + batch.bytes() > self.config.window_bytes && !writer.open.is_empty();
-        if is_full || writer.open.len() >= self.config.window {
+        let is_full = writer.bytes() + batch.bytes() > self.config.window_bytes && !writer.pending.is_empty();
+        if is_full || writer.pending.len() >= self.config.window {
             return ctx.mark(mark!("rls.window_full"));
         }
-        let (new, members) = (writer.open.len(), writer.ensemble().to_vec());
-        writer.open.extend(batch.records().map(|record| Open { record, holders: Vec::new(), call: None }));
+        let (new, members) = (writer.pending.len(), writer.ensemble().to_vec());
+        writer.pending.extend(batch.records().map(|record| Pending { record, holders: Vec::new(), call: None }));
         // The answer to the last one is the answer to all.
-        writer.open.back_mut().into_iter().for_each(|last| last.call = Some(call));
+        writer.pending.back_mut().into_iter().for_each(|last| last.call = Some(call));
         self.send(new, &members, ctx);
     }
 

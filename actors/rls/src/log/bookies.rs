@@ -25,22 +25,22 @@ impl Bookies {
     }
 
     /// A bookie can keep records on this disk.
-    pub fn is_here(&mut self, slot: usize, disk: u64, now: Time) {
+    pub fn set_up(&mut self, slot: usize, disk: u64, now: Time) {
         self.0[slot] = Peer { disk: Some(disk), up: true, full: false, heard: now };
     }
 
     /// A bookie did not answer in time, or has another disk than expected.
-    pub fn fails(&mut self, slot: usize) {
+    pub fn set_failed(&mut self, slot: usize) {
         self.0[slot].up = false;
     }
 
     /// A bookie serves the records on this disk, but takes no more.
-    pub fn is_full(&mut self, slot: usize, disk: u64) {
+    pub fn set_full(&mut self, slot: usize, disk: u64) {
         self.0[slot] = Peer { disk: Some(disk), up: false, full: true, ..self.0[slot] };
     }
 
     /// A bookie did not answer a greeting.
-    pub fn is_silent(&mut self, slot: usize) {
+    pub fn set_silent(&mut self, slot: usize) {
         self.0[slot].full = false;
     }
 
@@ -120,21 +120,21 @@ mod tests {
         let (now, member) = (Time(0), |slot, disk| Member { slot, disk });
         let mut bookies = Bookies::new(4, now);
         for slot in 0..3 {
-            bookies.is_here(slot, 7, now);
+            bookies.set_up(slot, 7, now);
         }
         let first = [member(0, 7), member(1, 7), member(2, 7)];
         let better = |bookies: &Bookies| bookies.choose(&first, |member| bookies.is_up(member), (2, 3), 0);
         assert_eq!(bookies.choose(&[], |_| true, (2, 3), 0).as_deref(), Some(&first[..]));
         assert_eq!(better(&bookies), None);
-        bookies.fails(1);
+        bookies.set_failed(1);
         assert_eq!(better(&bookies), Some(vec![member(0, 7), member(2, 7)]));
-        bookies.is_here(1, 8, now);
+        bookies.set_up(1, 8, now);
         assert_eq!(better(&bookies), Some(vec![member(0, 7), member(2, 7), member(1, 8)]));
         assert!(
             bookies.is_lost(member(1, 7), now, Duration::MAX) && !bookies.is_lost(member(0, 7), now, Duration::MAX)
         );
-        bookies.fails(0);
-        bookies.fails(2);
+        bookies.set_failed(0);
+        bookies.set_failed(2);
         assert_eq!(better(&bookies), None, "one bookie is no quorum");
     }
 }

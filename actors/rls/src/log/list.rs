@@ -43,7 +43,7 @@ impl TerritoryLog {
     pub(super) fn is_last_ledger_garbage(&self) -> bool {
         let (Phase::Writing(writer), Some(ledger)) = (&self.phase, self.listed()) else { return false };
         self.bookies.any_full()
-            && writer.open.is_empty()
+            && writer.pending.is_empty()
             && (ledger.first() + 1..=self.needed_from()).contains(&writer.confirmed)
     }
 

@@ -115,7 +115,7 @@ impl LogNode {
         if self.unconfirmed.is_empty() {
             self.log.metadata.may_page = true;
             self.log.attempted_from = None;
-            self.log.steer(ctx);
+            self.log.advance(ctx);
         }
     }
 }

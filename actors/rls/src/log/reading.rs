@@ -94,7 +94,7 @@ impl TerritoryLog {
 
     /// Tells the reads that still wait that there is nothing. If this takeover is not finished, or too few bookies answer,
     /// another process may have the log by now, and the readers should look for it.
-    pub(super) fn end_waits(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn end_long_polls(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
         let Phase::Writing(writer) = &self.phase else { return };
         let silent = writer.ensemble().iter().filter(|member| !self.bookies.is_readable(**member)).count();
         let has_log = self.opened && silent < writer.quorum;

@@ -23,7 +23,7 @@ pub struct Recovered {
 
 impl Sealed {
     /// Adds the next part of a bookie's answer.
-    pub(super) fn go_on(&mut self, next: Sealed) {
+    pub(super) fn extend(&mut self, next: Sealed) {
         self.confirmed = self.confirmed.max(next.confirmed);
         self.tail.extend(next.tail);
         self.producers.merge(&next.producers);

@@ -112,7 +112,7 @@ impl TerritoryLog {
         self.step_down(ctx);
         self.standby.takeovers = DOUBLINGS_MAX.min(self.standby.takeovers + 1);
         self.phase = Phase::Claiming(Some(self.chain.epoch));
-        self.look(ctx);
+        self.poll_bookies(ctx);
     }
 
     /// The request that finds out where a member's copy of the last fragment ends.

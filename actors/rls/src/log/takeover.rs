@@ -1,7 +1,7 @@
 //! The steps of a takeover after the epoch was raised: sealing the last ledger, and beginning the next one.
 
 use super::recovery::Recovered;
-use super::writer::{Open, Writer};
+use super::writer::{Pending, Writer};
 use super::{Phase, Runs, TerritoryLog, planted};
 use crate::chain::Member;
 use crate::message::{BookieReply, BookieRequest, LedgerId};
@@ -58,7 +58,7 @@ impl TerritoryLog {
                 let next = sealed.tail.last().filter(|_| sealed.more).map(|(lsn, _)| lsn + 1);
                 match answers.entry(member) {
                     Entry::Vacant(entry) => _ = entry.insert(sealed),
-                    Entry::Occupied(mut entry) => entry.get_mut().go_on(sealed),
+                    Entry::Occupied(mut entry) => entry.get_mut().extend(sealed),
                 }
                 next
             }
@@ -92,8 +92,8 @@ impl TerritoryLog {
         let Some(Recovered { end, tail, producers }) = found else { return };
         self.producers.merge(&producers);
         self.uses_reserve = self.lacks_space();
-        let carried = tail.into_iter().map(|record| Open { record, holders: Vec::new(), call: None });
-        self.begin(ctx.random_below(ROLLS), end, carried.collect(), ctx);
+        let carried = tail.into_iter().map(|record| Pending { record, holders: Vec::new(), call: None });
+        self.begin_ledger(ctx.random_below(ROLLS), end, carried.collect(), ctx);
     }
 
     /// Whether the takeover must begin again, because its bookies cannot take the records that it carries over.

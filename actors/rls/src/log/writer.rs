@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 /// A record that is not committed yet.
 #[derive(Clone, Debug)]
-pub struct Open {
+pub struct Pending {
     /// The record.
     pub record: Record,
     /// The bookies that have it.
@@ -38,17 +38,17 @@ pub struct Writer {
     /// The LSN after the last committed record.
     pub confirmed: u64,
     /// The records from `confirmed` on.
-    pub open: VecDeque<Open>,
+    pub pending: VecDeque<Pending>,
     /// How many records were carried over.
     carried: usize,
 }
 
 impl Writer {
     /// A new ledger that begins at `first` with records of the one before.
-    pub fn new(id: LedgerId, quorum: usize, first: u64, ensemble: Vec<Member>, mut open: VecDeque<Open>) -> Self {
+    pub fn new(id: LedgerId, quorum: usize, first: u64, ensemble: Vec<Member>, mut pending: VecDeque<Pending>) -> Self {
         assert!(ensemble.len() >= quorum, "a quorum of the ensemble can hold a record");
-        open.iter_mut().for_each(|open| open.holders.clear());
-        Writer { id, quorum, fragment: Fragment { first, ensemble }, confirmed: first, carried: open.len(), open }
+        pending.iter_mut().for_each(|pending| pending.holders.clear());
+        Writer { id, quorum, fragment: Fragment { first, ensemble }, confirmed: first, carried: pending.len(), pending }
     }
 
     /// The bookies that get new records.
@@ -58,15 +58,15 @@ impl Writer {
 
     /// The payload that is not committed yet, in bytes.
     pub fn bytes(&self) -> usize {
-        self.open.iter().map(|open| open.record.payload.len()).sum()
+        self.pending.iter().map(|pending| pending.record.payload.len()).sum()
     }
 
     /// The open records from the `skip`-th on, in groups of about `bytes` of payload, so that many of them share a sync.
     /// Each group fits into a message.
     pub fn batches(&self, mut skip: usize, bytes: usize, message_bytes: usize) -> Vec<Vec<Record>> {
         let mut batches = Vec::new();
-        while skip < self.open.len() {
-            let rest = self.open.range(skip..).map(|open| &open.record);
+        while skip < self.pending.len() {
+            let rest = self.pending.range(skip..).map(|pending| &pending.record);
             let mut size = 0;
             let lengths = rest.clone().map(|record| record.payload.len()).take_while(|length| {
                 let has_room = size < bytes;
@@ -83,15 +83,15 @@ impl Writer {
     /// Notes that a bookie has the record.
     pub fn hold(&mut self, lsn: u64, member: Member) {
         let index = lsn.checked_sub(self.confirmed).and_then(|index| usize::try_from(index).ok());
-        let open = index.and_then(|index| self.open.get_mut(index));
-        if let Some(open) = open.filter(|open| !open.holders.contains(&member)) {
-            open.holders.push(member);
+        let pending = index.and_then(|index| self.pending.get_mut(index));
+        if let Some(pending) = pending.filter(|pending| !pending.holders.contains(&member)) {
+            pending.holders.push(member);
         }
     }
 
     /// Whether a quorum has the records that were carried over.
     pub fn is_carried(&self) -> bool {
-        self.open.iter().take(self.carried).all(|open| self.copies(open, self.ensemble()) >= self.quorum)
+        self.pending.iter().take(self.carried).all(|pending| self.copies(pending, self.ensemble()) >= self.quorum)
     }
 
     /// Whether the records that were carried over are committed. Only then is it known where new ones begin.
@@ -101,14 +101,14 @@ impl Writer {
 
     /// Takes the next record that is committed, with its LSN. `listed` is the ensemble in the log's list. While that is
     /// being replaced, only members of both count: whichever the next owner finds, it then finds the record.
-    pub fn commit(&mut self, listed: &[Member], quorum: usize) -> Option<(u64, Open)> {
-        let copies = self.copies(self.open.front()?, listed);
+    pub fn commit(&mut self, listed: &[Member], quorum: usize) -> Option<(u64, Pending)> {
+        let copies = self.copies(self.pending.front()?, listed);
         if copies < quorum {
             return None;
         }
         self.confirmed += 1;
         self.carried = self.carried.saturating_sub(1);
-        Some((self.confirmed - 1, self.open.pop_front()?))
+        Some((self.confirmed - 1, self.pending.pop_front()?))
     }
 
     /// Sends records from the first open one on to other bookies; returns the new ones. Earlier records stay where they
@@ -120,8 +120,8 @@ impl Writer {
         new
     }
 
-    fn copies(&self, open: &Open, listed: &[Member]) -> usize {
+    fn copies(&self, pending: &Pending, listed: &[Member]) -> usize {
         let counts = |member: &&Member| self.ensemble().contains(member) && listed.contains(member);
-        open.holders.iter().filter(counts).count()
+        pending.holders.iter().filter(counts).count()
     }
 }

@@ -71,7 +71,7 @@ pub const ROLE: &str = "territory";
 /// How long a request is tried, unless [`Graph::with_deadline`] says otherwise.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// A host that is silent for longer may have lost the subgraph.
-const PATIENCE: Duration = Duration::from_secs(1);
+const NODE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time until a request is sent again.
 const AGAIN: Retry = Retry { first: Duration::from_millis(100), longest: Duration::from_millis(400), deadline: None };
 
@@ -174,7 +174,7 @@ impl Graph {
         let Some(proxies) = &self.proxies else { return self.edges_from(vertex).await };
         let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let known = seen().get(&subgraph).copied().unwrap_or(0);
-        let (retry, mut all) = (Retry { deadline: Some(PATIENCE), ..AGAIN }, Vec::new());
+        let (retry, mut all) = (Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN }, Vec::new());
         let (mut question, mut first) = (Terminals { subgraph, hub: vertex, known, first: 0 }, None);
         while let Ok(Page { version, edges, next }) = proxies.ask(question, retry).await {
             // It has changed between two pages. A host keeps a version for its reader, a proxy does not.
@@ -217,7 +217,7 @@ impl Graph {
         Rules::read(rules).map_err(|why| Error::Invalid(format!("this is no policy: {why}")))?;
         let ordain = Ordain { id: self.managers.random(), rules: rules.to_owned() };
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
-        let mut asking = self.managers.open(ordain, retry).await?.patient(PATIENCE);
+        let mut asking = self.managers.open(ordain, retry).await?.patient(NODE_TIMEOUT);
         loop {
             match asking.next().await? {
                 Some(epoch) => return Ok(epoch),
@@ -253,7 +253,7 @@ impl Graph {
         }
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
         // The answer comes when the subgraph is there.
-        let mut asking = self.managers.open(Relocate { subgraph, to: territory }, retry).await?.patient(PATIENCE);
+        let mut asking = self.managers.open(Relocate { subgraph, to: territory }, retry).await?.patient(NODE_TIMEOUT);
         loop {
             match asking.next().await? {
                 Relocated::Done => return Ok(()),
@@ -272,7 +272,7 @@ impl Graph {
     /// # Errors
     /// If the routing service does not answer.
     pub async fn status(&self) -> Result<(View, Vec<(Node, Result<Status, String>)>), Error> {
-        let retry = Retry { deadline: Some(PATIENCE), ..AGAIN };
+        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
         let mut hosts = Vec::new();
         for (node, host) in &self.hosts {
             let status = host.ask(Inspect, retry).await;
@@ -285,7 +285,7 @@ impl Graph {
 
     /// What each shadow says of the other log that it tries; a text says why one did not answer.
     pub async fn appraise(&self) -> Vec<(Node, Result<Appraisal, String>)> {
-        let retry = Retry { deadline: Some(PATIENCE), ..AGAIN };
+        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
         let mut all = Vec::new();
         for (node, shadow) in &self.shadows {
             let appraisal = shadow.ask(Appraise, retry).await;
@@ -306,7 +306,7 @@ impl Graph {
 
     /// The vertices that each proxy keeps; a text says why one did not answer.
     pub async fn kept(&self) -> Vec<(Node, Result<Vec<Kept>, String>)> {
-        let retry = Retry { deadline: Some(PATIENCE), ..AGAIN };
+        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
         let mut all = Vec::new();
         for (node, proxy) in &self.each_proxy {
             all.push((node.clone(), proxy.ask(Peek, retry).await.map_err(|error| error.of_one_node())));
@@ -407,7 +407,7 @@ impl Graph {
             let why = match host {
                 None => "it has no host".to_owned(),
                 Some((node, host)) => {
-                    let retry = Retry { deadline: Some(PATIENCE.min(left)), ..AGAIN };
+                    let retry = Retry { deadline: Some(NODE_TIMEOUT.min(left)), ..AGAIN };
                     match host.ask(question.clone(), retry).await {
                         Ok(answer) if fits(&answer) => return Ok(answer),
                         Ok(_) => format!("{} does not have it", node.name),

@@ -49,12 +49,12 @@ impl Seat {
             return;
         }
         if is_outage {
-            self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
+            self.state.subgraphs.keys().for_each(|it| self.mark_subgraph(*it, ctx));
         }
-        changed.into_iter().for_each(|subgraph| self.tell_state(subgraph, ctx));
+        changed.into_iter().for_each(|subgraph| self.mark_subgraph(subgraph, ctx));
         if let Some(migration) = migration {
             self.pulls.remove(&migration);
-            self.move_on(ctx);
+            self.advance_migrations(ctx);
         }
         if is_here {
             std::mem::take(&mut self.queue).into_iter().for_each(|ask| self.on_request(ask, ctx));
@@ -83,7 +83,7 @@ impl Seat {
             // A repeated one has been stated before.
             let is_new = matches!(made, Made::Yes(version) if before != Some(version));
             if is_new || !matches!(made, Made::Yes(_)) {
-                self.stepped(subgraph, growth, step, is_new, ctx);
+                self.on_step_applied(subgraph, growth, step, is_new, ctx);
             }
         }
         let Some(call) = self.calls.remove(&id) else { return };
@@ -103,7 +103,7 @@ impl Seat {
         }
     }
 
-    pub(super) fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
         let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
         let (territory, lsn) = (self.duty.territory, self.state.lsn);
         let (version, digest) = (found.head.version, found.graph.digest());

@@ -49,8 +49,8 @@ impl Seat {
     /// Retries what has failed, or starts an audit.
     pub(super) fn on_timer(&mut self, ctx: &mut Ctx<'_, Host>) {
         self.auditor.is_backing_off = false;
-        self.load(ctx);
-        self.save(ctx);
+        self.load_snapshot(ctx);
+        self.snapshot_if_due(ctx);
         self.audit(ctx);
     }
 

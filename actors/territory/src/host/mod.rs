@@ -9,14 +9,14 @@
 
 mod applying;
 mod auditing;
-mod current;
-mod growing;
-mod moving;
+mod migration;
 mod planted;
 mod reading;
 mod refilling;
+mod role;
+mod sagas;
+mod snapshots;
 mod spare;
-mod storing;
 
 use crate::entry::Entry;
 use crate::event::Event;
@@ -35,19 +35,19 @@ use crate::shadow::mirror::Mirror;
 use crate::state::{State, Subgraph};
 use component::{Answer, Ask, Backoff, Call, Ctx, Service, To};
 use contract::{Duration, Halt, Time, mark};
-pub(crate) use current::CurrentHost;
-use current::{Mode, Waiter};
 use dss::access::{self, Access, Transfer};
 use dss::upload::Upload;
-use growing::Talk;
-use moving::{Copy, Pull};
+use migration::{Pull, SourceCopy};
 use rls::client::{self, Client};
+pub(crate) use role::HostRole;
+use role::{Mode, Waiter};
+use sagas::Saga;
+use snapshots::{Capture, Retained};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storing::{Capture, Retained};
 
 /// Requests for subgraphs that are about to join; clients retry those that do not fit.
-const QUEUE: usize = 1_000;
+const EARLY_REQUESTS_MAX: usize = 1_000;
 
 component::config! {
     /// Configuration of a host.
@@ -140,7 +140,7 @@ struct Seat {
     covered: [u64; 2],
     saved: u64,
     /// The copy of that snapshot for its own disk.
-    spare: Option<(Capture, spare::Draft)>,
+    spare: Option<(Capture, spare::SpareWriter)>,
     auditor: auditing::Auditor,
     /// When the steps of its recovery ended; the first one is its start.
     steps: Vec<Time>,
@@ -160,12 +160,12 @@ struct Seat {
     ruled: u64,
     /// Who waits for an edge to grow, by the growth.
     mandates: BTreeMap<u64, Call<Mandate>>,
-    talks: BTreeMap<u64, Talk>,
+    talks: BTreeMap<u64, Saga>,
     /// Requests for a shadow.
     mirror: Mirror,
     /// Where the other sides are.
     locator: Locator,
-    copies: BTreeMap<u32, Copy>,
+    copies: BTreeMap<u32, SourceCopy>,
     /// By subgraph and the migration's epoch.
     pulls: BTreeMap<(u32, u64), Pull>,
     /// How each host is asked: directly (0), or through which manager. After a silence, it is the next way.
@@ -268,7 +268,7 @@ impl Host {
             Heard::Log(answer) => {
                 if let Some(answer) = seat.on_tail(answer, ctx)? {
                     let events = seat.log.hear(answer, ctx);
-                    if !seat.on_events(events, ctx)? {
+                    if !seat.on_log_events(events, ctx)? {
                         self.leave(ctx);
                         return Ok(());
                     }
@@ -291,7 +291,7 @@ impl Host {
                 seat.on_store(reply, &mut self.retained, ctx)?;
             }
         }
-        seat.save(ctx);
+        seat.snapshot_if_due(ctx);
         Ok(())
     }
 
@@ -439,13 +439,13 @@ impl Seat {
                 self.append(&Event::Founded { subgraph, window: self.config.window }, ctx);
             }
         }
-        self.rule(&self.duty.policies.clone(), ctx);
-        self.move_on(ctx);
-        self.grow(ctx);
+        self.adopt_policy(&self.duty.policies.clone(), ctx);
+        self.advance_migrations(ctx);
+        self.advance_sagas(ctx);
     }
 
     /// Takes over the newest policy that it can read.
-    fn rule(&mut self, policies: &[(u64, String)], ctx: &mut Ctx<'_, Host>) {
+    fn adopt_policy(&mut self, policies: &[(u64, String)], ctx: &mut Ctx<'_, Host>) {
         let readable = policies.iter().rev().find_map(|(epoch, text)| Some((*epoch, Rules::read(text).ok()?)));
         if self.config.planted.has(Defect::AdoptsOlderPolicy) {
             return planted::adopt_any(self, readable, ctx);
@@ -483,7 +483,7 @@ impl Seat {
             (None, change) if self.awaits(subgraph) => {
                 let question = Request { subgraph, change };
                 self.queue.retain(|waiting| waiting.call.id != call.id);
-                if self.queue.len() < QUEUE {
+                if self.queue.len() < EARLY_REQUESTS_MAX {
                     self.queue.push(Ask { call, question });
                 }
             }
@@ -506,7 +506,7 @@ impl Seat {
     }
 
     /// Handles what the log returns, in order. Returns `false` if another host has the log now.
-    fn on_events(&mut self, events: Vec<client::Event>, ctx: &mut Ctx<'_, Host>) -> Result<bool, Halt> {
+    fn on_log_events(&mut self, events: Vec<client::Event>, ctx: &mut Ctx<'_, Host>) -> Result<bool, Halt> {
         for event in events {
             match event {
                 // The log's process has failed, and another one has it now.
@@ -516,10 +516,10 @@ impl Seat {
                     ctx.state(Fact::Opened { territory, epoch, next });
                     self.steps.push(ctx.now());
                     if self.config.planted.has(Defect::ServesBeforeReplay) {
-                        self.rise(ctx);
+                        self.start_serving(ctx);
                     }
                     self.phase = Phase::Loading(None);
-                    self.load(ctx);
+                    self.load_snapshot(ctx);
                 }
                 client::Event::Record { lsn, .. }
                     if self.config.planted.has(Defect::ReplaySkipsEntry) && planted::is_first_replayed(self, lsn) =>
@@ -534,12 +534,12 @@ impl Seat {
                     if self.config.planted.has(Defect::UnloggedDecay) {
                         planted::decay_unlogged(self);
                     }
-                    self.rise(ctx);
+                    self.start_serving(ctx);
                     self.obey(ctx);
                     self.audit(ctx);
                 }
                 client::Event::Replaced | client::Event::Trimmed(_) => return Ok(false),
-                client::Event::TooLong(entry) => self.give_up(&entry, ctx)?,
+                client::Event::TooLong(entry) => self.on_entry_too_long(&entry, ctx)?,
                 client::Event::Refused(reply) => {
                     let territory = self.duty.territory;
                     return Err(Halt::new(format!(
@@ -553,7 +553,7 @@ impl Seat {
     }
 
     /// An entry is too long for the log. If a client has sent that much, it gets it back.
-    fn give_up(&mut self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
+    fn on_entry_too_long(&mut self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
         let call = match Entry::decode(0, entry).map(|entry| entry.event) {
             Ok(Event::Changed(_, change)) => self.calls.remove(&change.id),
             Ok(event @ (Event::Arrived { .. } | Event::Followed { .. })) => {
@@ -567,7 +567,7 @@ impl Seat {
     }
 
     /// From here on it serves clients.
-    fn rise(&mut self, ctx: &mut Ctx<'_, Host>) {
+    fn start_serving(&mut self, ctx: &mut Ctx<'_, Host>) {
         let Duty { territory, epoch, .. } = self.duty;
         self.is_up = true;
         self.began = (self.state.lsn, self.state.outage);
@@ -576,7 +576,7 @@ impl Seat {
         if let [fence_ms, load_ms, replay_ms] = self.steps_ms()[..] {
             ctx.state(Fact::Recovery { territory, fence_ms, load_ms, replay_ms });
         }
-        self.state.subgraphs.keys().for_each(|it| self.tell_state(*it, ctx));
+        self.state.subgraphs.keys().for_each(|it| self.mark_subgraph(*it, ctx));
     }
 }
 

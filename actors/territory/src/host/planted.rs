@@ -1,6 +1,6 @@
 //! What the host's planted defects do. Nothing here is correct.
 
-use super::moving::Copy;
+use super::migration::SourceCopy;
 use super::{Host, Phase, Seat};
 use crate::event::{Change, Event, Outage};
 use crate::growth::Step;
@@ -25,14 +25,14 @@ pub(super) fn is_first_replayed(seat: &Seat, lsn: u64) -> bool {
 }
 
 /// Replaces a subgraph with the copy that was made for a failed migration.
-pub(super) fn roll_back(seat: &mut Seat, subgraph: u32, copy: Copy) {
+pub(super) fn roll_back(seat: &mut Seat, subgraph: u32, copy: SourceCopy) {
     if seat.state.is_new(subgraph, copy.epoch) {
         seat.state.subgraphs.insert(subgraph, copy.subgraph);
     }
 }
 
 /// Keeps the copy of a migration that has ended.
-pub(super) fn keep_old_copy(seat: &mut Seat, subgraph: u32, copy: Copy) {
+pub(super) fn keep_old_copy(seat: &mut Seat, subgraph: u32, copy: SourceCopy) {
     seat.copies.insert(subgraph, copy);
 }
 
@@ -46,7 +46,7 @@ pub(super) fn reuse_old_copy(seat: &mut Seat, subgraph: u32, epoch: u64) {
 /// Takes the policies of an order that a newer one has overtaken.
 pub(super) fn heed_old_order(host: &mut Host, duty: Option<&Duty>, ctx: &mut Ctx<'_, Host>) {
     if let (Some(seat), Some(duty)) = (&mut host.seat, duty) {
-        seat.rule(&duty.policies, ctx);
+        seat.adopt_policy(&duty.policies, ctx);
     }
 }
 

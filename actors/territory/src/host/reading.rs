@@ -9,7 +9,7 @@ use crate::observer::sketch::sketch_within;
 use crate::state::Subgraph;
 
 /// An answer to an observer has no further sketch after so many vertices.
-const ENOUGH: usize = 10_000;
+const SURVEY_VERTICES: usize = 10_000;
 
 impl Seat {
     /// Some edges of a subgraph; `None` if it is not here.
@@ -45,7 +45,7 @@ impl Seat {
                 ..sketch_within(&it.graph, subgraphs, limits.page_edges())
             });
             vertices += sketches.last().map_or(0, Sketch::vertices);
-            if vertices >= ENOUGH.min(limits.page_edges() / 2) {
+            if vertices >= SURVEY_VERTICES.min(limits.page_edges() / 2) {
                 break;
             }
         }

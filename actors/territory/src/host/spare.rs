@@ -11,7 +11,7 @@ use journal::Reserve;
 
 const PREFIX: &str = "cache.spare1-";
 /// The spare that is being written.
-const DRAFT: &str = "cache.spare-draft";
+const TEMPORARY: &str = "cache.spare-draft";
 /// One sync of a whole large snapshot would keep the host from answering the manager.
 const SYNC_BYTES: usize = 4 << 20;
 
@@ -70,26 +70,26 @@ fn read_part(file: File, offset: &mut u64, disk: &mut Disk<'_>) -> Result<Option
 
 /// A spare that is being written.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Draft {
+pub(super) struct SpareWriter {
     pub parts: u32,
     offset: u64,
     unsynced: usize,
     hasher: Box<blake3::Hasher>,
 }
 
-impl Draft {
+impl SpareWriter {
     pub fn append(&mut self, part: &[u8], is_last: bool, disk: &mut Disk<'_>) -> Result<(), DiskError> {
         let mut record = Vec::new();
         codec::write_record_at(self.offset, part, &mut record).map_err(|_| DiskError::Invalid)?;
         let bytes = [&(part.len() as u32).to_le_bytes()[..], &record].concat();
         if self.parts == 0 {
-            Draft::discard(disk);
+            SpareWriter::discard(disk);
         }
         // Other nodes may share the disk, and need its reserve.
         if Reserve::room(disk) < bytes.len() as u64 {
             return Err(DiskError::NoSpace);
         }
-        let file = disk.open(DRAFT, if self.parts == 0 { Open::CreateNew } else { Open::Write })?;
+        let file = disk.open(TEMPORARY, if self.parts == 0 { Open::CreateNew } else { Open::Write })?;
         let mut written = disk.append_all(file, &bytes);
         self.unsynced += bytes.len();
         if written.is_ok() && (is_last || self.unsynced >= SYNC_BYTES) {
@@ -107,30 +107,30 @@ impl Draft {
     pub fn finish(&self, territory: u32, lsn: u64, disk: &mut Disk<'_>) -> Result<(), DiskError> {
         assert!(self.parts > 0 && self.unsynced == 0, "the last part was synced");
         let spare = Spare { territory, lsn, checksum: self.hasher.finalize().to_hex().to_string() };
-        disk.rename(DRAFT, &spare.file())?;
+        disk.rename(TEMPORARY, &spare.file())?;
         disk.sync_dir("")
     }
 
     pub fn discard(disk: &mut Disk<'_>) {
         // The next draft tries again.
-        _ = disk.unlink(DRAFT);
+        _ = disk.unlink(TEMPORARY);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Draft, Spare};
+    use super::{Spare, SpareWriter};
     use contract::disk::{Disk, Open};
 
     #[test]
     fn a_spare_reads_back_and_no_damaged_byte_yields_another_part() {
         let mut storage = kit::FakeDisk::default();
-        let (disk, mut draft) = (&mut Disk::new(&mut storage), Draft::default());
+        let (disk, mut writer) = (&mut Disk::new(&mut storage), SpareWriter::default());
         let parts = [b"first".to_vec(), b"second".to_vec()];
-        draft.append(&parts[0], false, disk).unwrap();
-        draft.append(&parts[1], true, disk).unwrap();
+        writer.append(&parts[0], false, disk).unwrap();
+        writer.append(&parts[1], true, disk).unwrap();
         assert_eq!(Spare::list(disk).unwrap(), []);
-        draft.finish(3, 70, disk).unwrap();
+        writer.finish(3, 70, disk).unwrap();
         let spare = Spare::list(disk).unwrap().remove(0);
         assert_eq!(spare.file(), format!("cache.spare1-3-70-{}", blake3::hash(b"firstsecond")));
         let read = |disk: &mut Disk<'_>| {

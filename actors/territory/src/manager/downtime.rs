@@ -13,9 +13,9 @@ pub(super) type Booked = BTreeMap<u64, u64>;
 pub(super) struct Downtime {
     booked: BTreeMap<u64, Duration>,
     /// The epoch that this manager has appointed, until it is up.
-    rising: Option<u64>,
+    starting: Option<u64>,
     /// The last epoch that this manager has seen up.
-    risen: Option<u64>,
+    last_up: Option<u64>,
 }
 
 impl Downtime {
@@ -35,13 +35,13 @@ impl Downtime {
 
     /// Time has passed while the post had this epoch.
     pub fn pass(&mut self, epoch: u64, time: Duration) {
-        let first = if self.rising == Some(epoch) { epoch } else { epoch + 1 };
+        let first = if self.starting == Some(epoch) { epoch } else { epoch + 1 };
         *self.booked.entry(first).or_default() += time;
     }
 
     pub fn appoint(&mut self, epoch: u64) {
         // A host that never got up was told of no outage.
-        if let Some(time) = self.rising.replace(epoch).and_then(|before| self.booked.remove(&before)) {
+        if let Some(time) = self.starting.replace(epoch).and_then(|before| self.booked.remove(&before)) {
             self.pass(epoch, time);
         }
     }
@@ -49,17 +49,17 @@ impl Downtime {
     /// The host of this epoch is up, and its log has the outages up to `logged`.
     pub fn up(&mut self, epoch: u64, logged: u64) {
         let silence = self.booked.remove(&(epoch + 1)).unwrap_or_default();
-        if self.risen.replace(epoch) != Some(epoch) {
+        if self.last_up.replace(epoch) != Some(epoch) {
             *self.booked.entry(epoch).or_default() += silence;
         }
-        self.rising = None;
+        self.starting = None;
         // The first host ends no outage.
         self.booked.retain(|first, _| *first > logged.max(1));
     }
 
     /// The outage that the host of this epoch has ended, once it is up.
     pub fn outage(&self, epoch: u64) -> Option<Duration> {
-        (self.risen == Some(epoch)).then(|| self.booked.range(..=epoch).map(|(_, time)| time).sum())
+        (self.last_up == Some(epoch)).then(|| self.booked.range(..=epoch).map(|(_, time)| time).sum())
     }
 }
 

@@ -10,11 +10,11 @@
 //! Every write demands that the election is still won and that the record is unchanged. So whatever a former manager still
 //! believes, it changes nothing. What to do next follows from [`view::View`].
 
-mod current;
 mod downtime;
+mod outages;
 mod planted;
+mod role;
 pub mod view;
-mod watching;
 
 use crate::fact::Fact;
 use crate::hubs::message::Barrier;
@@ -26,8 +26,8 @@ use consensus::rcs::message::{self, Done, Operation};
 use consensus::rcs::schema::migration::State;
 use consensus::rcs::schema::{Found, Guard, Invalid, Migration, Policy, election};
 use contract::{Duration, Halt, ProcessId, Time, mark};
-pub(crate) use current::CurrentManager;
 use dss::records::Listing;
+pub(crate) use role::ManagerRole;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use view::{Known, Now, Record, View};
@@ -60,7 +60,7 @@ component::config! {
 
 impl Config {
     /// Some orders may be lost before a host counts as lost.
-    fn patience(&self) -> Duration {
+    fn host_timeout(&self) -> Duration {
         self.lost_after.max(4 * self.tell_every)
     }
 }
@@ -105,8 +105,8 @@ pub enum Timer {
 pub struct Manager {
     config: Arc<Config>,
     /// `None` in programs that put this type into a role of their own. They keep the formats of 6e590f6.
-    settings: Option<Arc<current::Settings>>,
-    watch: watching::Watch,
+    settings: Option<Arc<role::Settings>>,
+    watch: outages::Watch,
     service: Client,
     /// 0 for none.
     lease: u64,
@@ -115,11 +115,11 @@ pub struct Manager {
     /// How many orders it has given.
     orders: u64,
     /// When it was elected, or most hosts had last answered.
-    reached: Time,
+    majority_heard_at: Time,
     /// Operators who wait for a subgraph to be where they want it.
-    operators: BTreeMap<u32, Call<Relocate>>,
+    relocate_calls: BTreeMap<u32, Call<Relocate>>,
     /// Operators who wait for a policy to be in force, by its id.
-    governors: BTreeMap<u64, Call<Ordain>>,
+    policy_calls: BTreeMap<u64, Call<Ordain>>,
     /// Questions that it has passed on, whether it is elected or not.
     passed_on: BTreeMap<u64, Call<Fetch>>,
     /// The same, for growths.
@@ -149,20 +149,20 @@ impl Service for Manager {
         let mut manager = Manager {
             config,
             settings: None,
-            watch: watching::Watch::default(),
+            watch: outages::Watch::default(),
             service,
             lease: 0,
             phase: Phase::Standing(0),
             view,
             orders: 0,
-            reached: ctx.now(),
-            operators: BTreeMap::new(),
-            governors: BTreeMap::new(),
+            majority_heard_at: ctx.now(),
+            relocate_calls: BTreeMap::new(),
+            policy_calls: BTreeMap::new(),
             passed_on: BTreeMap::new(),
             steps: BTreeMap::new(),
             barriers: BTreeMap::new(),
         };
-        manager.stand(ctx);
+        manager.campaign(ctx);
         Ok(manager)
     }
 
@@ -174,7 +174,7 @@ impl Service for Manager {
                 if !is_leading {
                     call.answer(Relocated::NotElected, ctx);
                 } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
-                    self.operators.insert(subgraph, call);
+                    self.relocate_calls.insert(subgraph, call);
                 } else {
                     call.answer(Relocated::Taken, ctx);
                 }
@@ -183,7 +183,7 @@ impl Service for Manager {
                 if !matches!(self.phase, Phase::Leading(..)) {
                     call.answer(None, ctx);
                 } else {
-                    self.governors.insert(id, call);
+                    self.policy_calls.insert(id, call);
                     if self.view.policies.values().all(|found| found.record.id != id) {
                         self.view.ordained.insert(id, rules);
                     }
@@ -191,7 +191,7 @@ impl Service for Manager {
             }
             Heard::Fetch(Ask { call, question }) => {
                 if let Some(source) = self.config.sources.get(question.host as usize) {
-                    self.passed_on.insert(ctx.ask(*source, question, once(self.config.patience())), call);
+                    self.passed_on.insert(ctx.ask(*source, question, once(self.config.host_timeout())), call);
                 }
             }
             Heard::Fetched(Answer { id, answer, .. }) => {
@@ -202,7 +202,7 @@ impl Service for Manager {
             }
             Heard::Barrier(Ask { call, question }) => {
                 for host in &self.config.writers {
-                    self.barriers.insert(ctx.ask(*host, question, once(self.config.patience())), call);
+                    self.barriers.insert(ctx.ask(*host, question, once(self.config.host_timeout())), call);
                 }
             }
             Heard::Passed(Answer { id, answer, .. }) => {
@@ -213,7 +213,7 @@ impl Service for Manager {
             }
             Heard::Request(Ask { call, question }) => {
                 for host in self.candidates(question.subgraph) {
-                    self.steps.insert(ctx.ask(host, question.clone(), once(self.config.patience())), call);
+                    self.steps.insert(ctx.ask(host, question.clone(), once(self.config.host_timeout())), call);
                 }
             }
             Heard::Replied(Answer { id, answer, .. }) => {
@@ -229,7 +229,7 @@ impl Service for Manager {
                 }
             }
         }
-        self.go_on(ctx)
+        self.write_next(ctx)
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -240,10 +240,10 @@ impl Service for Manager {
                     ctx.set_timer(Timer::Renew, self.config.ttl / 3);
                 }
             }
-            (Timer::Next, Phase::Leading(..)) => self.tell(ctx),
-            (Timer::Next, _) => self.stand(ctx),
+            (Timer::Next, Phase::Leading(..)) => self.send_orders(ctx),
+            (Timer::Next, _) => self.campaign(ctx),
         }
-        self.go_on(ctx)
+        self.write_next(ctx)
     }
 }
 
@@ -255,11 +255,11 @@ impl Manager {
     }
 
     /// Asks for a lease, or for the election.
-    fn stand(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn campaign(&mut self, ctx: &mut Ctx<'_, Self>) {
         let ttl_ms = u64::try_from(self.config.ttl.as_millis()).unwrap_or(u64::MAX);
         let operation = match self.lease {
             0 => Operation::Grant { ttl_ms },
-            lease => Operation::Transact(sound(election::stand(ELECTION, &self.config.me, lease))),
+            lease => Operation::Transact(valid(election::stand(ELECTION, &self.config.me, lease))),
         };
         // The answer comes, or its deadline.
         ctx.cancel_timer(Timer::Next);
@@ -289,7 +289,7 @@ impl Manager {
                 Some(message::Answer::Done { done: Done::Granted { lease, .. }, .. }) => {
                     self.lease = lease;
                     ctx.set_timer(Timer::Renew, self.config.ttl / 3);
-                    self.stand(ctx);
+                    self.campaign(ctx);
                 }
                 Some(answer) => match election::standing(&answer) {
                     Ok(election::Standing::Won { token }) => self.read(token, ctx),
@@ -299,7 +299,7 @@ impl Manager {
                     }
                     _ => ctx.set_timer_about(Timer::Next, self.config.tell_every * 2),
                 },
-                None => self.stand(ctx),
+                None => self.campaign(ctx),
             },
             (Phase::Reading(token, open, listing), Some(message::Answer::Range(page))) if *open == ticket => {
                 if listing.take(page) {
@@ -312,7 +312,7 @@ impl Manager {
                     *open = self.service.read(listing.next(), ctx);
                 }
             }
-            (Phase::Reading(_, open, _), _) if *open == ticket => self.stand(ctx),
+            (Phase::Reading(_, open, _), _) if *open == ticket => self.campaign(ctx),
             (Phase::Leading(token, open), answer) => {
                 let Some((_, record)) = open.take_if(|(open, _)| *open == ticket) else { return Ok(()) };
                 match answer {
@@ -321,7 +321,7 @@ impl Manager {
                         ctx.state(Fact::Managed { token, revision });
                         if let Record::Migration(subgraph, migration) | Record::Flip(subgraph, migration, _) = &record {
                             let before = self.view.migrations.get(subgraph).map(|found| found.record.state);
-                            state_migration(*subgraph, migration, before, revision, ctx);
+                            mark_migration(*subgraph, migration, before, revision, ctx);
                         }
                         if let Record::Policy(Policy { epoch, rules, quarantined: false, .. }) = &record {
                             ctx.state(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
@@ -330,10 +330,10 @@ impl Manager {
                             self.watch_appointment(*territory, post.epoch, ctx);
                         }
                         self.view.wrote(record, revision);
-                        self.tell(ctx);
+                        self.send_orders(ctx);
                     }
                     // Another manager, or an earlier copy of this request, has written.
-                    _ => self.stand(ctx),
+                    _ => self.campaign(ctx),
                 }
             }
             _ => {}
@@ -358,20 +358,20 @@ impl Manager {
         let listing = view::listing();
         let open = self.service.read(listing.next(), ctx);
         // They ask again.
-        self.governors.clear();
+        self.policy_calls.clear();
         self.view = View { hosts: std::mem::take(&mut self.view.hosts), ..View::default() };
         self.phase = Phase::Reading(token, open, listing);
     }
 
     fn lead(&mut self, token: u64, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(mark!("territory.manager", token = token));
-        self.reached = ctx.now();
+        self.majority_heard_at = ctx.now();
         self.phase = Phase::Leading(token, None);
         self.view.hosts.resize(self.config.hosts.len(), Known::default());
         for (subgraph, Found { record, modified }) in &self.view.migrations {
-            state_migration(*subgraph, record, None, *modified, ctx);
+            mark_migration(*subgraph, record, None, *modified, ctx);
         }
-        self.tell(ctx);
+        self.send_orders(ctx);
     }
 
     /// Lets another manager try, which may reach more hosts: the network can be cut between some nodes only.
@@ -390,7 +390,7 @@ impl Manager {
             time: ctx.now(),
             wall: ctx.wall(),
             size: (config.territories, config.subgraphs),
-            lost_after: config.patience(),
+            lost_after: config.host_timeout(),
             rise_within: config.rise_within,
             steady_after: config.steady_after,
             planted: config.planted,
@@ -398,13 +398,13 @@ impl Manager {
     }
 
     /// Tells each host what it is to do.
-    fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn send_orders(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Phase::Leading(token, _) = self.phase else { return };
         let now = self.now(ctx);
         let answers = |known: &&Known| known.heard.is_some_and(|(heard, _)| now.time.since(heard) < now.lost_after);
         if 2 * self.view.hosts.iter().filter(answers).count() > self.config.hosts.len() {
-            self.reached = now.time;
-        } else if now.time.since(self.reached) > self.config.resign_after {
+            self.majority_heard_at = now.time;
+        } else if now.time.since(self.majority_heard_at) > self.config.resign_after {
             return self.resign(ctx);
         }
         self.keep_watch(ctx);
@@ -422,7 +422,7 @@ impl Manager {
         self.watch_report(&report, ctx.now());
         let Some(known) = self.view.hosts.get_mut(host) else { return };
         let now = ctx.now();
-        let is_steady = known.heard.is_some_and(|(heard, _)| now.since(heard) < self.config.patience());
+        let is_steady = known.heard.is_some_and(|(heard, _)| now.since(heard) < self.config.host_timeout());
         if !is_steady || known.report.incarnation != report.incarnation {
             known.steady = now;
         }
@@ -438,24 +438,24 @@ impl Manager {
     }
 
     /// Writes the next record, if there is one to write.
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn write_next(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Phase::Leading(token, None) = self.phase else { return Ok(()) };
         // Otherwise the next manager could take a new graph for that of an older release.
         if self.view.posts.is_empty() && self.watch.owes_format() {
             return Ok(());
         }
         for subgraph in self.view.settle() {
-            self.operators.remove(&subgraph).into_iter().for_each(|call| call.answer(Relocated::Done, ctx));
+            self.relocate_calls.remove(&subgraph).into_iter().for_each(|call| call.answer(Relocated::Done, ctx));
         }
         for (id, epoch) in self.view.followed(&self.now(ctx)) {
-            self.governors.remove(&id).into_iter().for_each(|call| call.answer(Some(epoch), ctx));
+            self.policy_calls.remove(&id).into_iter().for_each(|call| call.answer(Some(epoch), ctx));
         }
         let next = self.view.next(&self.now(ctx)).map_err(|why| Halt::new(why.to_string()))?;
         let Some((record, transaction)) = next else { return Ok(()) };
         let mut transaction = if self.config.planted.has(Defect::AssumesElection) {
             transaction
         } else {
-            sound(Guard::new(ELECTION, token)).over(transaction)
+            valid(Guard::new(ELECTION, token)).over(transaction)
         };
         if self.config.planted.has(Defect::BlindRouteFlip) && matches!(record, Record::Flip(..)) {
             transaction.compare.clear();
@@ -466,7 +466,7 @@ impl Manager {
     }
 }
 
-fn state_migration(
+fn mark_migration(
     subgraph: u32,
     migration: &Migration,
     before: Option<State>,
@@ -479,6 +479,6 @@ fn state_migration(
 }
 
 /// The names here can be part of a key.
-fn sound<T>(result: Result<T, Invalid>) -> T {
+fn valid<T>(result: Result<T, Invalid>) -> T {
     result.unwrap_or_else(|why| unreachable!("the name is legal: {why}"))
 }

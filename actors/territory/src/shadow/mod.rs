@@ -268,7 +268,7 @@ impl Shadow {
                 ctx.mark(entry.mark(self.config.territory, lsn));
                 let changed = if let Event::Changed(subgraph, _) = entry.event { Some(subgraph) } else { None };
                 self.follower.state.apply_entry(lsn, entry, self.config.planted);
-                changed.into_iter().for_each(|subgraph| self.tell_state(subgraph, ctx));
+                changed.into_iter().for_each(|subgraph| self.mark_subgraph(subgraph, ctx));
             }
         }
         Ok(())
@@ -319,10 +319,10 @@ impl Shadow {
             Kind::Alone => self.figures.crowd.0.add(took, most),
             Kind::Crowd => self.figures.crowd.1.add(took, most),
         }
-        self.tell_state(subgraph, ctx);
+        self.mark_subgraph(subgraph, ctx);
     }
 
-    fn tell_state(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
+    fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
         let state = &self.follower.state;
         let Some(found) = state.subgraphs.get(&subgraph) else { return };
         let (version, digest) = (found.head.version, found.graph.digest());

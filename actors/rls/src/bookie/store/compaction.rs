@@ -1,6 +1,6 @@
 //! Frees the space of trimmed ledgers. The journal can only be cut at its start, so needed records move to its end first.
 
-use super::{BATCH_BYTES, Held, Store};
+use super::{BATCH_BYTES, RecordSlot, Store};
 use crate::message::LedgerId;
 use contract::Disk;
 use journal::{Failure, Reserve};
@@ -14,7 +14,7 @@ const MOVED_PER_FREED_MAX: u64 = 32;
 const STEP_ENTRIES: u64 = 20_000;
 const STEP_BYTES: u64 = 16 << 20;
 
-impl Held {
+impl RecordSlot {
     /// The size of the record's entry. Its `confirmed` is taken to be as long as its LSN.
     pub(super) fn bytes(&self, ledger: LedgerId, lsn: u64) -> u64 {
         let len = self.len as u64;

@@ -29,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The name of the journal.
 const JOURNAL: &str = "bookie.log";
 /// If a sealed ledger has at most this many committed records, they are all part of the answer.
-const SHORT: u64 = 64;
+const SHORT_LEDGER_RECORDS: u64 = 64;
 
 /// Entries that are written together have at least this many bytes, if there are so many, and at most this much more
 /// than one request holds.
@@ -74,7 +74,7 @@ pub struct Store {
 #[derive(Clone, Debug, Default)]
 struct Index {
     disk: u64,
-    ledgers: BTreeMap<LedgerId, Kept>,
+    ledgers: BTreeMap<LedgerId, LedgerIndex>,
     /// By log.
     sealed: BTreeMap<u32, LedgerId>,
     start: BTreeMap<u32, LedgerId>,
@@ -82,9 +82,9 @@ struct Index {
 
 /// What a bookie has of a ledger.
 #[derive(Clone, Debug, Default)]
-struct Kept {
+struct LedgerIndex {
     /// Where each record is in the journal, and who appended it, by LSN.
-    records: BTreeMap<u64, Held>,
+    records: BTreeMap<u64, RecordSlot>,
     /// All records before this LSN are committed.
     confirmed: u64,
     /// What the records take in the journal.
@@ -94,7 +94,7 @@ struct Kept {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Held {
+struct RecordSlot {
     entry: u64,
     producer: u64,
     number: u64,
@@ -121,8 +121,11 @@ impl Index {
             Item::Record { ledger, lsn, confirmed, record } => {
                 if self.is_needed(*ledger) {
                     let len = record.payload.len();
-                    let held = Held { entry, producer: record.producer, number: record.number, len };
-                    let kept = self.ledgers.entry(*ledger).or_insert_with(|| Kept { oldest: entry, ..Kept::default() });
+                    let held = RecordSlot { entry, producer: record.producer, number: record.number, len };
+                    let kept = self
+                        .ledgers
+                        .entry(*ledger)
+                        .or_insert_with(|| LedgerIndex { oldest: entry, ..LedgerIndex::default() });
                     if kept.records.insert(*lsn, held).is_none() {
                         kept.bytes += held.bytes(*ledger, *lsn);
                     }
@@ -152,7 +155,7 @@ impl Index {
         self.held(*ledger, *lsn).is_some_and(|held| held.entry == entry)
     }
 
-    fn held(&self, ledger: LedgerId, lsn: u64) -> Option<&Held> {
+    fn held(&self, ledger: LedgerId, lsn: u64) -> Option<&RecordSlot> {
         self.ledgers.get(&ledger)?.records.get(&lsn)
     }
 
@@ -336,8 +339,8 @@ impl Store {
     /// Those of [`Store::read`].
     pub fn sealed(&self, ledger: LedgerId, from: u64, sure: bool, disk: &mut Disk<'_>) -> Result<Sealed, Failure> {
         assert!(!sure || self.is_sealed(ledger), "the answer is final");
-        let nothing = Kept::default();
-        let Kept { records, confirmed, .. } = self.index.ledgers.get(&ledger).unwrap_or(&nothing);
+        let nothing = LedgerIndex::default();
+        let LedgerIndex { records, confirmed, .. } = self.index.ledgers.get(&ledger).unwrap_or(&nothing);
         let confirmed = *confirmed;
         let mut producers = Producers::default();
         for (lsn, held) in records.range(..confirmed) {
@@ -346,8 +349,8 @@ impl Store {
         producers.forget(PRODUCERS_MAX);
         let first = records.first_key_value().map_or(confirmed, |(lsn, _)| *lsn);
         let whole = Stretch { ledger, from: first, until: confirmed };
-        let is_short =
-            first + SHORT >= confirmed && self.read(whole, BATCH_BYTES, disk)?.len() as u64 + first >= confirmed;
+        let is_short = first + SHORT_LEDGER_RECORDS >= confirmed
+            && self.read(whole, BATCH_BYTES, disk)?.len() as u64 + first >= confirmed;
         let from = from.max(if is_short { first } else { confirmed });
         let following = |lsn| records.range(lsn..).next();
         let (mut tail, mut size, mut next) = (Vec::new(), 0, from);

@@ -134,8 +134,9 @@ impl<'a> Collector<'a> {
             let cause = format!("looks rounded by a spreadsheet: all digits after the {}th are 0", name::EXACT_DIGITS);
             refuse_first(&|name| name::inexact_digits(name).is_some(), &cause)?;
         }
-        let has_twin = |name: &str| name::without_zero_fraction(name).is_some_and(|it| self.vertices.contains_key(it));
-        refuse_first(&has_twin, "also appears without its fraction, which would be another vertex")
+        let has_integer_form =
+            |name: &str| name::without_zero_fraction(name).is_some_and(|it| self.vertices.contains_key(it));
+        refuse_first(&has_integer_form, "also appears without its fraction, which would be another vertex")
     }
 
     pub(super) fn finish(mut self) -> Result<EdgeList, ReadError> {

@@ -21,7 +21,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 /// How long a broker may take to connect or to answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pauses before the retries after an ordinary failure.
 const RETRY_AFTER: [Duration; 3] = [Duration::ZERO, Duration::from_millis(100), Duration::from_millis(400)];
 /// The longest wait for a quota.
@@ -137,7 +137,8 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(engine: &Engine, keys: &KeyCache, address: &str) -> Result<Connection, Error> {
-        let socket = timeout(PATIENCE, dial(engine, address)).await.unwrap_or_else(|_| Err("no answer".to_owned()));
+        let socket =
+            timeout(REQUEST_TIMEOUT, dial(engine, address)).await.unwrap_or_else(|_| Err("no answer".to_owned()));
         let socket = socket.map_err(|why| broken(format!("{address}: {why} (is Kafka running there?)")))?;
         let now = Instant::now();
         let mut connection = Connection {
@@ -215,8 +216,9 @@ impl Connection {
         request.encode(&mut frame, version).map_err(broken)?;
         let length = (frame.len() - 4) as u32;
         frame[..4].copy_from_slice(&length.to_be_bytes());
-        let response = timeout(PATIENCE, self.round_trip(&frame)).await;
-        let response = response.unwrap_or_else(|_| Err(std::io::Error::other(format!("no answer in {PATIENCE:?}"))));
+        let response = timeout(REQUEST_TIMEOUT, self.round_trip(&frame)).await;
+        let response =
+            response.unwrap_or_else(|_| Err(std::io::Error::other(format!("no answer in {REQUEST_TIMEOUT:?}"))));
         let failed = |why: &dyn Display| broken(format!("{}: {why}", self.address));
         let mut response = response.map_err(|why| match why.kind() {
             ErrorKind::UnexpectedEof

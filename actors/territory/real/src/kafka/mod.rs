@@ -51,15 +51,15 @@ const CONNECTION: &str = "connection";
 const TOPICS: &str = "topics";
 
 /// The blueprint of the process, without TLS and credentials.
-pub fn blueprint(servers: Servers, door: &Door) -> Arc<dyn Blueprint> {
-    Engine::from(servers).blueprint(door)
+pub fn blueprint(servers: Servers, mailbox: &Door) -> Arc<dyn Blueprint> {
+    Engine::from(servers).blueprint(mailbox)
 }
 
 impl Engine {
     /// The blueprint of the process.
-    pub fn blueprint(self, door: &Door) -> Arc<dyn Blueprint> {
-        door.health().require(CONNECTION);
-        cell::blueprint::<Gateway>(Config { engine: Arc::new(self), door: door.clone() })
+    pub fn blueprint(self, mailbox: &Door) -> Arc<dyn Blueprint> {
+        mailbox.health().require(CONNECTION);
+        cell::blueprint::<Gateway>(Config { engine: Arc::new(self), mailbox: mailbox.clone() })
     }
 }
 
@@ -67,7 +67,7 @@ impl Engine {
 #[derive(Clone, Debug)]
 pub struct Config {
     engine: Arc<Engine>,
-    door: Door,
+    mailbox: Door,
 }
 
 /// What the thread passes to the process.
@@ -111,9 +111,9 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-async fn serve(Config { engine, door }: Config, mut waiting: Requests<Work>) {
+async fn serve(Config { engine, mailbox }: Config, mut waiting: Requests<Work>) {
     let cluster = Cluster::new(Engine::clone(&engine));
-    tokio::spawn(monitor(Arc::clone(&cluster), door.health().clone()));
+    tokio::spawn(monitor(Arc::clone(&cluster), mailbox.health().clone()));
     let mut topics = BTreeMap::new();
     // However many readers wait, the writer has room.
     let [writes, reads] = [OPEN_MAX; 2].map(|places| Arc::new(Semaphore::new(places)));
@@ -123,24 +123,25 @@ async fn serve(Config { engine, door }: Config, mut waiting: Requests<Work>) {
             Work::Consume(asked) => (asked.question.partition, &reads),
         };
         if topics.len() >= TOPICS_MAX && !topics.contains_key(&number) {
-            door.health()
+            mailbox
+                .health()
                 .failed(TOPICS, format!("a gateway serves at most {TOPICS_MAX} topics: use fewer territories"));
             continue;
         }
         let Ok(place) = Arc::clone(places).try_acquire_owned() else { continue };
         let topic = topics.entry(number).or_insert_with(|| {
-            let topic = Arc::new(Topic::new(&cluster, number, door.health()));
-            tokio::spawn(monitor_topic(Arc::clone(&topic), door.health().clone()));
+            let topic = Arc::new(Topic::new(&cluster, number, mailbox.health()));
+            tokio::spawn(monitor_topic(Arc::clone(&topic), mailbox.health().clone()));
             topic
         });
-        let (topic, door) = (Arc::clone(topic), door.clone());
+        let (topic, mailbox) = (Arc::clone(topic), mailbox.clone());
         tokio::spawn(async move {
             let done = serve_one(&topic, work).await.unwrap_or_else(|error| {
                 let why = format!("topic {}: {error}", topic.name);
-                door.health().failed(TOPICS, &why);
+                mailbox.health().failed(TOPICS, &why);
                 Some(Done::Failed(why))
             });
-            _ = done.map(|done| door.put(done));
+            _ = done.map(|done| mailbox.put(done));
             drop(place);
         });
     }

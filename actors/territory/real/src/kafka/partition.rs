@@ -2,7 +2,7 @@
 
 use super::batches::{self, Producer};
 use super::cluster::{Cluster, Placement, metadata_of};
-use super::connection::{Connection, Error, PATIENCE, Throttled, broken, check};
+use super::connection::{Connection, Error, REQUEST_TIMEOUT, Throttled, broken, check};
 use super::settings::{self, IN_SYNC_MIN};
 use contract::Blob;
 use host::gateway::Health;
@@ -217,7 +217,7 @@ impl Partition {
         let partitions = vec![PartitionProduceData::default().with_records(Some(batch))];
         let topic = TopicProduceData::default().with_name(self.topic.clone()).with_partition_data(partitions);
         let request = ProduceRequest::default().with_acks(ALL_REPLICAS).with_topic_data(vec![topic]);
-        let response = self.ask(&request.with_timeout_ms(PATIENCE.as_millis() as i32 / 2)).await?;
+        let response = self.ask(&request.with_timeout_ms(REQUEST_TIMEOUT.as_millis() as i32 / 2)).await?;
         let found = only(response.responses.into_iter().flat_map(|topic| topic.partition_responses))?;
         self.check(found.error_code, found.error_message.as_ref()).map(|()| found.base_offset)
     }

@@ -1,6 +1,6 @@
 //! The settings of topics: those that a new one gets, and advice on those of an existing one.
 
-use super::connection::{Connection, Error, PATIENCE, check};
+use super::connection::{Connection, Error, REQUEST_TIMEOUT, check};
 use host::gateway::Health;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -51,7 +51,7 @@ pub(super) async fn create(controller: &mut Connection, name: &TopicName, wanted
     let in_sync = CreatableTopicConfig::default().with_name(IN_SYNC_KEY.into()).with_value(Some(in_sync.into()));
     let topic = CreatableTopic::default().with_name(name.clone()).with_num_partitions(1).with_configs(vec![in_sync]);
     let request = CreateTopicsRequest::default().with_topics(vec![topic.with_replication_factor(wanted.replicas)]);
-    let created = controller.ask(&request.with_timeout_ms(PATIENCE.as_millis() as i32 / 2)).await?;
+    let created = controller.ask(&request.with_timeout_ms(REQUEST_TIMEOUT.as_millis() as i32 / 2)).await?;
     created.topics.iter().try_for_each(|topic| check(topic.error_code, topic.error_message.as_ref()))
 }
 

@@ -18,7 +18,7 @@ use territory::directory::{Directory, founding};
 use territory::graph::mix;
 
 /// Two names with the same 31-bit hash.
-const TWINS: [&str; 2] = ["720575940626477020", "720575940645454726"];
+const COLLIDING: [&str; 2] = ["720575940626477020", "720575940645454726"];
 
 struct Model {
     store: RefCell<Store>,
@@ -128,7 +128,7 @@ fn names_hold(model: &Model, seed: u64, restores: bool) -> bool {
         random = mix(random);
         random % below
     };
-    let short = ["7", "07", "007", "+7", "3000000000", TWINS[0], TWINS[1]].map(str::to_owned);
+    let short = ["7", "07", "007", "+7", "3000000000", COLLIDING[0], COLLIDING[1]].map(str::to_owned);
     let pool: Vec<String> = (0..20).map(|it| format!("{it:x<NAME_BYTES_MAX$}")).chain(short).collect();
     let (mut clients, mut acknowledged, mut imports) = ([None, None, None], BTreeMap::new(), 0);
     while imports < 6 {
@@ -189,29 +189,29 @@ fn the_oracle_rejects_unconditional_appends() {
 
 #[test]
 fn names_that_found_a_legacy_vertex_still_do() {
-    let old = ["AVAL", "007", "8", "3000000000", TWINS[1]];
+    let old = ["AVAL", "007", "8", "3000000000", COLLIDING[1]];
     let (model, numbers) = (Model::legacy(&old), old.map(table::vertex));
     assert_eq!(old.map(|name| model.find(name)), numbers.map(Some));
     // An export from before the names are stored goes back to the same vertices.
     let printed = numbers.map(|vertex| model.names().of(vertex));
     assert_eq!(model.import(&printed.each_ref().map(String::as_str)).unwrap(), numbers);
     assert_eq!(finish(model.write(vec![old[3].to_owned()], Purpose::Grow)).unwrap(), [numbers[3]]);
-    assert!(model.import(&TWINS).unwrap_err().to_string().contains("first import the file"));
+    assert!(model.import(&COLLIDING).unwrap_err().to_string().contains("first import the file"));
 
     assert_eq!(model.import(&old).unwrap(), numbers);
     assert_eq!(numbers.map(|vertex| model.names().of(vertex)), old);
     assert_eq!(model.find("7"), Some(7));
     assert!(model.import(&["7", "007"]).unwrap_err().to_string().contains("are one vertex"));
-    assert!(model.import(&[TWINS[0], "07"]).unwrap().iter().all(|it| !numbers.contains(it)));
+    assert!(model.import(&[COLLIDING[0], "07"]).unwrap().iter().all(|it| !numbers.contains(it)));
 }
 
 #[test]
 fn names_stay_apart_from_numeric_vertices() {
-    let (model, hash) = (Model::new(), table::vertex(TWINS[0]));
+    let (model, hash) = (Model::new(), table::vertex(COLLIDING[0]));
     model.with_edges.borrow_mut().extend([7, hash + 1]);
     assert_eq!(finish(model.write(vec![hash.to_string()], Purpose::Grow)).unwrap(), [hash]);
-    assert_eq!([model.find("007"), model.find(TWINS[0])], [None, None]);
-    assert_eq!(model.import(&TWINS).unwrap(), [hash + 2, hash + 3]);
+    assert_eq!([model.find("007"), model.find(COLLIDING[0])], [None, None]);
+    assert_eq!(model.import(&COLLIDING).unwrap(), [hash + 2, hash + 3]);
     assert_ne!(model.import(&["007", "4000000000"]).unwrap()[0], 7);
     assert_eq!(model.names().of(4_000_000_000), "#4000000000");
 }

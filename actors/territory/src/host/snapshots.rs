@@ -1,6 +1,6 @@
 //! Snapshots: the one that a host starts from, and those that it takes.
 
-use super::spare::Draft;
+use super::spare::SpareWriter;
 use super::{Host, Mode, Phase, Seat, name, planted};
 use crate::limits::Limits;
 use crate::loading::{Loaded, Loading};
@@ -56,7 +56,7 @@ impl Source for Capture {
 
 impl Seat {
     /// Starts to read the newest snapshot, if that is what it waits for.
-    pub(super) fn load(&mut self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn load_snapshot(&mut self, ctx: &mut Ctx<'_, Host>) {
         if matches!(self.phase, Phase::Loading(None)) {
             let loading = Loading::begin(&self.config.transfer, self.duty.territory, &mut self.access, ctx);
             self.phase = Phase::Loading(Some(loading));
@@ -92,7 +92,7 @@ impl Seat {
             self.phase = Phase::Replaying(loading.clone());
             self.steps.push(ctx.now());
             let events = self.log.read_from(self.state.lsn + 1, ctx);
-            self.on_events(events, ctx)?;
+            self.on_log_events(events, ctx)?;
         } else if let Some(upload) = &mut self.upload {
             match upload.hear(reply, &mut self.access, ctx) {
                 None => {}
@@ -115,18 +115,18 @@ impl Seat {
 
     /// Adds the part that the store has just taken to the spare, which is therefore durable before the snapshot is committed.
     fn write_spare(&mut self, ctx: &mut Ctx<'_, Host>) {
-        let Some((capture, mut draft)) = self.spare.take() else { return };
-        let Some(part) = capture.part(draft.parts) else { unreachable!("the draft ends with the last part") };
-        let is_last = (draft.parts as usize + 1) * capture.part_pieces >= capture.locations.len();
-        let mut written = draft.append(&part, is_last, &mut ctx.disk());
+        let Some((capture, mut writer)) = self.spare.take() else { return };
+        let Some(part) = capture.part(writer.parts) else { unreachable!("the draft ends with the last part") };
+        let is_last = (writer.parts as usize + 1) * capture.part_pieces >= capture.locations.len();
+        let mut written = writer.append(&part, is_last, &mut ctx.disk());
         if written.is_ok() && is_last {
-            written = draft.finish(self.duty.territory, capture.lsn(), &mut ctx.disk());
+            written = writer.finish(self.duty.territory, capture.lsn(), &mut ctx.disk());
         }
         match written {
-            Ok(()) => self.spare = (!is_last).then_some((capture, draft)),
+            Ok(()) => self.spare = (!is_last).then_some((capture, writer)),
             // The snapshot goes on: without it, this disk's trouble would fill the log.
             Err(error) => {
-                Draft::discard(&mut ctx.disk());
+                SpareWriter::discard(&mut ctx.disk());
                 ctx.mark(mark!("territory.spare_failed", why = error.to_string()));
             }
         }
@@ -155,7 +155,7 @@ impl Seat {
     }
 
     /// Takes a snapshot if it is time. Subgraphs that are arriving are in the log only, so it waits for them.
-    pub(super) fn save(&mut self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn snapshot_if_due(&mut self, ctx: &mut Ctx<'_, Host>) {
         let is_complete = self.is_up && matches!(self.phase, Phase::Complete) && self.state.incoming.is_empty();
         // The manager's entry about the outage comes first.
         let is_recovered = self.duty.epoch == 1 || self.duty.epoch <= self.state.outage;
@@ -190,7 +190,7 @@ impl Seat {
         let part_pieces = fitting.clamp(1, self.config.part_pieces);
         let capture = Capture { name: name(self.duty.territory), state: Arc::new(state), locations, part_pieces };
         if !self.planted.has(storage::Defect::NoSpare) {
-            self.spare = Some((capture.clone(), Draft::default()));
+            self.spare = Some((capture.clone(), SpareWriter::default()));
         }
         self.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
     }

@@ -80,7 +80,7 @@ component::hears! {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct CurrentManager {
+pub(crate) struct ManagerRole {
     manager: Manager,
     settings: Arc<Settings>,
     polled_at: Option<Time>,
@@ -90,13 +90,13 @@ pub(crate) struct CurrentManager {
     feeds: BTreeMap<u64, Call<Feed>>,
 }
 
-impl Service for CurrentManager {
+impl Service for ManagerRole {
     type Config = Settings;
     type Heard = Input;
     type Timer = Timer;
 
     fn boot(config: &Arc<Settings>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(CurrentManager {
+        Ok(ManagerRole {
             manager: Manager { settings: Some(Arc::clone(config)), ..Manager::boot(&config.manager, &mut ctx.lend())? },
             settings: Arc::clone(config),
             polled_at: None,
@@ -111,11 +111,11 @@ impl Service for CurrentManager {
             Input::Format(answer) => self.on_format(&answer, ctx),
             Input::FullyReported(Answer { to, answer, .. }) => {
                 self.manager.on_report(to.process(), answer, &mut ctx.lend());
-                self.manager.go_on(&mut ctx.lend())?;
+                self.manager.write_next(&mut ctx.lend())?;
             }
             Input::Feed(Ask { call, question }) => {
                 for host in self.manager.candidates(question.subgraph) {
-                    let retry = once(self.settings.manager.patience());
+                    let retry = once(self.settings.manager.host_timeout());
                     self.feeds.insert(ctx.ask(Directory::known(host.process()), question.clone(), retry), call);
                 }
             }
@@ -145,7 +145,7 @@ impl Service for CurrentManager {
     }
 }
 
-impl CurrentManager {
+impl ManagerRole {
     fn is_leading(&self) -> bool {
         matches!(self.manager.phase, Phase::Leading(..))
     }
@@ -155,14 +155,14 @@ impl CurrentManager {
         if !self.is_leading() || !self.manager.is_upgrading() {
             if self.polled_at.take().is_some() {
                 self.awaited.0.clear();
-                self.state_awaited(ctx);
+                self.mark_awaited(ctx);
             }
             return;
         }
         if ctx.open::<Format>() > 0 || self.polled_at.is_some_and(|at| ctx.now().since(at) < POLL_EVERY) {
             return;
         }
-        self.state_awaited(ctx);
+        self.mark_awaited(ctx);
         self.polled_at = Some(ctx.now());
         self.awaited = self.settings.readers.clone();
         for process in self.awaited.0.keys() {
@@ -170,7 +170,7 @@ impl CurrentManager {
         }
     }
 
-    fn state_awaited(&self, ctx: &mut Ctx<'_, Self>) {
+    fn mark_awaited(&self, ctx: &mut Ctx<'_, Self>) {
         let nodes: Vec<&str> = self.awaited.0.values().map(String::as_str).collect();
         ctx.mark(mark!("territory.upgrade_awaits", count = nodes.len(), nodes = nodes.join(" ")));
     }
@@ -190,10 +190,10 @@ impl Manager {
     }
 
     pub(super) fn send_order(&self, to: To<Order>, order: Order, ctx: &mut Ctx<'_, Self>) {
-        let retry = once(self.config.patience());
+        let retry = once(self.config.host_timeout());
         if let Some(settings) = self.settings.as_ref().filter(|_| !self.is_upgrading()) {
             let decay_ms = NonZeroU64::new(millis(settings.decay_time)).unwrap_or(NonZeroU64::MIN);
-            ctx.lend::<CurrentManager>().ask(Directory::known(to.process()), FullOrder { order, decay_ms }, retry);
+            ctx.lend::<ManagerRole>().ask(Directory::known(to.process()), FullOrder { order, decay_ms }, retry);
         } else {
             ctx.ask(to, order, retry);
         }

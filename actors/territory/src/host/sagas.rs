@@ -21,7 +21,7 @@ impl Config {
 
 /// What this host does for a growth.
 #[derive(Clone, Copy, Debug)]
-pub struct Talk {
+pub struct Saga {
     /// The open question; `None` while something is written.
     question: Option<u64>,
     /// When this host has begun to ask.
@@ -48,7 +48,7 @@ impl Seat {
         let since = since.filter(|since| !is_new || since.saturating_add(u64::from(*window)) >= *version);
         let Some(since) = since else { return call.answer(Mandated::TooLate(*version), ctx) };
         if is_new && edge.weight > allowed {
-            self.tell_failure(id, Reason::Policy, ctx);
+            self.mark_failure(id, Reason::Policy, ctx);
             call.answer(Mandated::Failed(Reason::Policy), ctx);
         } else if self.mandates.insert(id, call).is_none() && is_new {
             let step = Step::Begin(Growth { edge, peer, epoch, ended: None });
@@ -57,7 +57,7 @@ impl Seat {
     }
 
     /// Goes on with every growth that nobody asks or writes about.
-    pub(super) fn grow(&mut self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn advance_sagas(&mut self, ctx: &mut Ctx<'_, Host>) {
         let all = self
             .state
             .subgraphs
@@ -69,7 +69,7 @@ impl Seat {
             if self.talks.contains_key(&id) {
                 continue;
             }
-            self.talks.insert(id, Talk { question: None, since: ctx.now() });
+            self.talks.insert(id, Saga { question: None, since: ctx.now() });
             if self.config.planted.has(Defect::TimeoutKeepsSynapse) && growth.ended == Some(Err(Reason::Timeout)) {
                 self.write_step(subgraph, id, Step::End, ctx);
                 continue;
@@ -97,7 +97,7 @@ impl Seat {
     pub(super) fn on_replied(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Host>) {
         let Answer { id: question, question: Request { change, .. }, answer, to, .. } = answer;
         let found = self.talks.iter().find(|(_, talk)| talk.question == Some(question));
-        let Some((&id, &Talk { since, .. })) = found else { return };
+        let Some((&id, &Saga { since, .. })) = found else { return };
         let mut owners = self.state.subgraphs.iter();
         let Some((subgraph, growth)) = owners.find_map(|(own, it)| Some((*own, *it.head.growing.open.get(&id)?)))
         else {
@@ -118,7 +118,7 @@ impl Seat {
             }
             _ => return self.talk(id, &growth, None, ctx),
         };
-        self.talks.insert(id, Talk { question: None, since });
+        self.talks.insert(id, Saga { question: None, since });
         self.write_step(subgraph, id, step, ctx);
     }
 
@@ -140,7 +140,14 @@ impl Seat {
     }
 
     /// A step of the log was applied, or came too late.
-    pub(super) fn stepped(&mut self, subgraph: u32, id: u64, step: Step, is_made: bool, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_step_applied(
+        &mut self,
+        subgraph: u32,
+        id: u64,
+        step: Step,
+        is_made: bool,
+        ctx: &mut Ctx<'_, Host>,
+    ) {
         let Some(found) = self.state.subgraphs.get(&subgraph) else {
             // The subgraph has left. If it returns, the step must not look as if it were still being written.
             self.mandates.remove(&id);
@@ -149,7 +156,7 @@ impl Seat {
         };
         let growing = &found.head.growing;
         if is_made {
-            ctx.state(taken(subgraph, &found.head, id, &step));
+            ctx.state(step_mark(subgraph, &found.head, id, &step));
         }
         if !self.is_up {
             return;
@@ -158,14 +165,14 @@ impl Seat {
             let outcome = growing.outcome(id);
             self.talks.remove(&id);
             if let Step::Fail(reason) = step {
-                self.tell_failure(id, reason, ctx);
+                self.mark_failure(id, reason, ctx);
             }
             // Without an outcome, whoever wants it to grow asks again.
             if outcome.is_some() || !is_made {
                 let call = self.mandates.remove(&id);
                 call.zip(outcome).into_iter().for_each(|(call, ended)| call.answer(ended.into(), ctx));
             }
-            self.grow(ctx);
+            self.advance_sagas(ctx);
         }
     }
 
@@ -173,13 +180,13 @@ impl Seat {
     /// may never say so, or only after later ones.
     pub(super) fn apply_other(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
         let mut steps = Vec::new();
-        let mut tell = |subgraph, head: &Head, id, step: &Step| steps.push(taken(subgraph, head, id, step));
+        let mut tell = |subgraph, head: &Head, id, step: &Step| steps.push(step_mark(subgraph, head, id, step));
         self.state.fold(lsn, entry, self.config.planted, &mut tell);
         steps.into_iter().for_each(|step| ctx.state(step));
     }
 
     /// Emits `mandate.fulfillment.failed`.
-    fn tell_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
+    fn mark_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
         let ((reason_code, details), event) = (reason.code(), ctx.random());
         ctx.state(Fact::Unfulfilled {
             event_id: format!("{event:016x}"),
@@ -192,7 +199,7 @@ impl Seat {
 }
 
 /// Says that a step was taken, and what the subgraph knows after it.
-fn taken(subgraph: u32, head: &Head, growth: u64, step: &Step) -> Fact {
+fn step_mark(subgraph: u32, head: &Head, growth: u64, step: &Step) -> Fact {
     let epoch = match step {
         Step::Begin(growth) => growth.epoch,
         Step::Reserve { epoch, .. } => *epoch,

@@ -22,7 +22,7 @@ use rls::tail::Tail;
 
 /// A copy of a subgraph, for its destination.
 #[derive(Clone, Debug)]
-pub struct Copy {
+pub struct SourceCopy {
     pub(super) epoch: u64,
     /// The order by which the destination knows of the migration.
     order: (u64, u64),
@@ -67,7 +67,7 @@ impl Seat {
     }
 
     /// Takes the next step of each migration.
-    pub(super) fn move_on(&mut self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn advance_migrations(&mut self, ctx: &mut Ctx<'_, Host>) {
         let (territory, moves) = (self.duty.territory, self.duty.moves.clone());
         let is_on = |subgraph: &u32, epoch: u64| moves.iter().any(|it| (it.subgraph, it.epoch) == (*subgraph, epoch));
         for (subgraph, copy) in std::mem::take(&mut self.copies) {
@@ -129,7 +129,7 @@ impl Seat {
             let (lsn, outage) = (self.state.lsn, self.state.outage);
             if let Some(found) = self.state.subgraphs.get(&subgraph) {
                 let slices = found.head.split(self.slice_bytes(ctx));
-                self.copies.insert(subgraph, Copy { epoch, order, lsn, outage, subgraph: found.clone(), slices });
+                self.copies.insert(subgraph, SourceCopy { epoch, order, lsn, outage, subgraph: found.clone(), slices });
             } else if self.config.planted.has(Defect::RestartsFromOldCopy) {
                 planted::reuse_old_copy(self, subgraph, epoch);
             }
@@ -151,7 +151,7 @@ impl Seat {
             let way = self.ways.entry(answer.question.host).or_default();
             *way = (*way + 1) % (1 + self.config.managers.len());
             self.pulls.remove(&(subgraph, epoch));
-            return self.move_on(ctx);
+            return self.advance_migrations(ctx);
         };
         let Some(part) = answer else {
             self.pulls.insert((subgraph, epoch), Pull::Lost);

@@ -3,7 +3,7 @@
 //! Time in which no manager watched does not count: the hosts may have served, and only a date could say how long it was.
 
 use super::downtime::{Booked, Downtime, millis};
-use super::{ELECTION, Manager, Phase, sound};
+use super::{ELECTION, Manager, Phase, valid};
 use crate::event::Outage;
 use crate::fact::OutageFact;
 use crate::message::{Duty, Report};
@@ -56,7 +56,7 @@ pub(super) struct Watch {
     /// Since the last [`OutageFact::Watched`]: the territories that were up, and those that had no outage left to log.
     heard: BTreeSet<u32>,
     settled: BTreeSet<u32>,
-    stated_at: Time,
+    marked_at: Time,
 }
 
 impl Watch {
@@ -135,7 +135,7 @@ impl Manager {
     pub(super) fn watch_appointment(&mut self, territory: u32, epoch: u64, ctx: &mut Ctx<'_, Self>) {
         self.count(ctx.now());
         self.watch.down.entry(territory).or_default().appoint(epoch);
-        self.state_watch(ctx);
+        self.mark_watch(ctx);
         ctx.state(OutageFact::Appointed { token: self.watch.token, territory, epoch });
     }
 
@@ -143,10 +143,10 @@ impl Manager {
     pub(super) fn keep_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         self.count(now);
-        if now.since(self.watch.stated_at) >= SAVE_EVERY {
-            self.state_watch(ctx);
+        if now.since(self.watch.marked_at) >= SAVE_EVERY {
+            self.mark_watch(ctx);
         }
-        let resigns_soon = now.since(self.reached) + 2 * self.config.tell_every > self.config.resign_after;
+        let resigns_soon = now.since(self.majority_heard_at) + 2 * self.config.tell_every > self.config.resign_after;
         let is_due = resigns_soon || self.watch.owes_format() || now.since(self.watch.saved_at) >= SAVE_EVERY;
         if is_due && self.watch.saving.is_none() {
             self.save_watch(ctx);
@@ -166,16 +166,16 @@ impl Manager {
             return;
         }
         let before = Found { record: watch.stored.take().unwrap_or_default(), modified: watch.revision };
-        let transaction = sound(Guard::new(ELECTION, watch.token)).over(schema::replace(KEY.into(), &before, &record));
+        let transaction = valid(Guard::new(ELECTION, watch.token)).over(schema::replace(KEY.into(), &before, &record));
         watch.saving = Some((self.service.write(Operation::Transact(transaction), 0, ctx), record));
         watch.saved_at = ctx.now();
     }
 
-    fn state_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn mark_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let heard = std::mem::take(&mut self.watch.heard);
         let silent = self.view.posts.keys().copied().filter(|territory| !heard.contains(territory)).collect();
         let settled = std::mem::take(&mut self.watch.settled).into_iter().collect();
-        self.watch.stated_at = ctx.now();
+        self.watch.marked_at = ctx.now();
         ctx.state(OutageFact::Watched { token: self.watch.token, silent, settled });
     }
 

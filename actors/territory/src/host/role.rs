@@ -66,16 +66,16 @@ impl Waiter {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct CurrentHost(Host);
+pub(crate) struct HostRole(Host);
 
-impl Service for CurrentHost {
+impl Service for HostRole {
     type Config = Settings;
     type Heard = Plus<Ask<FullOrder>, Plus<Ask<Feed>, Heard>>;
     type Timer = ();
 
     fn boot(config: &Arc<Settings>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let host = Host::boot(&config.host, &mut ctx.lend())?;
-        Ok(CurrentHost(Host { planted: config.planted, ..host }))
+        Ok(HostRole(Host { planted: config.planted, ..host }))
     }
 
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
