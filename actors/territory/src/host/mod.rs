@@ -12,18 +12,17 @@ mod auditing;
 mod migration;
 mod planted;
 mod reading;
+mod recovery;
 mod refilling;
+mod requests;
 mod role;
 mod sagas;
 mod snapshots;
 mod spare;
 
-use crate::entry::Entry;
 use crate::event::Event;
-use crate::fact::Fact;
 use crate::hubs::message::Barrier;
 use crate::limits::Limits;
-use crate::loading::Loading;
 use crate::locator::Locator;
 use crate::message::{self, Duty, Fetch, Inspect, Mandate, Mandated, Order, Read, Reply, Report, Request, Status};
 pub use crate::naming::name;
@@ -38,16 +37,15 @@ use contract::{Duration, Halt, Time, mark};
 use dss::access::{self, Access, Transfer};
 use dss::upload::Upload;
 use migration::{Pull, SourceCopy};
+use recovery::Phase;
+use requests::Waiter;
 use rls::client::{self, Client};
 pub(crate) use role::HostRole;
-use role::{Mode, Waiter};
+use role::Mode;
 use sagas::Saga;
 use snapshots::{Capture, Retained};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// Requests for subgraphs that are about to join; clients retry those that do not fit.
-const EARLY_REQUESTS_MAX: usize = 1_000;
 
 component::config! {
     /// Configuration of a host.
@@ -171,18 +169,6 @@ struct Seat {
     /// How each host is asked: directly (0), or through which manager. After a silence, it is the next way.
     ways: BTreeMap<u32, usize>,
     fetch_backoff: Backoff,
-}
-
-#[derive(Clone, Debug)]
-enum Phase {
-    /// The log is being taken over.
-    Fencing,
-    /// The snapshot is being read; `None` during a pause.
-    Loading(Option<Loading>),
-    /// The log is being read. The reader stays registered until the end.
-    Replaying(Loading),
-    /// The state is complete.
-    Complete,
 }
 
 impl Service for Host {
@@ -460,130 +446,4 @@ impl Seat {
     fn append(&mut self, event: &Event, ctx: &mut Ctx<'_, Host>) {
         self.log.append(event.encode(), ctx);
     }
-
-    fn on_request(&mut self, Ask { call, question }: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
-        let Request { subgraph, change } = question;
-        // The client asks again.
-        if !self.is_up {
-            return;
-        }
-        let version = self.state.subgraphs.get(&subgraph).map(|found| found.head.version);
-        match (version, change) {
-            (Some(version), None) => call.answer(Reply::Done(version), ctx),
-            (Some(_), Some(change)) => match self.state.admit(change) {
-                Ok(change) if change.edits.len() > Limits::of(ctx).entry_edges() => call.answer(Reply::TooLong, ctx),
-                Ok(change) => {
-                    self.mirror.write(subgraph, &change, ctx);
-                    if self.calls.insert(change.id, Waiter::Request(call)).is_none() {
-                        self.append(&Event::Changed(subgraph, change), ctx);
-                    }
-                }
-                Err(reply) => reply.into_iter().for_each(|reply| call.answer(reply, ctx)),
-            },
-            (None, change) if self.awaits(subgraph) => {
-                let question = Request { subgraph, change };
-                self.queue.retain(|waiting| waiting.call.id != call.id);
-                if self.queue.len() < EARLY_REQUESTS_MAX {
-                    self.queue.push(Ask { call, question });
-                }
-            }
-            (None, _) => call.answer(Reply::Elsewhere, ctx),
-        }
-    }
-
-    fn on_barrier(&mut self, ask: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
-        let call = ask.call;
-        if ask.question.territory != self.duty.territory {
-            call.answer(None, ctx);
-        } else if self.is_up && self.barriers.insert(call.id, ask).is_none() {
-            self.append(&Event::Passed(call.id), ctx);
-        }
-    }
-
-    fn steps_ms(&self) -> Vec<u64> {
-        let step = |step: &[Time]| u64::try_from(step[1].since(step[0]).as_millis()).unwrap_or(u64::MAX);
-        self.steps.windows(2).map(step).collect()
-    }
-
-    /// Handles what the log returns, in order. Returns `false` if another host has the log now.
-    fn on_log_events(&mut self, events: Vec<client::Event>, ctx: &mut Ctx<'_, Host>) -> Result<bool, Halt> {
-        for event in events {
-            match event {
-                // The log's process has failed, and another one has it now.
-                client::Event::Held { .. } if !matches!(self.phase, Phase::Fencing) => {}
-                client::Event::Held { next } => {
-                    let Duty { territory, epoch, .. } = self.duty;
-                    ctx.state(Fact::Opened { territory, epoch, next });
-                    self.steps.push(ctx.now());
-                    if self.config.planted.has(Defect::ServesBeforeReplay) {
-                        self.start_serving(ctx);
-                    }
-                    self.phase = Phase::Loading(None);
-                    self.load_snapshot(ctx);
-                }
-                client::Event::Record { lsn, .. }
-                    if self.config.planted.has(Defect::ReplaySkipsEntry) && planted::is_first_replayed(self, lsn) =>
-                {
-                    self.state.lsn = lsn;
-                }
-                client::Event::Record { lsn, payload } => self.apply(lsn, Entry::decode(lsn, &payload)?, ctx),
-                client::Event::Ready => {
-                    if let Phase::Replaying(mut loading) = std::mem::replace(&mut self.phase, Phase::Complete) {
-                        loading.release(&mut self.access, ctx);
-                    }
-                    if self.config.planted.has(Defect::UnloggedDecay) {
-                        planted::decay_unlogged(self);
-                    }
-                    self.start_serving(ctx);
-                    self.obey(ctx);
-                    self.audit(ctx);
-                }
-                client::Event::Replaced | client::Event::Trimmed(_) => return Ok(false),
-                client::Event::TooLong(entry) => self.on_entry_too_long(&entry, ctx)?,
-                client::Event::Refused(reply) => {
-                    let territory = self.duty.territory;
-                    return Err(Halt::new(format!(
-                        "there is no such log: {reply:?}: raise `logs` of the role `rls` above {territory}, \
-                         or set `territories` of the role `manager` back"
-                    )));
-                }
-            }
-        }
-        Ok(true)
-    }
-
-    /// An entry is too long for the log. If a client has sent that much, it gets it back.
-    fn on_entry_too_long(&mut self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
-        let call = match Entry::decode(0, entry).map(|entry| entry.event) {
-            Ok(Event::Changed(_, change)) => self.calls.remove(&change.id),
-            Ok(event @ (Event::Arrived { .. } | Event::Followed { .. })) => {
-                self.postpone(&event, ctx);
-                return Ok(());
-            }
-            _ => None,
-        };
-        call.ok_or_else(|| too_long(entry.len()))?.answer(Reply::TooLong, ctx);
-        Ok(())
-    }
-
-    /// From here on it serves clients.
-    fn start_serving(&mut self, ctx: &mut Ctx<'_, Host>) {
-        let Duty { territory, epoch, .. } = self.duty;
-        self.is_up = true;
-        self.began = (self.state.lsn, self.state.outage);
-        ctx.state(Fact::Up { territory, epoch, lsn: self.state.lsn });
-        self.steps.push(ctx.now());
-        if let [fence_ms, load_ms, replay_ms] = self.steps_ms()[..] {
-            ctx.state(Fact::Recovery { territory, fence_ms, load_ms, replay_ms });
-        }
-        self.state.subgraphs.keys().for_each(|it| self.mark_subgraph(*it, ctx));
-    }
-}
-
-/// The log refuses an entry that the territory cannot do without.
-fn too_long(bytes: usize) -> Halt {
-    let kib = bytes.div_ceil(1024).max(64);
-    Halt::new(format!(
-        "an entry of a territory is too long for the log: raise `record_bytes` of the role `rls` to {kib} KiB"
-    ))
 }

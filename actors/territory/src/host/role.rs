@@ -1,16 +1,13 @@
 //! The service of the role `territory`: a [`Host`], and the messages that its released types have no room for.
 
-use super::{Config, Heard, Host, Seat};
+use super::{Config, Heard, Host};
 use crate::decay::Rounding;
 use crate::entry::Entry;
-use crate::event::{Change, EDITS_MAX, Event, Outage};
-use crate::growth::Position;
-use crate::growth::SEQUENCE_MAX;
-use crate::limits::Limits;
-use crate::message::{Feed, Reply, Request};
+use crate::event::{Event, Outage};
+use crate::message::{Feed, Reply};
 use crate::planted::storage;
 use crate::upgrade::{FullOrder, Plus};
-use component::{Ask, Call, Ctx, Service};
+use component::{Ask, Ctx, Service};
 use contract::Halt;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -49,22 +46,6 @@ impl Mode {
     }
 }
 
-/// A client that waits for a change.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Waiter {
-    Request(Call<Request>),
-    Feed(Call<Feed>),
-}
-
-impl Waiter {
-    pub fn answer(self, reply: Reply, ctx: &mut Ctx<'_, Host>) {
-        match self {
-            Waiter::Request(call) => call.answer(reply, ctx),
-            Waiter::Feed(call) => call.answer(reply, ctx),
-        }
-    }
-}
-
 #[derive(Clone, Debug)]
 pub(crate) struct HostRole(Host);
 
@@ -98,29 +79,5 @@ impl Service for HostRole {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.0.wake((), &mut ctx.lend())
-    }
-}
-
-impl Seat {
-    fn on_feed(&mut self, Ask { call, question }: Ask<Feed>, ctx: &mut Ctx<'_, Host>) {
-        let Feed { subgraph, source, sequence, change } = question;
-        // The client asks again.
-        if !self.is_up || !self.mode.is_current() || self.awaits(subgraph) {
-            return;
-        }
-        if !self.state.subgraphs.contains_key(&subgraph) {
-            return call.answer(Reply::Elsewhere, ctx);
-        }
-        if change.step.is_some() || sequence > SEQUENCE_MAX {
-            return call.answer(Reply::Refused, ctx);
-        }
-        if change.edits.len() > EDITS_MAX.min(Limits::of(ctx).entry_edges()) {
-            return call.answer(Reply::TooLong, ctx);
-        }
-        let change = Change { since: u64::MAX, ..change };
-        self.mirror.write(subgraph, &change, ctx);
-        if self.calls.insert(change.id, Waiter::Feed(call)).is_none() {
-            self.log.append(Entry::fed(subgraph, change, Position { source, sequence }).encode(), ctx);
-        }
     }
 }
