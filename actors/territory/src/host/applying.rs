@@ -12,19 +12,24 @@ use crate::state::Made;
 use component::Ctx;
 
 impl Seat {
+    /// Applies a committed entry, then continues the work that waited for it.
     pub(super) fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
         ctx.mark(entry.mark(self.duty.territory, lsn));
         let Entry { event, rounding, position, .. } = self.state.assemble(lsn, entry);
         let is_outage = matches!(event, Event::Recovered(_));
         let migration = self.waiting_for(&event);
-        let (mut changed, mut is_here) = (None, false);
+        let joined = match event {
+            Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) => Some(subgraph),
+            _ => None,
+        };
+        let mut changed = joined;
         match event {
             Event::Changed(subgraph, change) => {
                 changed = Some(subgraph);
-                self.change(lsn, subgraph, change, position, ctx);
+                self.apply_change(lsn, subgraph, change, position, ctx);
             }
             Event::Passed(id) => {
-                if let Some(ask) = self.barriers.remove(&id) {
+                if let Some(ask) = self.clients.barriers.remove(&id) {
                     assert!(
                         ask.question.territory == self.duty.territory,
                         "the entry is in the log that was asked for"
@@ -38,31 +43,28 @@ impl Seat {
                 let (territory, epoch) = (self.duty.territory, self.state.policies.epoch());
                 ctx.state(Fact::Ruled { territory, lsn, epoch });
             }
-            event => {
-                if let Event::Founded { subgraph, .. } | Event::Joined(subgraph, _) = event {
-                    (changed, is_here) = (Some(subgraph), true);
-                }
-                self.apply_other(lsn, Entry { rounding, position, ..event.into() }, ctx);
-            }
+            event => self.apply_other(lsn, Entry { rounding, position, ..event.into() }, ctx),
         }
-        if !self.is_up {
+        // A replay only rebuilds the state. `Seat::obey` resumes the unfinished work at its end.
+        if !self.is_up() {
             return;
         }
         if is_outage {
-            self.state.subgraphs.keys().for_each(|it| self.mark_subgraph(*it, ctx));
+            self.mark_all_subgraphs(ctx);
         }
-        changed.into_iter().for_each(|subgraph| self.mark_subgraph(subgraph, ctx));
+        if let Some(subgraph) = changed {
+            self.mark_subgraph(subgraph, ctx);
+        }
         if let Some(migration) = migration {
-            self.pulls.remove(&migration);
-            self.advance_migrations(ctx);
+            self.pull_next(migration, ctx);
         }
-        if is_here {
-            std::mem::take(&mut self.queue).into_iter().for_each(|ask| self.on_request(ask, ctx));
+        if joined.is_some() {
+            std::mem::take(&mut self.clients.early).into_iter().for_each(|ask| self.on_request(ask, ctx));
         }
     }
 
-    /// Applies a change, and tells whoever waits for it what came of it.
-    fn change(
+    /// Applies a change, and replies to its client.
+    fn apply_change(
         &mut self,
         lsn: u64,
         subgraph: u32,
@@ -80,17 +82,18 @@ impl Seat {
             unreachable!("it was a change")
         };
         if let Some((growth, step)) = step {
-            // A repeated one has been stated before.
+            // A duplicate leaves the version as it is, and was handled the first time.
             let is_new = matches!(made, Made::Yes(version) if before != Some(version));
             if is_new || !matches!(made, Made::Yes(_)) {
                 self.on_step_applied(subgraph, growth, step, is_new, ctx);
             }
         }
-        let Some(call) = self.calls.remove(&id) else { return };
-        self.mirror.answered(id, ctx);
+        let Some(call) = self.clients.changes.remove(&id) else { return };
+        self.clients.mirror.answered(id, ctx);
         let holds =
             |growth| self.state.subgraphs.get(&subgraph).is_some_and(|it| it.head.growing.held.contains_key(growth));
         match made {
+            // A reservation beyond the policy's limit is applied like any change, but holds nothing.
             Made::Yes(_) if matches!(&step, Some((growth, Step::Reserve { .. })) if !holds(growth)) => {
                 call.answer(Reply::Refused, ctx);
             }
@@ -103,10 +106,21 @@ impl Seat {
         }
     }
 
-    pub(super) fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn mark_all_subgraphs(&self, ctx: &mut Ctx<'_, Host>) {
+        for &subgraph in self.state.subgraphs.keys() {
+            self.mark_subgraph(subgraph, ctx);
+        }
+    }
+
+    /// Emits a subgraph's digest, which an oracle compares with its own fold of the log (R1).
+    fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
         let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
-        let (territory, lsn) = (self.duty.territory, self.state.lsn);
-        let (version, digest) = (found.head.version, found.graph.digest());
-        ctx.state(Fact::Holds { territory, lsn, subgraph, version, digest });
+        ctx.state(Fact::Holds {
+            territory: self.duty.territory,
+            lsn: self.state.lsn,
+            subgraph,
+            version: found.head.version,
+            digest: found.graph.digest(),
+        });
     }
 }

@@ -16,17 +16,15 @@ const AUDIT_EVERY: Duration = Duration::from_secs(2);
 /// The state of a host's audits.
 #[derive(Clone, Debug)]
 pub(super) struct Auditor {
-    /// Its own, so that audits go on while an upload waits for a full store.
+    /// A separate client, so that audits go on while an upload waits for a full store.
     pub access: Access,
-    pub running: Option<Audit>,
+    running: Option<Audit>,
     /// A snapshot was committed during the running audit.
-    pub is_outdated: bool,
+    is_outdated: bool,
     /// A snapshot is lost, and its replacement needs a higher LSN than this.
-    pub replace_after: Option<u64>,
+    replace_after: Option<u64>,
     /// A snapshot was committed since the log was last released.
-    pub owes_release: bool,
-    /// An upload has failed, and the next one waits for the timer.
-    pub is_backing_off: bool,
+    owes_release: bool,
     /// The last audit found every snapshot.
     is_intact: bool,
 }
@@ -39,16 +37,32 @@ impl Auditor {
             is_outdated: false,
             replace_after: None,
             owes_release: false,
-            is_backing_off: false,
+
             is_intact: false,
         }
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// Whether a snapshot is lost, and one at `lsn` could replace it.
+    pub fn wants_replacement(&self, lsn: u64) -> bool {
+        self.replace_after.is_some_and(|lost| lsn > lost)
+    }
+
+    /// Notes a new snapshot. An audit that is already running has not seen it, and must be repeated.
+    pub fn on_commit(&mut self) {
+        self.replace_after = None;
+        self.owes_release = true;
+        self.is_outdated = self.is_running();
     }
 }
 
 impl Seat {
     /// Retries what has failed, or starts an audit.
     pub(super) fn on_timer(&mut self, ctx: &mut Ctx<'_, Host>) {
-        self.auditor.is_backing_off = false;
+        self.snapshots.is_backing_off = false;
         self.load_snapshot(ctx);
         self.snapshot_if_due(ctx);
         self.audit(ctx);
@@ -56,7 +70,7 @@ impl Seat {
 
     /// Starts an audit unless one is running, and schedules the next one.
     pub(super) fn audit(&mut self, ctx: &mut Ctx<'_, Host>) {
-        if !matches!(self.phase, Phase::Complete) {
+        if !matches!(self.recovery.phase, Phase::Complete) {
             return;
         }
         ctx.set_timer_about((), AUDIT_EVERY);

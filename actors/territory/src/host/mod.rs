@@ -2,10 +2,13 @@
 //!
 //! ```text
 //!            an order           has the log          snapshot loaded           log read
-//!   without ---------> Fencing ------------> Loading ----------------> Replaying ---------> up
+//!   idle ------------> Fencing ------------> Loading ----------------> Replaying ---------> up
 //!      ^                                                                                      |
 //!      +------- another order, or another host has the log now -----------------------------+
 //! ```
+//!
+//! [`Host`] follows the manager's orders and dispatches messages. While it has a territory, it has a `Seat`, to which each
+//! file adds one protocol. Read `recovery`, `requests` and `applying` first.
 
 mod applying;
 mod auditing;
@@ -23,28 +26,20 @@ mod spare;
 use crate::event::Event;
 use crate::hubs::message::Barrier;
 use crate::limits::Limits;
-use crate::locator::Locator;
 use crate::message::{self, Duty, Fetch, Inspect, Mandate, Mandated, Order, Read, Reply, Report, Request, Status};
 pub use crate::naming::name;
 use crate::observer::message::Survey;
 use crate::planted::{Defect, Planted, storage};
 use crate::policy::Rules;
 use crate::shadow::message::Reflect;
-use crate::shadow::mirror::Mirror;
 use crate::state::{State, Subgraph};
-use component::{Answer, Ask, Backoff, Call, Ctx, Service, To};
+use component::{Answer, Ask, Ctx, Service, To};
 use contract::{Duration, Halt, Time, mark};
 use dss::access::{self, Access, Transfer};
-use dss::upload::Upload;
-use migration::{Pull, SourceCopy};
-use recovery::Phase;
-use requests::Waiter;
+use recovery::{Phase, Recovery, Retained};
 use rls::client::{self, Client};
 pub(crate) use role::HostRole;
 use role::Mode;
-use sagas::Saga;
-use snapshots::{Capture, Retained};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 component::config! {
@@ -73,9 +68,9 @@ component::config! {
 component::hears! {
     /// Messages that a host receives.
     pub enum Heard {
-        /// From those who want an edge to grow.
+        /// A client starts a saga.
         Mandate(Ask<Mandate>),
-        /// From the other sides of growths.
+        /// The host of a saga's destination replies.
         Replied(Answer<Request>),
         /// From the manager.
         Order(Ask<Order>),
@@ -91,11 +86,11 @@ component::hears! {
         Reflect(Ask<Reflect>),
         /// From an observer.
         Survey(Ask<Survey>),
-        /// From other hosts.
+        /// A migration's destination requests a part of the subgraph.
         Fetch(Ask<Fetch>),
-        /// From other hosts.
+        /// A migration's source replies.
         Fetched(Answer<Fetch>),
-        /// From logs.
+        /// From the territory's log, or from the log of a migration's source.
         Log(Answer<rls::message::Request>),
         /// From the routing service.
         Service(Answer<consensus::rcs::message::Ask>),
@@ -104,71 +99,55 @@ component::hears! {
     }
 }
 
-/// A host.
+/// A server for at most one territory at a time.
 #[derive(Clone, Debug)]
 pub struct Host {
     config: Arc<Config>,
+    /// Drawn at each start, so that a restarted host ignores the duty of its former process.
     incarnation: u64,
-    /// The election of the last manager that it has heard, and the number of its last order.
-    heard: (u64, u64),
+    newest_order: OrderId,
+    /// `None` while the host is idle.
     seat: Option<Seat>,
-    /// What reaches the stores, while no territory uses it.
+    /// The client of the snapshot store. A seat takes it and gives it back, so that its sessions are reused.
     access: Option<Access>,
     retained: Option<Retained>,
     refiller: refilling::Refiller,
     planted: storage::Planted,
 }
 
-/// A territory in a host.
+/// Identifies a manager's order. Later orders are greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct OrderId {
+    /// The fencing token of the manager's election.
+    token: u64,
+    number: u64,
+}
+
+/// A host's state for one epoch of one territory.
 #[derive(Clone, Debug)]
 struct Seat {
     config: Arc<Config>,
-    duty: Duty,
-    /// The order that said so: the election, and its number.
-    order: (u64, u64),
-    mode: Mode,
     planted: storage::Planted,
+
+    /// The manager's newest order, which also set `duty` and `mode`.
+    order: OrderId,
+    duty: Duty,
+    mode: Mode,
+    /// The epoch of the last policy that was appended to the log. Its entry may not be committed yet.
+    appended_policy: u64,
+
     log: Client,
+    /// The fold of the log's committed entries.
     state: State,
+    /// The client of the snapshot store: it loads one snapshot, then uploads the next ones.
     access: Access,
-    phase: Phase,
-    is_up: bool,
-    /// The snapshot that is being taken, the entries of the last two, and when the last one was due.
-    upload: Option<Box<Upload<Capture>>>,
-    covered: [u64; 2],
-    saved: u64,
-    /// The copy of that snapshot for its own disk.
-    spare: Option<(Capture, spare::SpareWriter)>,
+
+    recovery: Recovery,
+    clients: requests::Clients,
+    snapshots: snapshots::Snapshots,
     auditor: auditing::Auditor,
-    /// When the steps of its recovery ended; the first one is its start.
-    steps: Vec<Time>,
-    /// The LSN and the outage epoch when the host began to serve.
-    began: (u64, u64),
-    /// Who waits for a change, by its id.
-    calls: BTreeMap<u64, Waiter>,
-    /// Who waits for the end of the log, by the entry's id.
-    barriers: BTreeMap<u64, Ask<Barrier>>,
-    /// The node of the logs that the last migration read from.
-    tail_node: usize,
-    /// Requests for subgraphs that are about to join.
-    queue: Vec<Ask<Request>>,
-    /// Subgraphs as the last reader of each began to read them.
-    reads: BTreeMap<u32, Subgraph>,
-    /// The last policy that it has written to the log.
-    ruled: u64,
-    /// Who waits for an edge to grow, by the growth.
-    mandates: BTreeMap<u64, Call<Mandate>>,
-    talks: BTreeMap<u64, Saga>,
-    /// Requests for a shadow.
-    mirror: Mirror,
-    /// Where the other sides are.
-    locator: Locator,
-    copies: BTreeMap<u32, SourceCopy>,
-    /// By subgraph and the migration's epoch.
-    pulls: BTreeMap<(u32, u64), Pull>,
-    /// How each host is asked: directly (0), or through which manager. After a silence, it is the next way.
-    ways: BTreeMap<u32, usize>,
-    fetch_backoff: Backoff,
+    migrations: migration::Migrations,
+    sagas: sagas::Sagas,
 }
 
 impl Service for Host {
@@ -182,7 +161,7 @@ impl Service for Host {
         Ok(Host {
             config: Arc::clone(config),
             incarnation: ctx.random(),
-            heard: (0, 0),
+            newest_order: OrderId::default(),
             seat: None,
             access,
             retained: None,
@@ -194,6 +173,7 @@ impl Service for Host {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Order(Ask { call, question }) => call.answer(self.on_order(question, Mode::Released, ctx), ctx),
+            Heard::Inspect(Ask { call, .. }) => call.answer(self.status(ctx.now()), ctx),
             Heard::Service(answer) if self.refiller.access.awaits(answer.id) => {
                 let reply = self.refiller.access.hear_service(answer, ctx);
                 self.refiller.hear(reply, ctx);
@@ -202,6 +182,7 @@ impl Service for Host {
                 let reply = self.refiller.access.hear_objects(answer);
                 self.refiller.hear(reply, ctx);
             }
+            heard if self.seat.is_none() => self.hear_idle(heard, ctx),
             heard => self.hear_seated(heard, ctx)?,
         }
         Ok(())
@@ -216,36 +197,32 @@ impl Service for Host {
 }
 
 impl Host {
-    /// Handles a message for its territory.
+    /// Handles a message while the host has a territory.
     fn hear_seated(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Some(seat) = &mut self.seat else { return self.hear_idle(heard, ctx) };
+        let Some(seat) = &mut self.seat else { return Ok(()) };
         match heard {
-            Heard::Order(_) => unreachable!("`hear` takes orders"),
+            Heard::Order(_) | Heard::Inspect(_) => unreachable!("`hear` takes orders"),
             Heard::Request(ask) => seat.on_request(ask, ctx),
             Heard::Mandate(ask) => seat.on_mandate(ask, ctx),
             Heard::Replied(answer) => seat.on_replied(answer, ctx),
             Heard::Read(Ask { call, question }) => {
-                // The reader asks again.
-                if seat.is_up {
-                    seat.mirror.read(ctx);
+                // A recovering host stays silent, and the reader retries.
+                if seat.is_up() {
+                    seat.clients.mirror.read(ctx);
                     call.answer(seat.read(question, Limits::of(ctx)), ctx);
                 }
-            }
-            Heard::Inspect(Ask { call, .. }) => {
-                call.answer(self.status(ctx.now()), ctx);
-                return Ok(());
             }
             Heard::Barrier(ask) => seat.on_barrier(ask, ctx),
             Heard::Reflect(Ask { call, question: Reflect { territory } }) => {
                 if territory == seat.duty.territory {
-                    seat.mirror.on_reflect(call, ctx);
+                    seat.clients.mirror.on_reflect(call, ctx);
                 } else {
                     call.answer(None, ctx);
                 }
             }
             Heard::Survey(Ask { call, question }) => {
-                // The observer asks again. A host that does not reach its log may have been replaced.
-                if seat.is_up && !seat.log.is_lost(ctx.now()) {
+                // A host that cannot reach its log may have been replaced, so it must not call its subgraphs current.
+                if seat.is_up() && !seat.log.is_lost(ctx.now()) {
                     call.answer(Some(seat.survey(&question, Limits::of(ctx))), ctx);
                 }
             }
@@ -281,69 +258,83 @@ impl Host {
         Ok(())
     }
 
-    /// Handles a message while it has no territory.
-    fn hear_idle(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    /// Handles a message while the host has no territory: sends clients elsewhere, and drops late replies.
+    fn hear_idle(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) {
         match heard {
-            Heard::Order(_) => unreachable!("`hear` takes orders"),
+            Heard::Order(_) | Heard::Inspect(_) => unreachable!("`hear` takes orders"),
             Heard::Request(Ask { call, .. }) => call.answer(Reply::Elsewhere, ctx),
             Heard::Mandate(Ask { call, .. }) => call.answer(Mandated::Elsewhere, ctx),
             Heard::Read(Ask { call, .. }) => call.answer(None, ctx),
             Heard::Barrier(Ask { call, .. }) => call.answer(None, ctx),
             Heard::Reflect(Ask { call, .. }) => call.answer(None, ctx),
             Heard::Survey(Ask { call, .. }) => call.answer(None, ctx),
-            Heard::Inspect(Ask { call, .. }) => call.answer(self.status(ctx.now()), ctx),
-            // A former territory had asked. The client of the routing service needs its sessions again.
-            Heard::Service(answer) => _ = self.access.as_mut().and_then(|access| access.hear_service(answer, ctx)),
+            // A former seat sent the request. The reply frees its session.
+            Heard::Service(answer) => {
+                if let Some(access) = &mut self.access {
+                    access.hear_service(answer, ctx);
+                }
+            }
             Heard::Fetch(_) | Heard::Fetched(_) | Heard::Replied(_) | Heard::Log(_) | Heard::Objects(_) => {}
         }
-        Ok(())
     }
 
     fn on_order(&mut self, order: Order, mode: Mode, ctx: &mut Ctx<'_, Self>) -> Report {
         self.obey(order, mode, ctx);
-        self.refiller.poll(self.seat.as_ref().filter(|seat| seat.is_up).map(|seat| seat.duty.territory), ctx);
+        // Orders arrive regularly, also at idle hosts, so the refiller needs no timer.
+        let served = self.seat.as_ref().filter(|seat| seat.is_up()).map(|seat| seat.duty.territory);
+        self.refiller.poll(served, ctx);
         self.report(ctx.now())
     }
 
     fn obey(&mut self, Order { token, number, duty }: Order, mode: Mode, ctx: &mut Ctx<'_, Self>) {
-        if (token, number) < self.heard {
+        let order = OrderId { token, number };
+        if order < self.newest_order {
             if self.config.planted.has(Defect::AdoptsOlderPolicy) {
                 planted::heed_old_order(self, duty.as_ref(), ctx);
             }
             return ctx.mark(mark!("territory.old_order"));
         }
-        self.heard = (token, number);
+        self.newest_order = order;
         let duty = duty.filter(|duty| duty.incarnation == self.incarnation);
-        let which = |duty: &Duty| (duty.territory, duty.epoch);
-        if self.seat.as_ref().map(|seat| which(&seat.duty)) != duty.as_ref().map(which) {
-            self.leave(ctx);
-            if let Some(duty) = duty
-                && let Some(access) = self.access.take()
-            {
-                self.seat = Some(Seat::take(self, duty, mode, access, ctx));
+        match (&mut self.seat, duty) {
+            (Some(seat), Some(duty)) if seat.duty.territory == duty.territory && seat.duty.epoch == duty.epoch => {
+                seat.order = order;
+                seat.duty = duty;
+                seat.mode = mode;
+                seat.obey(ctx);
             }
-        } else if let (Some(seat), Some(duty)) = (&mut self.seat, duty) {
-            (seat.duty, seat.order, seat.mode) = (duty, self.heard, mode);
-            seat.obey(ctx);
+            // A new epoch of the same territory needs a recovery too: another host may have written in between.
+            (_, duty) => {
+                self.leave(ctx);
+                if let Some(duty) = duty
+                    && let Some(access) = self.access.take()
+                {
+                    self.seat = Some(Seat::take(self, duty, mode, access, ctx));
+                }
+            }
         }
     }
 
     fn report(&self, now: Time) -> Report {
-        let (token, incarnation) = (self.heard.0, self.incarnation);
-        let Some(seat) = &self.seat else { return Report { token, incarnation, ..Report::default() } };
-        let serves = Some((seat.duty.territory, seat.duty.epoch));
-        // Without its log it can do nothing, and another host may reach it.
-        let is_up = seat.is_up && !seat.log.is_lost(now);
-        let (policies, policy) = (&seat.duty.policies, seat.state.policies.epoch());
-        let refused = policies.iter().filter(|(_, text)| Rules::read(text).is_err()).map(|(epoch, _)| *epoch).collect();
-        let outage = seat.state.outage;
-        Report { token, incarnation, serves, is_up, outage, policy, refused, moves: seat.progress() }
+        let idle = Report { token: self.newest_order.token, incarnation: self.incarnation, ..Report::default() };
+        let Some(seat) = &self.seat else { return idle };
+        let unreadable = seat.duty.policies.iter().filter(|(_, text)| Rules::read(text).is_err());
+        Report {
+            serves: Some((seat.duty.territory, seat.duty.epoch)),
+            // A host without its log is useless, and the manager may find one that reaches the log.
+            is_up: seat.is_up() && !seat.log.is_lost(now),
+            outage: seat.state.outage,
+            policy: seat.state.policies.epoch(),
+            refused: unreadable.map(|(epoch, _)| *epoch).collect(),
+            moves: seat.progress(),
+            ..idle
+        }
     }
 
     fn status(&self, now: Time) -> Status {
         let report = self.report(now);
         let Some(seat) = &self.seat else { return Status { report, ..Status::default() } };
-        let phase = match seat.phase {
+        let phase = match seat.recovery.phase {
             Phase::Fencing => message::Phase::Fencing,
             Phase::Loading(_) => message::Phase::Loading,
             Phase::Replaying(_) => message::Phase::Replaying,
@@ -351,25 +342,33 @@ impl Host {
         };
         let subgraph = |(number, it): (&u32, &Subgraph)| (*number, it.head.version, it.graph.count() as u64);
         let subgraphs = seat.state.subgraphs.iter().map(subgraph).collect();
-        Status { report, phase, steps_ms: seat.steps_ms(), lsn: (seat.state.lsn, seat.covered[1]), subgraphs }
+        Status {
+            report,
+            phase,
+            steps_ms: seat.recovery.steps_ms(),
+            lsn: (seat.state.lsn, seat.snapshots.newest_lsn),
+            subgraphs,
+        }
     }
 
+    /// Gives up the territory. Clients that still wait get no reply, and retry at the next host.
     fn leave(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if let Some(seat) = self.seat.take() {
-            ctx.mark(mark!("territory.gone", territory = seat.duty.territory));
-            seat.log.close(ctx);
-            seat.auditor.access.close(ctx);
-            seat.pulls.values().for_each(|pull| pull.close(ctx));
-            ctx.cancel_timer(());
-            self.access = Some(seat.access);
-            if matches!(seat.phase, Phase::Replaying(_) | Phase::Complete) {
-                self.retained = Some(Retained { territory: seat.duty.territory, state: seat.state });
-            }
+        let Some(seat) = self.seat.take() else { return };
+        ctx.mark(mark!("territory.gone", territory = seat.duty.territory));
+        seat.log.close(ctx);
+        seat.auditor.access.close(ctx);
+        seat.migrations.close(ctx);
+        ctx.cancel_timer(());
+        self.access = Some(seat.access);
+        // In earlier phases, the state has at most a part of a snapshot.
+        if matches!(seat.recovery.phase, Phase::Replaying(_) | Phase::Complete) {
+            self.retained = Some(Retained { territory: seat.duty.territory, state: seat.state });
         }
     }
 }
 
 impl Seat {
+    /// Starts the recovery of a territory by fencing its log.
     fn take(host: &Host, duty: Duty, mode: Mode, access: Access, ctx: &mut Ctx<'_, Host>) -> Self {
         let config = &host.config;
         Seat {
@@ -377,52 +376,32 @@ impl Seat {
             access,
             config: Arc::clone(config),
             duty,
-            order: host.heard,
+            order: host.newest_order,
             mode,
             planted: host.planted,
             state: State::default(),
-            phase: Phase::Fencing,
-            is_up: false,
-            upload: None,
-            covered: [0; 2],
-            saved: 0,
-            spare: None,
+            appended_policy: 0,
             auditor: auditing::Auditor::new(Access::new(&config.access, ctx)),
-            steps: vec![ctx.now()],
-            began: (0, 0),
-            calls: BTreeMap::new(),
-            barriers: BTreeMap::new(),
-            tail_node: 0,
-            queue: Vec::new(),
-            reads: BTreeMap::new(),
-            ruled: 0,
-            mandates: BTreeMap::new(),
-            talks: BTreeMap::new(),
-            mirror: Mirror::default(),
-            locator: Locator::default(),
-            copies: BTreeMap::new(),
-            pulls: BTreeMap::new(),
-            ways: BTreeMap::new(),
-            fetch_backoff: Backoff::default(),
+            recovery: Recovery::new(ctx.now()),
+            clients: requests::Clients::default(),
+            snapshots: snapshots::Snapshots::default(),
+            migrations: migration::Migrations::default(),
+            sagas: sagas::Sagas::default(),
         }
     }
 
-    /// Does what the manager wants and the log does not say yet. Repeated entries have no effect.
+    /// Appends the entries that the duty calls for and the state lacks. The next order may arrive before they are
+    /// committed, so each of them is harmless if repeated.
     fn obey(&mut self, ctx: &mut Ctx<'_, Host>) {
-        if !self.is_up {
+        if !self.is_up() {
             return;
         }
         if let Some(outage) = self.duty.outage.filter(|outage| outage.epoch > self.state.outage) {
             self.log.append(self.mode.entry(outage).encode(), ctx);
         }
-        let is_known = |state: &State, subgraph: &u32| {
-            state.subgraphs.contains_key(subgraph)
-                || state.incoming.contains_key(subgraph)
-                || state.moved.contains_key(subgraph)
-        };
-        for subgraph in self.duty.founds.clone() {
-            if !is_known(&self.state, &subgraph) {
-                self.append(&Event::Founded { subgraph, window: self.config.window }, ctx);
+        for &subgraph in &self.duty.founds {
+            if !self.state.knows(subgraph) {
+                self.log.append(Event::Founded { subgraph, window: self.config.window }.encode(), ctx);
             }
         }
         self.adopt_policy(&self.duty.policies.clone(), ctx);
@@ -430,15 +409,15 @@ impl Seat {
         self.advance_sagas(ctx);
     }
 
-    /// Takes over the newest policy that it can read.
+    /// Appends the newest readable policy, unless that one or a later one is in the log already (PE1, PE3).
     fn adopt_policy(&mut self, policies: &[(u64, String)], ctx: &mut Ctx<'_, Host>) {
         let readable = policies.iter().rev().find_map(|(epoch, text)| Some((*epoch, Rules::read(text).ok()?)));
         if self.config.planted.has(Defect::AdoptsOlderPolicy) {
             return planted::adopt_any(self, readable, ctx);
         }
-        let known = self.ruled.max(self.state.policies.epoch());
+        let known = self.appended_policy.max(self.state.policies.epoch());
         if let Some((epoch, rules)) = readable.filter(|(epoch, _)| *epoch > known) {
-            self.ruled = epoch;
+            self.appended_policy = epoch;
             self.append(&Event::Ruled(epoch, rules), ctx);
         }
     }

@@ -22,12 +22,13 @@ pub(super) struct Refiller {
     pub access: Access,
     /// When the last round began.
     began: Option<Time>,
-    /// The territory that was in memory then. Its host replaces lost snapshots with new ones.
+    /// The territory that the host served at that time. It needs no refill, because the host takes new snapshots instead.
     served: Option<u32>,
     /// Spares whose records this round has not read yet.
     unread: Vec<Spare>,
+    /// The running read of one territory's snapshot records.
     listing: Option<Listing>,
-    /// The last one is running.
+    /// The spares to compare with the store. The last pass is the running one.
     passes: Vec<Pass>,
     /// Spares that the store may hold only in part. For all others, the first part stands for the rest.
     doubtful: BTreeSet<Spare>,
@@ -43,13 +44,21 @@ struct Pass {
     bytes: Vec<u8>,
     /// Where the next part is in the file.
     offset: u64,
+    /// The store lacked some part.
     has_put: bool,
 }
 
 impl Refiller {
     pub fn new(access: Access) -> Refiller {
-        let (unread, passes, doubtful) = Default::default();
-        Refiller { access, began: None, served: None, unread, listing: None, passes, doubtful }
+        Refiller {
+            access,
+            began: None,
+            served: None,
+            unread: Vec::new(),
+            listing: None,
+            passes: Vec::new(),
+            doubtful: BTreeSet::new(),
+        }
     }
 
     /// Starts a round if one is due.
@@ -86,7 +95,7 @@ impl Refiller {
         }
     }
 
-    /// Decides about the spares of one territory.
+    /// Queues a pass for each spare of one territory that a recovery could need, and deletes the retired ones.
     fn on_records(&mut self, records: &[Found<Snapshot>], ctx: &mut Ctx<'_, Host>) {
         let (usable, territory) = (usable(records), self.unread.last().map(|spare| spare.territory));
         while let Some(spare) = self.unread.pop_if(|spare| Some(spare.territory) == territory) {

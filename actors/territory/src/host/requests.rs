@@ -12,11 +12,29 @@ use crate::growth::{Position, SEQUENCE_MAX};
 use crate::hubs::message::Barrier;
 use crate::limits::Limits;
 use crate::message::{Feed, Reply, Request};
+use crate::shadow::mirror::Mirror;
+use crate::state::Subgraph;
 use component::{Ask, Call, Ctx};
 use contract::Halt;
+use std::collections::BTreeMap;
 
 /// Requests for subgraphs that are about to join; clients retry those that do not fit.
 const EARLY_REQUESTS_MAX: usize = 1_000;
+
+/// The clients that a host is serving.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Clients {
+    /// The clients whose changes are being appended, by change id.
+    pub changes: BTreeMap<u64, Waiter>,
+    /// The barriers that are being appended, by request id.
+    pub barriers: BTreeMap<u64, Ask<Barrier>>,
+    /// Requests for subgraphs that are about to join.
+    pub early: Vec<Ask<Request>>,
+    /// Each subgraph as it was when its latest paged read began, so that the pages fit together.
+    pub reads: BTreeMap<u32, Subgraph>,
+    /// Copies of the requests, for a shadow.
+    pub mirror: Mirror,
+}
 
 /// A client that waits for a change.
 #[derive(Clone, Copy, Debug)]
@@ -35,49 +53,56 @@ impl Waiter {
 }
 
 impl Seat {
-    pub(super) fn on_request(&mut self, Ask { call, question }: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
-        let Request { subgraph, change } = question;
-        // The client asks again.
-        if !self.is_up {
+    pub(super) fn on_request(&mut self, ask: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
+        if !self.is_up() {
             return;
         }
-        let version = self.state.subgraphs.get(&subgraph).map(|found| found.head.version);
-        match (version, change) {
-            (Some(version), None) => call.answer(Reply::Done(version), ctx),
-            (Some(_), Some(change)) => match self.state.admit(change) {
-                Ok(change) if change.edits.len() > Limits::of(ctx).entry_edges() => call.answer(Reply::TooLong, ctx),
-                Ok(change) => {
-                    self.mirror.write(subgraph, &change, ctx);
-                    if self.calls.insert(change.id, Waiter::Request(call)).is_none() {
-                        self.append(&Event::Changed(subgraph, change), ctx);
-                    }
-                }
-                Err(reply) => reply.into_iter().for_each(|reply| call.answer(reply, ctx)),
-            },
-            (None, change) if self.awaits(subgraph) => {
-                let question = Request { subgraph, change };
-                self.queue.retain(|waiting| waiting.call.id != call.id);
-                if self.queue.len() < EARLY_REQUESTS_MAX {
-                    self.queue.push(Ask { call, question });
-                }
-            }
-            (None, _) => call.answer(Reply::Elsewhere, ctx),
+        let Some(found) = self.state.subgraphs.get(&ask.question.subgraph) else {
+            return self.hold_or_redirect(ask, ctx);
+        };
+        let Ask { call, question: Request { subgraph, change } } = ask;
+        let Some(change) = change else { return call.answer(Reply::Done(found.head.version), ctx) };
+        let change = match self.state.admit(change) {
+            Ok(change) => change,
+            Err(Some(refusal)) => return call.answer(refusal, ctx),
+            Err(None) => return,
+        };
+        if change.edits.len() > Limits::of(ctx).entry_edges() {
+            return call.answer(Reply::TooLong, ctx);
+        }
+        self.clients.mirror.write(subgraph, &change, ctx);
+        let is_retry = self.clients.changes.insert(change.id, Waiter::Request(call)).is_some();
+        if !is_retry {
+            self.append(&Event::Changed(subgraph, change), ctx);
         }
     }
 
+    /// Handles a request for a subgraph that is not here. A route flips before the subgraph joins, so clients can be early.
+    fn hold_or_redirect(&mut self, ask: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
+        if !self.awaits(ask.question.subgraph) {
+            return ask.call.answer(Reply::Elsewhere, ctx);
+        }
+        self.clients.early.retain(|waiting| waiting.call.id != ask.call.id);
+        if self.clients.early.len() < EARLY_REQUESTS_MAX {
+            self.clients.early.push(ask);
+        }
+    }
+
+    /// Appends an empty entry. Every change that was acknowledged before the request has a lower LSN (X4).
     pub(super) fn on_barrier(&mut self, ask: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
         let call = ask.call;
         if ask.question.territory != self.duty.territory {
             call.answer(None, ctx);
-        } else if self.is_up && self.barriers.insert(call.id, ask).is_none() {
+        } else if self.is_up() && self.clients.barriers.insert(call.id, ask).is_none() {
             self.append(&Event::Passed(call.id), ctx);
         }
     }
 
-    /// An entry is too long for the log. If a client has sent that much, it gets it back.
+    /// Handles an entry that the log has refused. A client's change fails, a migration waits, and any other entry halts the
+    /// host.
     pub(super) fn on_entry_too_long(&mut self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
         let call = match Entry::decode(0, entry).map(|entry| entry.event) {
-            Ok(Event::Changed(_, change)) => self.calls.remove(&change.id),
+            Ok(Event::Changed(_, change)) => self.clients.changes.remove(&change.id),
             Ok(event @ (Event::Arrived { .. } | Event::Followed { .. })) => {
                 self.postpone(&event, ctx);
                 return Ok(());
@@ -90,8 +115,8 @@ impl Seat {
 
     pub(super) fn on_feed(&mut self, Ask { call, question }: Ask<Feed>, ctx: &mut Ctx<'_, Host>) {
         let Feed { subgraph, source, sequence, change } = question;
-        // The client asks again.
-        if !self.is_up || !self.mode.is_current() || self.awaits(subgraph) {
+        // Older nodes cannot read a feed's entry, so feeds also wait for the end of an upgrade.
+        if !self.is_up() || !self.mode.is_current() || self.awaits(subgraph) {
             return;
         }
         if !self.state.subgraphs.contains_key(&subgraph) {
@@ -104,8 +129,8 @@ impl Seat {
             return call.answer(Reply::TooLong, ctx);
         }
         let change = Change { since: u64::MAX, ..change };
-        self.mirror.write(subgraph, &change, ctx);
-        if self.calls.insert(change.id, Waiter::Feed(call)).is_none() {
+        self.clients.mirror.write(subgraph, &change, ctx);
+        if self.clients.changes.insert(change.id, Waiter::Feed(call)).is_none() {
             self.log.append(Entry::fed(subgraph, change, Position { source, sequence }).encode(), ctx);
         }
     }

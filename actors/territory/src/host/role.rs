@@ -20,7 +20,7 @@ component::config! {
     }
 }
 
-/// What a host may write.
+/// The formats that a host may write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     /// The formats of 6e590f6, for programs that put [`Host`] into a role of their own.
@@ -46,6 +46,7 @@ impl Mode {
     }
 }
 
+/// The process that the role runs. [`Heard`] is released and cannot grow, so new messages are added here.
 #[derive(Clone, Debug)]
 pub(crate) struct HostRole(Host);
 

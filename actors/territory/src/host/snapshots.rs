@@ -1,9 +1,13 @@
-//! Snapshots: the one that a host starts from, and those that it takes.
+//! Takes snapshots, so that the log can be trimmed.
+//!
+//! 1. Capture the state. The copy shares its pages with the original, so the host goes on serving.
+//! 2. Upload each part, and add it to the [spare](super::spare) on the host's own disk.
+//! 3. Commit the snapshot. The spare is durable by then, so the snapshot survives the loss of the store's disk.
+//! 4. [Audit](super::auditing) the store, and only then release the log: until then the log is the fallback (R4).
 
 use super::spare::SpareWriter;
-use super::{Host, Mode, Phase, Seat, name, planted};
+use super::{Host, Mode, Phase, Retained, Seat, name, planted};
 use crate::limits::Limits;
-use crate::loading::{Loaded, Loading};
 use crate::planted::{Defect, storage};
 use crate::state::{Location, State};
 use component::Ctx;
@@ -22,17 +26,45 @@ fn snapshot_interval(entries: u64, edges: u64) -> u64 {
     entries.saturating_mul(edges.max(LARGE_EDGES)) / LARGE_EDGES
 }
 
-/// The state of the territory that a host served last, kept until it has loaded a snapshot. A manager's restart or a short
-/// partition takes a territory from its host, and if the store has just lost its disk, this is the quickest copy.
+/// The progress of a territory's snapshots.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Snapshots {
+    /// The LSN of the last snapshot that this host loaded or committed.
+    pub newest_lsn: u64,
+    /// The LSN of the snapshot before it, which a recovery falls back to.
+    previous_lsn: u64,
+    /// The LSN from which the interval to the next snapshot counts.
+    begun_lsn: u64,
+    upload: Option<Box<Upload<Capture>>>,
+    spare: Option<SpareCopy>,
+    /// A snapshot has failed, and the next one waits for the timer.
+    pub is_backing_off: bool,
+}
+
+impl Snapshots {
+    pub fn after_loading(lsn: u64) -> Snapshots {
+        Snapshots { newest_lsn: lsn, previous_lsn: lsn, begun_lsn: lsn, ..Snapshots::default() }
+    }
+
+    /// Abandons the snapshot that was begun. It is due again after the next timer.
+    fn back_off(&mut self) {
+        self.upload = None;
+        self.spare = None;
+        self.begun_lsn = self.newest_lsn;
+        self.is_backing_off = true;
+    }
+}
+
+/// The unfinished spare of the snapshot that is being uploaded.
 #[derive(Clone, Debug)]
-pub(super) struct Retained {
-    pub territory: u32,
-    pub state: State,
+struct SpareCopy {
+    capture: Capture,
+    writer: SpareWriter,
 }
 
 /// A state that is being uploaded.
 #[derive(Clone, Debug)]
-pub struct Capture {
+struct Capture {
     name: String,
     state: Arc<State>,
     /// Listed once, so that finding a part does not walk over all parts before it.
@@ -55,15 +87,7 @@ impl Source for Capture {
 }
 
 impl Seat {
-    /// Starts to read the newest snapshot, if that is what it waits for.
-    pub(super) fn load_snapshot(&mut self, ctx: &mut Ctx<'_, Host>) {
-        if matches!(self.phase, Phase::Loading(None)) {
-            let loading = Loading::begin(&self.config.transfer, self.duty.territory, &mut self.access, ctx);
-            self.phase = Phase::Loading(Some(loading));
-        }
-    }
-
-    /// Handles an answer of the routing service or the object store.
+    /// Handles a reply of the routing service or the object store.
     pub(super) fn on_store(
         &mut self,
         reply: Option<Reply>,
@@ -71,43 +95,26 @@ impl Seat {
         ctx: &mut Ctx<'_, Host>,
     ) -> Result<(), Halt> {
         let Some(reply) = reply else { return Ok(()) };
+        if matches!(self.recovery.phase, Phase::Loading(Some(_))) {
+            return self.on_loading(reply, retained, ctx);
+        }
+        // This comes first, because the upload goes on to commit once its last part is stored.
         if matches!(reply, Reply::Objects(Answer::Stored | Answer::Exists)) {
             self.write_spare(ctx);
         }
-        if let Phase::Loading(Some(loading)) = &mut self.phase {
-            match loading.hear(reply, &mut self.state, &mut self.access, ctx)? {
-                None => return Ok(()),
-                Some(Loaded::Until(lsn)) => (self.covered, self.saved, *retained) = ([lsn; 2], lsn, None),
-                Some(Loaded::Failed) => {
-                    let Some(Retained { state, .. }) = retained.take_if(|it| it.territory == self.duty.territory)
-                    else {
-                        self.phase = Phase::Loading(None);
-                        ctx.set_timer_about((), self.config.again_after);
-                        return Ok(());
-                    };
-                    ctx.mark(mark!("territory.resumed", lsn = state.lsn));
-                    self.state = state;
-                }
+        let Some(upload) = &mut self.snapshots.upload else { return Ok(()) };
+        match upload.hear(reply, &mut self.access, ctx) {
+            None => {}
+            Some(upload::Ended::Committed(lsn)) => {
+                self.snapshots.upload = None;
+                self.snapshots.previous_lsn = self.snapshots.newest_lsn;
+                self.snapshots.newest_lsn = lsn;
+                self.auditor.on_commit();
+                self.audit(ctx);
             }
-            self.phase = Phase::Replaying(loading.clone());
-            self.steps.push(ctx.now());
-            let events = self.log.read_from(self.state.lsn + 1, ctx);
-            self.on_log_events(events, ctx)?;
-        } else if let Some(upload) = &mut self.upload {
-            match upload.hear(reply, &mut self.access, ctx) {
-                None => {}
-                Some(upload::Ended::Committed(lsn)) => {
-                    self.upload = None;
-                    self.covered = [self.covered[1], lsn];
-                    (self.auditor.replace_after, self.auditor.owes_release) = (None, true);
-                    self.auditor.is_outdated = self.auditor.running.is_some();
-                    self.audit(ctx);
-                }
-                Some(upload::Ended::GivenUp) => {
-                    (self.upload, self.spare, self.saved) = (None, None, self.covered[1]);
-                    self.auditor.is_backing_off = true;
-                    ctx.set_timer_about((), self.config.again_after);
-                }
+            Some(upload::Ended::GivenUp) => {
+                self.snapshots.back_off();
+                ctx.set_timer_about((), self.config.again_after);
             }
         }
         Ok(())
@@ -115,7 +122,7 @@ impl Seat {
 
     /// Adds the part that the store has just taken to the spare, which is therefore durable before the snapshot is committed.
     fn write_spare(&mut self, ctx: &mut Ctx<'_, Host>) {
-        let Some((capture, mut writer)) = self.spare.take() else { return };
+        let Some(SpareCopy { capture, mut writer }) = self.snapshots.spare.take() else { return };
         let Some(part) = capture.part(writer.parts) else { unreachable!("the draft ends with the last part") };
         let is_last = (writer.parts as usize + 1) * capture.part_pieces >= capture.locations.len();
         let mut written = writer.append(&part, is_last, &mut ctx.disk());
@@ -123,8 +130,8 @@ impl Seat {
             written = writer.finish(self.duty.territory, capture.lsn(), &mut ctx.disk());
         }
         match written {
-            Ok(()) => self.spare = (!is_last).then_some((capture, writer)),
-            // The snapshot goes on: without it, this disk's trouble would fill the log.
+            Ok(()) => self.snapshots.spare = (!is_last).then_some(SpareCopy { capture, writer }),
+            // The snapshot goes on: otherwise a fault of this disk would keep the log from being trimmed.
             Err(error) => {
                 SpareWriter::discard(&mut ctx.disk());
                 ctx.mark(mark!("territory.spare_failed", why = error.to_string()));
@@ -143,38 +150,36 @@ impl Seat {
     /// Frees the log up to the snapshot before the last one, which a recovery uses if the last one is damaged, and up to what
     /// the destinations of subgraphs still need.
     pub(super) fn release(&mut self, fallback: u64, ctx: &mut Ctx<'_, Host>) {
-        let mine = self.duty.moves.iter().filter(|it| it.from == self.duty.territory);
-        let copies = self.copies.values().map(|copy| copy.lsn);
-        let others = mine.map(|it| it.acknowledged).chain(copies).min().unwrap_or(u64::MAX);
-        let own = self.covered[0].min(fallback);
+        let others = self.lsn_held_for_migrations();
+        let own = self.snapshots.previous_lsn.min(fallback);
         let needed = if self.config.planted.has(Defect::FreesLogEarly) { own } else { own.min(others) };
         ctx.mark(mark!("territory.log_released", territory = name(self.duty.territory), lsn = needed));
+        // An egress releases the log itself, once it has published the entries.
         let egress = if self.config.published { &[][..] } else { &[Holder::Egress] };
         let holders = [&[Holder::Snapshot, Holder::Proxies], egress].concat();
         self.log.release(&holders, needed + 1, ctx);
     }
 
-    /// Takes a snapshot if it is time. Subgraphs that are arriving are in the log only, so it waits for them.
+    /// Whether the state may be captured now.
+    fn can_snapshot(&self) -> bool {
+        let is_busy = self.snapshots.upload.is_some() || self.snapshots.is_backing_off || self.auditor.is_running();
+        let is_replayed = matches!(self.recovery.phase, Phase::Complete) && self.state.lsn > 0;
+        // The first snapshot of an epoch includes the decay for the outage before it.
+        let has_outage = self.duty.epoch == 1 || self.duty.epoch <= self.state.outage;
+        // A snapshot has no place for subgraphs that are still arriving.
+        !is_busy && is_replayed && has_outage && self.state.incoming.is_empty()
+    }
+
+    /// Begins a snapshot after a recovery, after the loss of one, and at intervals.
     pub(super) fn snapshot_if_due(&mut self, ctx: &mut Ctx<'_, Host>) {
-        let is_complete = self.is_up && matches!(self.phase, Phase::Complete) && self.state.incoming.is_empty();
-        // The manager's entry about the outage comes first.
-        let is_recovered = self.duty.epoch == 1 || self.duty.epoch <= self.state.outage;
-        let is_first = self.saved < self.began.0.max(1);
-        let is_replacement = self.auditor.replace_after.is_some_and(|lost| self.state.lsn > lost);
+        let is_first = self.snapshots.begun_lsn < self.recovery.up_lsn.max(1);
         let edges = self.state.subgraphs.values().map(|it| it.graph.count() as u64).sum();
-        let interval = snapshot_interval(self.config.snapshot_entries, edges);
-        let is_due = is_first || is_replacement || self.state.lsn >= self.saved + interval;
-        if self.upload.is_some()
-            || self.auditor.running.is_some()
-            || self.auditor.is_backing_off
-            || !is_complete
-            || !is_recovered
-            || !is_due
-            || self.state.lsn == 0
-        {
+        let due_lsn = self.snapshots.begun_lsn + snapshot_interval(self.config.snapshot_entries, edges);
+        let is_due = is_first || self.auditor.wants_replacement(self.state.lsn) || self.state.lsn >= due_lsn;
+        if !is_due || !self.can_snapshot() {
             return;
         }
-        self.saved = self.state.lsn;
+        self.snapshots.begun_lsn = self.state.lsn;
         let mut state = self.state.clone();
         if self.config.planted.has(Defect::BackdatedSnapshot) && is_first {
             planted::backdate(self, &mut state);
@@ -183,16 +188,14 @@ impl Seat {
         let fitting = Limits::of(ctx).payload_bytes() / Location::bytes_max(&locations);
         if fitting == 0 && self.mode == Mode::Upgrading {
             // The log keeps everything until the head may be split.
-            self.saved = self.covered[1];
-            self.auditor.is_backing_off = true;
-            return;
+            return self.snapshots.back_off();
         }
         let part_pieces = fitting.clamp(1, self.config.part_pieces);
         let capture = Capture { name: name(self.duty.territory), state: Arc::new(state), locations, part_pieces };
         if !self.planted.has(storage::Defect::NoSpare) {
-            self.spare = Some((capture.clone(), SpareWriter::default()));
+            self.snapshots.spare = Some(SpareCopy { capture: capture.clone(), writer: SpareWriter::default() });
         }
-        self.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
+        self.snapshots.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
     }
 }
 

@@ -112,7 +112,7 @@ impl SpareWriter {
     }
 
     pub fn discard(disk: &mut Disk<'_>) {
-        // The next draft tries again.
+        // The next spare tries again.
         _ = disk.unlink(TEMPORARY);
     }
 }
