@@ -2,25 +2,28 @@
 //!
 //! ```text
 //!             lease, election won          all records read
-//!   Standing --------------------> Reading ----------------> Leading: tells hosts, writes one record at a time
+//!   Campaigning -----------------> Reading ----------------> Leading: sends orders, writes one record at a time
 //!      ^                                                       |
 //!      +------ a record or the election has changed ---------+
 //! ```
 //!
-//! Every write demands that the election is still won and that the record is unchanged. So whatever a former manager still
-//! believes, it changes nothing. What to do next follows from [`view::View`].
+//! Every write requires that the election is still won and that the record is unchanged, so a former leader changes nothing
+//! (T1). Hosts only get orders that follow from committed records, so the next leader can continue from those.
+//!
+//! [`view::View`] decides which record to write next. This file runs the election and does the I/O.
 
 mod downtime;
 mod outages;
 mod planted;
+mod relay;
 mod role;
 pub mod view;
 
 use crate::fact::Fact;
 use crate::hubs::message::Barrier;
-use crate::message::{Duty, Fetch, Ordain, Order, Relocate, Relocated, Reply, Report, Request};
+use crate::message::{Duty, Fetch, Ordain, Order, Relocate, Relocated, Report, Request};
 use crate::planted::{Defect, Planted};
-use component::{Answer, Ask, Call, Ctx, Service, To, once};
+use component::{Answer, Ask, Call, Ctx, Service, To};
 use consensus::rcs::client::{self, Client, Ended, Outcome};
 use consensus::rcs::message::{self, Done, Operation};
 use consensus::rcs::schema::migration::State;
@@ -59,7 +62,7 @@ component::config! {
 }
 
 impl Config {
-    /// Some orders may be lost before a host counts as lost.
+    /// The silence after which a host counts as lost. It spans several orders, because single ones may be dropped.
     fn host_timeout(&self) -> Duration {
         self.lost_after.max(4 * self.tell_every)
     }
@@ -74,13 +77,13 @@ component::hears! {
         Relocate(Ask<Relocate>),
         /// From operators.
         Ordain(Ask<Ordain>),
-        /// From hosts that cannot reach another one.
+        /// From a migration's destination that cannot reach the source.
         Fetch(Ask<Fetch>),
-        /// From the other one.
+        /// The source's reply.
         Fetched(Answer<Fetch>),
-        /// From hosts that cannot reach the other side of a growth.
+        /// From a host that cannot reach a subgraph's host.
         Request(Ask<Request>),
-        /// From that side.
+        /// That host's reply.
         Replied(Answer<Request>),
         /// From egresses that cannot reach their territory's host.
         Barrier(Ask<Barrier>),
@@ -94,7 +97,7 @@ component::hears! {
 /// The manager's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// Time to stand for election again, or to tell the hosts.
+    /// Time to campaign again, or to send orders.
     Next,
     /// Time to renew the lease.
     Renew,
@@ -107,35 +110,40 @@ pub struct Manager {
     /// `None` in programs that put this type into a role of their own. They keep the formats of 6e590f6.
     settings: Option<Arc<role::Settings>>,
     watch: outages::Watch,
+    /// The client of the routing service.
     service: Client,
-    /// 0 for none.
-    lease: u64,
+    /// The lease to which its candidacy is tied.
+    lease: Option<u64>,
     phase: Phase,
     view: View,
-    /// How many orders it has given.
+    /// The number of the last round of orders.
     orders: u64,
-    /// When it was elected, or most hosts had last answered.
+    /// When a majority of the hosts last counted as reachable, or when this manager began to lead.
     majority_heard_at: Time,
-    /// Operators who wait for a subgraph to be where they want it.
+    /// The operators who wait for a migration, by subgraph.
     relocate_calls: BTreeMap<u32, Call<Relocate>>,
-    /// Operators who wait for a policy to be in force, by its id.
+    /// The operators who wait for a policy to be in force, by policy id.
     policy_calls: BTreeMap<u64, Call<Ordain>>,
-    /// Questions that it has passed on, whether it is elected or not.
-    passed_on: BTreeMap<u64, Call<Fetch>>,
-    /// The same, for growths.
-    steps: BTreeMap<u64, Call<Request>>,
-    /// The same, for egresses.
-    barriers: BTreeMap<u64, Call<Barrier>>,
+    relays: relay::Relays,
+}
+
+/// A `ticket` identifies the open request to the routing service. A `token` is the fencing token of the election.
+#[derive(Clone, Debug)]
+enum Phase {
+    /// The manager has no lease, and campaigns again at the next timer.
+    Paused,
+    /// It has asked for a lease, or for the leadership.
+    Campaigning { ticket: u64 },
+    /// It has won, and reads all records.
+    Reading { token: u64, ticket: u64, listing: Listing },
+    /// It sends orders and writes records.
+    Leading { token: u64, writing: Option<PendingWrite> },
 }
 
 #[derive(Clone, Debug)]
-enum Phase {
-    /// It waits for a lease or for the election, by that ticket. 0 during a pause.
-    Standing(u64),
-    /// It has won with that token, and reads all records, by that ticket.
-    Reading(u64, u64, Listing),
-    /// It leads, and perhaps writes a record, by that ticket.
-    Leading(u64, Option<(u64, Record)>),
+struct PendingWrite {
+    ticket: u64,
+    record: Record,
 }
 
 impl Service for Manager {
@@ -144,23 +152,19 @@ impl Service for Manager {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let service = Client::with_backoff(Arc::clone(&config.service), ctx);
-        let (config, view) = (Arc::clone(config), View::default());
         let mut manager = Manager {
-            config,
+            config: Arc::clone(config),
             settings: None,
             watch: outages::Watch::default(),
-            service,
-            lease: 0,
-            phase: Phase::Standing(0),
-            view,
+            service: Client::with_backoff(Arc::clone(&config.service), ctx),
+            lease: None,
+            phase: Phase::Paused,
+            view: View::default(),
             orders: 0,
             majority_heard_at: ctx.now(),
             relocate_calls: BTreeMap::new(),
             policy_calls: BTreeMap::new(),
-            passed_on: BTreeMap::new(),
-            steps: BTreeMap::new(),
-            barriers: BTreeMap::new(),
+            relays: relay::Relays::default(),
         };
         manager.campaign(ctx);
         Ok(manager)
@@ -169,59 +173,16 @@ impl Service for Manager {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Reported(answer) => self.on_report(answer.to.process(), answer.answer, ctx),
-            Heard::Relocate(Ask { call, question: Relocate { subgraph, to } }) => {
-                let is_leading = matches!(self.phase, Phase::Leading(..));
-                if !is_leading {
-                    call.answer(Relocated::NotElected, ctx);
-                } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
-                    self.relocate_calls.insert(subgraph, call);
-                } else {
-                    call.answer(Relocated::Taken, ctx);
-                }
-            }
-            Heard::Ordain(Ask { call, question: Ordain { id, rules } }) => {
-                if !matches!(self.phase, Phase::Leading(..)) {
-                    call.answer(None, ctx);
-                } else {
-                    self.policy_calls.insert(id, call);
-                    if self.view.policies.values().all(|found| found.record.id != id) {
-                        self.view.ordained.insert(id, rules);
-                    }
-                }
-            }
-            Heard::Fetch(Ask { call, question }) => {
-                if let Some(source) = self.config.sources.get(question.host as usize) {
-                    self.passed_on.insert(ctx.ask(*source, question, once(self.config.host_timeout())), call);
-                }
-            }
-            Heard::Fetched(Answer { id, answer, .. }) => {
-                if let (Some(call), Some(part)) = (self.passed_on.remove(&id), answer) {
-                    ctx.mark(mark!("territory.passed_on"));
-                    call.answer(part, ctx);
-                }
-            }
-            Heard::Barrier(Ask { call, question }) => {
-                for host in &self.config.writers {
-                    self.barriers.insert(ctx.ask(*host, question, once(self.config.host_timeout())), call);
-                }
-            }
-            Heard::Passed(Answer { id, answer, .. }) => {
-                if let (Some(call), Some(lsn @ Some(_))) = (self.barriers.remove(&id), answer) {
-                    ctx.mark(mark!("territory.barrier_passed_on"));
-                    call.answer(lsn, ctx);
-                }
-            }
-            Heard::Request(Ask { call, question }) => {
-                for host in self.candidates(question.subgraph) {
-                    self.steps.insert(ctx.ask(host, question.clone(), once(self.config.host_timeout())), call);
-                }
-            }
+            Heard::Relocate(Ask { call, question }) => self.on_relocate(call, question, ctx),
+            Heard::Ordain(ask) => self.on_policy(ask, ctx),
+            Heard::Fetch(ask) => self.relay_fetch(&ask, ctx),
+            Heard::Fetched(reply) => self.return_part(reply, ctx),
+            Heard::Barrier(ask) => self.relay_barrier(&ask, ctx),
+            Heard::Passed(reply) => self.return_barrier(&reply, ctx),
+            Heard::Request(ask) => self.relay_request(&ask, ctx),
             Heard::Replied(Answer { id, answer, .. }) => {
-                let is_sure = matches!(self.phase, Phase::Leading(..));
-                let reply = answer.filter(|reply| is_sure || *reply != Reply::Elsewhere);
-                if let (Some(call), Some(reply)) = (self.steps.remove(&id), reply) {
-                    call.answer(reply, ctx);
-                }
+                let call = self.relays.requests.remove(&id);
+                self.return_reply(call, answer, ctx);
             }
             Heard::Service(answer) => {
                 if let Some(ended) = self.service.hear(answer, ctx) {
@@ -233,112 +194,139 @@ impl Service for Manager {
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match (timer, &self.phase) {
-            (Timer::Renew, _) => {
-                if self.lease != 0 {
-                    self.service.write(Operation::Renew { lease: self.lease }, 0, ctx);
+        match timer {
+            Timer::Renew => {
+                if let Some(lease) = self.lease {
+                    self.service.write(Operation::Renew { lease }, 0, ctx);
                     ctx.set_timer(Timer::Renew, self.config.ttl / 3);
                 }
             }
-            (Timer::Next, Phase::Leading(..)) => self.send_orders(ctx),
-            (Timer::Next, _) => self.campaign(ctx),
+            Timer::Next if self.is_leading() => self.send_orders(ctx),
+            Timer::Next => self.campaign(ctx),
         }
         self.write_next(ctx)
     }
 }
 
 impl Manager {
-    /// The hosts that may have a subgraph. A manager that is not elected may not know which; all but that one refuse.
-    fn candidates(&self, subgraph: u32) -> Vec<To<Request>> {
-        let known = self.view.host_of(subgraph).and_then(|host| self.config.peers.get(host as usize));
-        known.map_or(&self.config.peers[..], std::slice::from_ref).to_vec()
+    fn is_leading(&self) -> bool {
+        matches!(self.phase, Phase::Leading { .. })
     }
 
-    /// Asks for a lease, or for the election.
+    /// Notes an operator's migration, unless the subgraph is already wanted elsewhere. The reply follows when it is done.
+    fn on_relocate(&mut self, call: Call<Relocate>, Relocate { subgraph, to }: Relocate, ctx: &mut Ctx<'_, Self>) {
+        if !self.is_leading() {
+            call.answer(Relocated::NotElected, ctx);
+        } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
+            self.relocate_calls.insert(subgraph, call);
+        } else {
+            call.answer(Relocated::Taken, ctx);
+        }
+    }
+
+    /// Notes an operator's policy. The reply follows when all territories have adopted it, or one has refused it.
+    fn on_policy(&mut self, Ask { call, question: Ordain { id, rules } }: Ask<Ordain>, ctx: &mut Ctx<'_, Self>) {
+        if !self.is_leading() {
+            return call.answer(None, ctx);
+        }
+        self.policy_calls.insert(id, call);
+        let is_stored = self.view.policies.values().any(|found| found.record.id == id);
+        if !is_stored {
+            self.view.ordained.insert(id, rules);
+        }
+    }
+
+    /// Asks for the leadership, or first for a lease: the leadership must expire if this manager crashes.
     fn campaign(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let ttl_ms = u64::try_from(self.config.ttl.as_millis()).unwrap_or(u64::MAX);
         let operation = match self.lease {
-            0 => Operation::Grant { ttl_ms },
-            lease => Operation::Transact(valid(election::stand(ELECTION, &self.config.me, lease))),
+            None => Operation::Grant { ttl_ms: downtime::millis(self.config.ttl) },
+            Some(lease) => Operation::Transact(valid(election::stand(ELECTION, &self.config.me, lease))),
         };
-        // The answer comes, or its deadline.
+        // The reply or its timeout prompts the next step.
         ctx.cancel_timer(Timer::Next);
-        self.phase = Phase::Standing(self.service.write(operation, 0, ctx));
+        self.phase = Phase::Campaigning { ticket: self.service.write(operation, 0, ctx) };
     }
 
-    fn on_ended(&mut self, Ended { ticket, outcome, .. }: Ended, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let answer = if let Outcome::Answered(answer) = outcome { Some(answer) } else { None };
-        if self.watch.awaits(ticket) {
-            self.watch.on_saved(answer.as_ref());
+    /// Handles a reply of the routing service, or a timeout.
+    fn on_ended(&mut self, ended: Ended, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let reply = if let Outcome::Answered(reply) = ended.outcome { Some(reply) } else { None };
+        if self.watch.awaits(ended.ticket) {
+            self.watch.on_saved(reply.as_ref());
             return Ok(());
         }
         if self.config.planted.has(Defect::AssumesElection) {
-            return self.on_answer(ticket, answer, ctx);
+            return self.on_reply(ended.ticket, reply, ctx);
         }
-        if matches!(answer, Some(message::Answer::Refused(message::Refusal::NoLease))) {
-            (self.lease, self.phase) = (0, Phase::Standing(0));
+        if matches!(reply, Some(message::Answer::Refused(message::Refusal::NoLease))) {
+            self.lease = None;
+            self.phase = Phase::Paused;
             ctx.set_timer_about(Timer::Next, self.config.tell_every);
             return Ok(());
         }
-        self.on_answer(ticket, answer, ctx)
+        self.on_reply(ended.ticket, reply, ctx)
     }
 
-    fn on_answer(&mut self, ticket: u64, answer: Option<message::Answer>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match (&mut self.phase, answer) {
-            (Phase::Standing(open), answer) if *open == ticket => match answer {
-                Some(message::Answer::Done { done: Done::Granted { lease, .. }, .. }) => {
-                    self.lease = lease;
-                    ctx.set_timer(Timer::Renew, self.config.ttl / 3);
-                    self.campaign(ctx);
-                }
-                Some(answer) => match election::standing(&answer) {
-                    Ok(election::Standing::Won { token }) => self.read(token, ctx),
-                    // It has won before, and did not hear of it.
-                    Ok(election::Standing::Lost(winner)) if winner.lease == self.lease => {
-                        self.read(winner.created, ctx);
-                    }
-                    _ => ctx.set_timer_about(Timer::Next, self.config.tell_every * 2),
-                },
-                None => self.campaign(ctx),
-            },
-            (Phase::Reading(token, open, listing), Some(message::Answer::Range(page))) if *open == ticket => {
-                if listing.take(page) {
-                    self.view.learn(&listing.rows);
-                    let (token, rows) = (*token, std::mem::take(&mut listing.rows));
-                    self.retire_territories()?;
-                    self.begin_watch(token, &rows, ctx.now())?;
-                    self.lead(token, ctx);
+    /// Continues the current phase, if it waits for the request with the ticket `ended`.
+    fn on_reply(&mut self, ended: u64, reply: Option<message::Answer>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match (&mut self.phase, reply) {
+            (Phase::Campaigning { ticket }, reply) if *ticket == ended => self.on_campaigned(reply, ctx),
+            (Phase::Reading { token, ticket, listing }, Some(message::Answer::Range(page))) if *ticket == ended => {
+                let is_complete = listing.take(page);
+                if is_complete {
+                    let token = *token;
+                    let rows = std::mem::take(&mut listing.rows);
+                    self.lead(token, &rows, ctx)?;
                 } else {
-                    *open = self.service.read(listing.next(), ctx);
+                    *ticket = self.service.read(listing.next(), ctx);
                 }
             }
-            (Phase::Reading(_, open, _), _) if *open == ticket => self.campaign(ctx),
-            (Phase::Leading(token, open), answer) => {
-                let Some((_, record)) = open.take_if(|(open, _)| *open == ticket) else { return Ok(()) };
-                match answer {
-                    Some(message::Answer::Done { revision, done: Done::Transacted { held: true, .. } }) => {
-                        let token = *token;
-                        ctx.state(Fact::Managed { token, revision });
-                        if let Record::Migration(subgraph, migration) | Record::Flip(subgraph, migration, _) = &record {
-                            let before = self.view.migrations.get(subgraph).map(|found| found.record.state);
-                            mark_migration(*subgraph, migration, before, revision, ctx);
-                        }
-                        if let Record::Policy(Policy { epoch, rules, quarantined: false, .. }) = &record {
-                            ctx.state(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
-                        }
-                        if let Record::Post(territory, post) = &record {
-                            self.watch_appointment(*territory, post.epoch, ctx);
-                        }
-                        self.view.wrote(record, revision);
-                        self.send_orders(ctx);
-                    }
-                    // Another manager, or an earlier copy of this request, has written.
-                    _ => self.campaign(ctx),
+            (Phase::Reading { ticket, .. }, _) if *ticket == ended => self.campaign(ctx),
+            (Phase::Leading { token, writing }, reply) => {
+                let Some(write) = writing.take_if(|write| write.ticket == ended) else { return Ok(()) };
+                if let Some(message::Answer::Done { revision, done: Done::Transacted { held: true, .. } }) = reply {
+                    ctx.state(Fact::Managed { token: *token, revision });
+                    self.on_written(write.record, revision, ctx);
+                } else {
+                    // The write has lost against another one, or its outcome is unknown. Either way the view may be stale.
+                    self.campaign(ctx);
                 }
             }
             _ => {}
         }
         Ok(())
+    }
+
+    fn on_campaigned(&mut self, reply: Option<message::Answer>, ctx: &mut Ctx<'_, Self>) {
+        let Some(reply) = reply else { return self.campaign(ctx) };
+        if let message::Answer::Done { done: Done::Granted { lease, .. }, .. } = reply {
+            self.lease = Some(lease);
+            ctx.set_timer(Timer::Renew, self.config.ttl / 3);
+            return self.campaign(ctx);
+        }
+        match election::standing(&reply) {
+            Ok(election::Standing::Won { token }) => self.read(token, ctx),
+            // The winner is this manager, from an earlier attempt.
+            Ok(election::Standing::Lost(winner)) if Some(winner.lease) == self.lease => self.read(winner.created, ctx),
+            _ => ctx.set_timer_about(Timer::Next, self.config.tell_every * 2),
+        }
+    }
+
+    /// Takes a committed record into the view, and tells the hosts at once.
+    fn on_written(&mut self, record: Record, revision: u64, ctx: &mut Ctx<'_, Self>) {
+        // Migrations and posts need their former record, so the view changes afterwards.
+        match &record {
+            Record::Migration(subgraph, migration) | Record::Flip(subgraph, migration, _) => {
+                let before = self.view.migrations.get(subgraph).map(|found| found.record.state);
+                mark_migration(*subgraph, migration, before, revision, ctx);
+            }
+            Record::Policy(Policy { epoch, rules, quarantined: false, .. }) => {
+                ctx.state(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
+            }
+            Record::Post(territory, post) => self.watch_appointment(*territory, post.epoch, ctx),
+            Record::Policy(_) | Record::Route(..) => {}
+        }
+        self.view.wrote(record, revision);
+        self.send_orders(ctx);
     }
 
     /// Forgets the territories beyond the setting, unless that would leave a subgraph without a host.
@@ -353,34 +341,40 @@ impl Manager {
         Ok(())
     }
 
-    /// Reads all records, which former managers may have changed until now.
+    /// Starts to read all records. This must follow the election: until then, a former leader could change them.
     fn read(&mut self, token: u64, ctx: &mut Ctx<'_, Self>) {
         let listing = view::listing();
-        let open = self.service.read(listing.next(), ctx);
-        // They ask again.
+        let ticket = self.service.read(listing.next(), ctx);
+        // The new view forgets unwritten policies. Their operators retry.
         self.policy_calls.clear();
         self.view = View { hosts: std::mem::take(&mut self.view.hosts), ..View::default() };
-        self.phase = Phase::Reading(token, open, listing);
+        self.phase = Phase::Reading { token, ticket, listing };
     }
 
-    fn lead(&mut self, token: u64, ctx: &mut Ctx<'_, Self>) {
+    fn lead(&mut self, token: u64, rows: &[message::Row], ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.view.learn(rows);
+        self.retire_territories()?;
+        self.begin_watch(token, rows, ctx.now())?;
         ctx.mark(mark!("territory.manager", token = token));
         self.majority_heard_at = ctx.now();
-        self.phase = Phase::Leading(token, None);
+        self.phase = Phase::Leading { token, writing: None };
         self.view.hosts.resize(self.config.hosts.len(), Known::default());
         for (subgraph, Found { record, modified }) in &self.view.migrations {
             mark_migration(*subgraph, record, None, *modified, ctx);
         }
         self.send_orders(ctx);
+        Ok(())
     }
 
     /// Lets another manager try, which may reach more hosts: the network can be cut between some nodes only.
     fn resign(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(mark!("territory.manager_resigned"));
         self.watch.has_resigned = true;
-        self.service.write(Operation::Revoke { lease: self.lease }, 0, ctx);
+        if let Some(lease) = self.lease.take() {
+            self.service.write(Operation::Revoke { lease }, 0, ctx);
+        }
         ctx.cancel_timer(Timer::Renew);
-        (self.lease, self.phase) = (0, Phase::Standing(0));
+        self.phase = Phase::Paused;
         ctx.set_timer(Timer::Next, self.config.resign_after / 2);
     }
 
@@ -397,12 +391,12 @@ impl Manager {
         }
     }
 
-    /// Tells each host what it is to do.
+    /// Sends each host its whole duty, so that a lost order needs no retry. The replies are the hosts' heartbeats.
     fn send_orders(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let Phase::Leading(token, _) = self.phase else { return };
+        let Phase::Leading { token, .. } = self.phase else { return };
         let now = self.now(ctx);
-        let answers = |known: &&Known| known.heard.is_some_and(|(heard, _)| now.time.since(heard) < now.lost_after);
-        if 2 * self.view.hosts.iter().filter(answers).count() > self.config.hosts.len() {
+        let reachable = self.view.hosts.iter().filter(|known| known.was_heard_within(now.lost_after, now.time));
+        if 2 * reachable.count() > self.config.hosts.len() {
             self.majority_heard_at = now.time;
         } else if now.time.since(self.majority_heard_at) > self.config.resign_after {
             return self.resign(ctx);
@@ -422,33 +416,39 @@ impl Manager {
         self.watch_report(&report, ctx.now());
         let Some(known) = self.view.hosts.get_mut(host) else { return };
         let now = ctx.now();
-        let is_steady = known.heard.is_some_and(|(heard, _)| now.since(heard) < self.config.host_timeout());
-        if !is_steady || known.report.incarnation != report.incarnation {
+        let has_restarted = known.report.incarnation != report.incarnation;
+        if has_restarted || !known.was_heard_within(self.config.host_timeout(), now) {
             known.steady = now;
         }
-        // Answers may overtake each other.
-        let which = |report: &Report| (report.incarnation, report.serves);
-        let is_old = |known: &Report| which(known) == which(&report) && known.outage > report.outage;
-        if !is_old(&known.report) {
-            if report.is_up || report.serves != known.report.serves || report.incarnation != known.report.incarnation {
-                known.well = now;
-            }
-            (known.report, known.heard) = (report, Some((now, view::millis(ctx.wall()))));
+        let is_same_seat = !has_restarted && known.report.serves == report.serves;
+        // Replies may overtake each other, and a seat's logged outage only rises.
+        if is_same_seat && report.outage < known.report.outage {
+            return;
         }
+        if report.is_up || !is_same_seat {
+            known.well = now;
+        }
+        known.report = report;
+        known.heard = Some((now, view::millis(ctx.wall())));
     }
 
-    /// Writes the next record, if there is one to write.
+    /// Replies to operators whose requests are done, and writes the next record. Writes go one at a time, because each is
+    /// decided from the view after the last.
     fn write_next(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Phase::Leading(token, None) = self.phase else { return Ok(()) };
-        // Otherwise the next manager could take a new graph for that of an older release.
+        let Phase::Leading { token, writing: None } = self.phase else { return Ok(()) };
+        // The format is stored before the first post, or the next manager could take a new graph for an older release's.
         if self.view.posts.is_empty() && self.watch.owes_format() {
             return Ok(());
         }
         for subgraph in self.view.settle() {
-            self.relocate_calls.remove(&subgraph).into_iter().for_each(|call| call.answer(Relocated::Done, ctx));
+            if let Some(call) = self.relocate_calls.remove(&subgraph) {
+                call.answer(Relocated::Done, ctx);
+            }
         }
         for (id, epoch) in self.view.followed(&self.now(ctx)) {
-            self.policy_calls.remove(&id).into_iter().for_each(|call| call.answer(Some(epoch), ctx));
+            if let Some(call) = self.policy_calls.remove(&id) {
+                call.answer(Some(epoch), ctx);
+            }
         }
         let next = self.view.next(&self.now(ctx)).map_err(|why| Halt::new(why.to_string()))?;
         let Some((record, transaction)) = next else { return Ok(()) };
@@ -461,7 +461,7 @@ impl Manager {
             transaction.compare.clear();
         }
         let ticket = self.service.write(Operation::Transact(transaction), 0, ctx);
-        self.phase = Phase::Leading(token, Some((ticket, record)));
+        self.phase = Phase::Leading { token, writing: Some(PendingWrite { ticket, record }) };
         Ok(())
     }
 }
@@ -478,7 +478,7 @@ fn mark_migration(
     ctx.state(Fact::Moving { subgraph, epoch: *epoch, state, before, revision });
 }
 
-/// The names here can be part of a key.
+/// Unwraps a key that was built from the constant [`ELECTION`].
 fn valid<T>(result: Result<T, Invalid>) -> T {
     result.unwrap_or_else(|why| unreachable!("the name is legal: {why}"))
 }

@@ -23,14 +23,14 @@ const SAVE_EVERY: Duration = Duration::from_secs(1);
 /// After a longer gap between two events, the manager itself was stalled.
 const STALL: Duration = Duration::from_secs(3);
 
-/// What a term leaves to the next.
+/// The record that one leader leaves for the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Handover {
     /// The format that all nodes read; 0 during the upgrade from a release up to 6e590f6.
     format: u8,
     /// The election of its writer.
     token: u64,
-    /// By territory.
+    /// The downtime that is not in the logs yet, by territory.
     down_ms: BTreeMap<u32, Booked>,
 }
 
@@ -45,23 +45,32 @@ pub(super) struct Watch {
     /// The format that all nodes read.
     pub format: u8,
     pub has_resigned: bool,
+    /// The downtime of each territory, up to `counted_at`.
     down: BTreeMap<u32, Downtime>,
     counted_at: Time,
-    /// The stored record, and its revision; `None` while a write may change it.
+    /// The record in the routing service; `None` while a write may change it.
     stored: Option<Handover>,
+    /// The revision of that record; 0 if there is none.
     revision: u64,
-    /// The open write, by its ticket.
-    saving: Option<(u64, Handover)>,
+    saving: Option<PendingSave>,
     saved_at: Time,
-    /// Since the last [`OutageFact::Watched`]: the territories that were up, and those that had no outage left to log.
-    heard: BTreeSet<u32>,
-    settled: BTreeSet<u32>,
+    /// When the last [`OutageFact::Watched`] was emitted.
     marked_at: Time,
+    /// The territories that were up since then.
+    heard: BTreeSet<u32>,
+    /// The territories among them that had no outage left to log.
+    settled: BTreeSet<u32>,
+}
+
+#[derive(Clone, Debug)]
+struct PendingSave {
+    ticket: u64,
+    record: Handover,
 }
 
 impl Watch {
     pub fn awaits(&self, ticket: u64) -> bool {
-        self.saving.as_ref().is_some_and(|(open, _)| *open == ticket)
+        self.saving.as_ref().is_some_and(|save| save.ticket == ticket)
     }
 
     /// Whether the format has yet to reach the routing service for the first time.
@@ -70,7 +79,7 @@ impl Watch {
     }
 
     pub fn on_saved(&mut self, answer: Option<&Answer>) {
-        let written = self.saving.take().map(|(_, record)| record);
+        let written = self.saving.take().map(|save| save.record);
         match answer.map(Swap::<Handover>::read) {
             Some(Ok(Swap::Made { revision })) => (self.stored, self.revision) = (written, revision),
             Some(Ok(Swap::Lost(there))) => self.revision = there.map_or(0, |found| found.modified),
@@ -115,8 +124,9 @@ impl Manager {
         }
     }
 
+    /// Ends a territory's downtime, if this report says that its current host is up.
     pub(super) fn watch_report(&mut self, report: &Report, now: Time) {
-        let (Phase::Leading(..), Some((territory, epoch))) = (&self.phase, report.serves) else { return };
+        let (Phase::Leading { .. }, Some((territory, epoch))) = (&self.phase, report.serves) else { return };
         if !report.is_up || self.view.posts.get(&territory).is_none_or(|post| post.record.epoch != epoch) {
             return;
         }
@@ -131,7 +141,7 @@ impl Manager {
         }
     }
 
-    /// Call this before the view has the new post.
+    /// Notes a new host. The view must still have the old post, because the time until now is booked under its epoch.
     pub(super) fn watch_appointment(&mut self, territory: u32, epoch: u64, ctx: &mut Ctx<'_, Self>) {
         self.count(ctx.now());
         self.watch.down.entry(territory).or_default().appoint(epoch);
@@ -139,7 +149,7 @@ impl Manager {
         ctx.state(OutageFact::Appointed { token: self.watch.token, territory, epoch });
     }
 
-    /// Called before each round of orders.
+    /// Books the time since the last round of orders, and saves the downtimes if that is due.
     pub(super) fn keep_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         self.count(now);
@@ -167,7 +177,8 @@ impl Manager {
         }
         let before = Found { record: watch.stored.take().unwrap_or_default(), modified: watch.revision };
         let transaction = valid(Guard::new(ELECTION, watch.token)).over(schema::replace(KEY.into(), &before, &record));
-        watch.saving = Some((self.service.write(Operation::Transact(transaction), 0, ctx), record));
+        let ticket = self.service.write(Operation::Transact(transaction), 0, ctx);
+        watch.saving = Some(PendingSave { ticket, record });
         watch.saved_at = ctx.now();
     }
 

@@ -1,14 +1,14 @@
 //! The service of the role `manager`: a [`Manager`], and the messages and settings that its released types have no room for.
 
 use super::downtime::millis;
-use super::{Config, Heard, Manager, Phase, Timer};
+use super::{Config, Heard, Manager, Timer};
 use crate::hubs::message::{Barrier, Pulse};
-use crate::message::{Feed, Fetch, Ordain, Order, Relocate, Reply, Request};
+use crate::message::{Feed, Fetch, Ordain, Order, Relocate, Request};
 use crate::planted::storage;
 use crate::shadow::message::Appraise;
 use crate::upgrade::{FORMAT, Format, FullOrder};
 use component::config::Place;
-use component::{Answer, Ask, Asked, Call, Ctx, Question, Service, To, once};
+use component::{Answer, Ask, Asked, Ctx, Question, Service, To, once};
 use contract::knobs::Knob;
 use contract::plan::{Directory, PlanError};
 use contract::{Duration, Halt, ProcessId, Time, mark};
@@ -79,6 +79,7 @@ component::hears! {
     }
 }
 
+/// The process that the role runs. [`Heard`] and [`Config`] are released and cannot grow, so additions go here.
 #[derive(Clone, Debug)]
 pub(crate) struct ManagerRole {
     manager: Manager,
@@ -86,8 +87,6 @@ pub(crate) struct ManagerRole {
     polled_at: Option<Time>,
     /// The nodes that have not confirmed the format in the last poll.
     awaited: Readers,
-    /// Feeds that it has passed on.
-    feeds: BTreeMap<u64, Call<Feed>>,
 }
 
 impl Service for ManagerRole {
@@ -101,7 +100,6 @@ impl Service for ManagerRole {
             settings: Arc::clone(config),
             polled_at: None,
             awaited: Readers::default(),
-            feeds: BTreeMap::new(),
         })
     }
 
@@ -116,14 +114,13 @@ impl Service for ManagerRole {
             Input::Feed(Ask { call, question }) => {
                 for host in self.manager.candidates(question.subgraph) {
                     let retry = once(self.settings.manager.host_timeout());
-                    self.feeds.insert(ctx.ask(Directory::known(host.process()), question.clone(), retry), call);
+                    let id = ctx.ask(Directory::known(host.process()), question.clone(), retry);
+                    self.manager.relays.feeds.insert(id, call);
                 }
             }
             Input::Fed(Answer { id, answer, .. }) => {
-                let reply = answer.filter(|reply| self.is_leading() || *reply != Reply::Elsewhere);
-                if let (Some(call), Some(reply)) = (self.feeds.remove(&id), reply) {
-                    call.answer(reply, ctx);
-                }
+                let call = self.manager.relays.feeds.remove(&id);
+                self.manager.return_reply(call, answer, &mut ctx.lend());
             }
             Input::Reported(it) => forward(Heard::Reported(it))?,
             Input::Relocate(it) => forward(it.into())?,
@@ -146,13 +143,9 @@ impl Service for ManagerRole {
 }
 
 impl ManagerRole {
-    fn is_leading(&self) -> bool {
-        matches!(self.manager.phase, Phase::Leading(..))
-    }
-
     /// Asks all nodes each time, since one that has replied before may have gone back to its old program.
     fn poll(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if !self.is_leading() || !self.manager.is_upgrading() {
+        if !self.manager.is_leading() || !self.manager.is_upgrading() {
             if self.polled_at.take().is_some() {
                 self.awaited.0.clear();
                 self.mark_awaited(ctx);

@@ -1,4 +1,4 @@
-//! What the manager knows, and what it does next: plain data, so that every step can be tested.
+//! The manager's decisions, without I/O: each host's duty, and the next record to write.
 //!
 //! A migration goes through the states of [`consensus::rcs::schema::migration`], whose `TRANSITIONS` say when.
 //!
@@ -18,7 +18,7 @@ use contract::{Duration, Time, Wall};
 use dss::records::Listing;
 use std::collections::BTreeMap;
 
-/// A record that is written next, and how.
+/// A record, and the transaction that writes it.
 pub type Write = (Record, Transaction);
 
 /// A record as the manager wants it.
@@ -36,22 +36,33 @@ pub enum Record {
     Policy(Policy),
 }
 
-/// A host, as the manager hears it.
+/// The manager's knowledge of one host.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     /// Its last report.
     pub report: Report,
-    /// When that came, by both clocks. `None` before the first.
+    /// When the report came: the monotonic time, and the date in milliseconds. `None` before the first report.
     pub heard: Option<(Time, i64)>,
-    /// Since when it has answered without a longer pause.
+    /// Since when the host has replied without a timeout or a restart.
     pub steady: Time,
     /// When it was last up, or began to serve another territory.
     pub well: Time,
-    /// When it last lost a territory because it did not get up.
+    /// When the host had last been heard as it lost a territory.
     pub failed: Time,
 }
 
-/// What the manager knows.
+impl Known {
+    pub(super) fn was_heard_within(&self, limit: Duration, now: Time) -> bool {
+        self.heard.is_some_and(|(heard, _)| now.since(heard) < limit)
+    }
+
+    /// Whether the host reports this territory as its own, up or not.
+    fn has(&self, territory: u32) -> bool {
+        self.report.serves.is_some_and(|(serves, _)| serves == territory)
+    }
+}
+
+/// The manager's copy of the records in the routing service, with the hosts' reports and the operators' open requests.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// Hosts by index.
@@ -77,7 +88,7 @@ pub struct Now {
     pub time: Time,
     /// The date.
     pub wall: Wall,
-    /// Territories and subgraphs.
+    /// The numbers of territories and of subgraphs.
     pub size: (u32, u32),
     /// A host that is silent for longer is lost.
     pub lost_after: Duration,
@@ -100,26 +111,27 @@ pub fn listing() -> Listing {
 }
 
 impl View {
-    /// Takes in records. Leaves out what cannot be read.
+    /// Adds records of the routing service to the view, and skips unreadable ones.
     pub fn learn(&mut self, rows: &[Row]) {
         for row in rows {
             let name = String::from_utf8_lossy(&row.key);
             let Some(number) = name.rsplit('/').next().and_then(number) else { continue };
-            if name.starts_with("policies/") {
-                let found: Result<Found<Policy>, Invalid> = Found::read(row);
-                found.into_iter().for_each(|found| _ = self.policies.insert(found.record.epoch, found));
-            } else if name.starts_with("posts/") {
-                Found::read(row).into_iter().for_each(|found| _ = self.posts.insert(number, found));
-            } else if name.starts_with("routes/") {
-                Found::read(row).into_iter().for_each(|found| _ = self.routes.insert(number, found));
-            } else if name.starts_with("migrations/") {
-                Found::read(row).into_iter().for_each(|found| _ = self.migrations.insert(number, found));
+            match name.split_once('/') {
+                Some(("policies", _)) => {
+                    if let Ok(found) = Found::<Policy>::read(row) {
+                        self.policies.insert(found.record.epoch, found);
+                    }
+                }
+                Some(("posts", _)) => insert_readable(&mut self.posts, number, row),
+                Some(("routes", _)) => insert_readable(&mut self.routes, number, row),
+                Some(("migrations", _)) => insert_readable(&mut self.migrations, number, row),
+                _ => {}
             }
         }
     }
 
-    /// How many subgraphs there are. The last one gets its route first, so everybody who sees one knows. The number never
-    /// changes, because it says where the edges are.
+    /// The number of subgraphs. The last one gets its route first, so the number is known as soon as any route exists. It
+    /// never changes, because it decides which subgraph has a vertex.
     pub fn subgraphs(&self) -> Option<u32> {
         self.routes.last_key_value().map(|(last, _)| last + 1)
     }
@@ -138,44 +150,48 @@ impl View {
         Some(self.posts.get(&number(&route.record.primary_territory_id)?)?.record.host)
     }
 
-    /// The host that serves a territory, if it is there.
-    fn host(&self, territory: u32, now: &Now) -> Option<(u32, &Known)> {
+    /// A territory's host, unless it has restarted or fallen silent.
+    fn host(&self, territory: u32, now: &Now) -> Option<&Known> {
         let post = &self.posts.get(&territory)?.record;
         let known = self.hosts.get(post.host as usize)?;
-        let (heard, _) = known.heard?;
-        let is_here = known.report.incarnation == post.incarnation && now.time.since(heard) < now.lost_after;
-        is_here.then_some((post.host, known))
+        let is_alive = known.report.incarnation == post.incarnation && known.was_heard_within(now.lost_after, now.time);
+        is_alive.then_some(known)
     }
 
-    /// Whether a territory's host is there and does not get up. It keeps the territory until another host is free.
-    fn is_stuck(&self, territory: u32, now: &Now) -> bool {
-        let has_begun = |known: &Known| known.report.serves.is_some_and(|(serves, _)| serves == territory);
-        let is_late = |known: &Known| now.time.since(known.well) > now.rise_within;
-        self.host(territory, now).is_some_and(|(_, known)| has_begun(known) && is_late(known))
+    /// Whether a territory's host is lost, or has not been up for too long.
+    fn needs_host(&self, territory: u32, now: &Now) -> bool {
+        let Some(known) = self.host(territory, now) else { return true };
+        known.has(territory) && now.time.since(known.well) > now.rise_within
     }
 
-    /// Whether a territory's host serves it.
+    /// Whether a host can take a territory: it has none, and has replied steadily of late.
+    fn is_free(&self, host: usize, now: &Now) -> bool {
+        let known = &self.hosts[host];
+        let is_own = |post: &Post| post.host as usize == host && post.incarnation == known.report.incarnation;
+        known.report.serves.is_none()
+            && !self.posts.values().any(|post| is_own(&post.record))
+            && known.was_heard_within(now.lost_after / 2, now.time)
+            && now.time.since(known.steady) >= now.steady_after
+    }
+
+    /// Whether a territory's host serves it in the current epoch.
     fn is_up(&self, territory: u32, now: &Now) -> bool {
-        let epoch = self.posts.get(&territory).map(|post| post.record.epoch);
-        let serves = |known: &Known| known.report.serves == epoch.map(|epoch| (territory, epoch)) && known.report.is_up;
-        self.host(territory, now).is_some_and(|(_, known)| serves(known))
+        let Some(known) = self.host(territory, now) else { return false };
+        known.report.is_up && known.report.serves == Some((territory, self.posts[&territory].record.epoch))
     }
 
-    /// What a territory's host says of a migration.
+    /// The stage of a migration, as a territory's host reports it.
     fn stage(&self, territory: u32, subgraph: u32, epoch: u64, now: &Now) -> Option<Stage> {
-        let (_, known) = self.host(territory, now)?;
-        let it = known.report.moves.iter().find(|it| (it.subgraph, it.epoch) == (subgraph, epoch));
-        it.map(|it| it.stage).filter(|_| known.report.serves.is_some_and(|(serves, _)| serves == territory))
+        let known = self.host(territory, now).filter(|known| known.has(territory))?;
+        let progress = known.report.moves.iter().find(|it| it.subgraph == subgraph && it.epoch == epoch)?;
+        Some(progress.stage)
     }
 
-    /// What a host is told.
+    /// The duty of a host; `None` if it has no territory.
     pub fn duty(&self, host: u32, now: &Now) -> Option<Duty> {
-        let serves = |(territory, post): (&u32, &Found<Post>)| {
-            (post.record.host == host && self.host(*territory, now).is_some()).then_some(*territory)
-        };
-        let territory = self.posts.iter().find_map(serves)?;
-        let (post, known) = (&self.posts[&territory].record, &self.hosts[host as usize]);
-        let is_up = known.report.is_up && known.report.serves == Some((territory, post.epoch));
+        let mut own = self.posts.iter().filter(|(_, post)| post.record.host == host);
+        let (&territory, Found { record: post, .. }) =
+            own.find(|(territory, _)| self.host(**territory, now).is_some())?;
         let outage = crate::event::Outage { epoch: post.epoch, lost_ms: post.lost_ms, back_ms: millis(now.wall) };
         let founds = self.routes.iter().filter(|(_, route)| {
             route.record.version == 1 && number(&route.record.primary_territory_id) == Some(territory)
@@ -185,30 +201,31 @@ impl View {
             territory,
             epoch: post.epoch,
             incarnation: post.incarnation,
-            outage: (is_up && post.epoch > 1).then_some(outage),
+            // An outage's length is known only once the new host is up. The first host ends none.
+            outage: (self.is_up(territory, now) && post.epoch > 1).then_some(outage),
             founds: founds.map(|(subgraph, _)| *subgraph).collect(),
             moves: self.moves(now).into_iter().filter(|it| it.from == territory || it.to == territory).collect(),
             policies: self.newest_policies(),
         })
     }
 
-    /// The newest policy that some territory has, and all later ones that were not put aside. One that nobody can read is told
-    /// beside the others, so it delays none of them.
+    /// The newest policy that some territory has, and all later ones that are not quarantined. Hosts get them all, so that
+    /// an unreadable one delays no other.
     fn newest_policies(&self) -> Vec<(u64, String)> {
         let known = self.hosts.iter().map(|known| known.report.policy).max().unwrap_or(0);
         let good = self.policies.range(known..).filter(|(_, found)| !found.record.quarantined);
         good.map(|(epoch, found)| (*epoch, found.record.rules.clone())).collect()
     }
 
-    /// The ids and numbers of the policies that all territories follow, or a newer one, and of those that nobody can read.
+    /// The id and epoch of each policy that is settled: all territories have it or a newer one, or it is quarantined.
     pub fn followed(&self, now: &Now) -> Vec<(u64, u64)> {
-        let follows = |territory: &u32| self.host(*territory, now).map_or(0, |(_, known)| known.report.policy);
+        let follows = |territory: &u32| self.host(*territory, now).map_or(0, |known| known.report.policy);
         let least = self.posts.keys().map(follows).min().unwrap_or(0);
         let is_over = |found: &&Found<Policy>| found.record.quarantined || found.record.epoch <= least;
         self.policies.values().filter(is_over).map(|found| (found.record.id, found.record.epoch)).collect()
     }
 
-    /// Adds a policy, or puts one aside that a host cannot read.
+    /// Quarantines a policy that a host cannot read, or else stores a new one.
     fn ordain(&self, now: &Now) -> Result<Option<Write>, Invalid> {
         let refused = self.hosts.iter().flat_map(|known| &known.report.refused);
         let mut refused = refused.filter_map(|epoch| self.policies.get(epoch));
@@ -220,7 +237,7 @@ impl View {
         } else {
             return Ok(None);
         };
-        Ok(Some((Record::Policy(written(&transaction)?), transaction)))
+        Ok(Some((Record::Policy(written(&transaction, 0)?), transaction)))
     }
 
     /// The migrations that are under way.
@@ -234,29 +251,33 @@ impl View {
                 State::Failed | State::Committed => return None,
             };
             let acknowledged = last_acknowledged_lsn_by_dest.or(*snapshot_lsn).unwrap_or(0);
-            let host = self.host(from, now).map(|(host, _)| host);
+            let host = self.host(from, now).map(|_| self.posts[&from].record.host);
             Some(Move { subgraph, epoch: *migration_epoch, from, host, to, flipped, acknowledged })
         });
         moves.collect()
     }
 
-    /// What to write next, if anything.
+    /// The next record to write, if any.
     ///
     /// # Errors
     /// If a name cannot be part of a key, which would be a mistake here.
     pub fn next(&self, now: &Now) -> Result<Option<Write>, Invalid> {
-        for territory in 0..now.size.0 {
+        let (territories, subgraphs) = now.size;
+        // Hosts come first, because everything else waits for them.
+        for territory in 0..territories {
             if let Some(write) = self.appoint(territory, now)? {
                 return Ok(Some(write));
             }
         }
         // The last one comes first: see [`View::subgraphs`].
-        let mut subgraphs = (0..self.subgraphs().unwrap_or(now.size.1)).rev();
+        let mut subgraphs = (0..self.subgraphs().unwrap_or(subgraphs)).rev();
         if let Some(subgraph) = subgraphs.find(|subgraph| !self.routes.contains_key(subgraph)) {
-            let (first, date) = (name(subgraph % now.size.0), date::iso(now.wall));
+            let (first, date) = (name(subgraph % territories), date::iso(now.wall));
             let record = Route { primary_territory_id: first.clone(), version: 1, last_updated_ts: date.clone() };
             let mut transaction = route::register(&subgraph.to_string(), &first, &date)?;
-            transaction.then.extend(self.routes.is_empty().then(crate::directory::founding));
+            if self.routes.is_empty() {
+                transaction.then.push(crate::directory::founding());
+            }
             return Ok(Some((Record::Route(subgraph, record), transaction)));
         }
         if let Some(write) = self.ordain(now)? {
@@ -277,25 +298,19 @@ impl View {
                 Some(found) if found.record.state == State::Committed => migration::again(found, from, &to, &date)?,
                 Some(_) => continue,
             };
-            return Ok(Some((Record::Migration(subgraph, written(&transaction)?), transaction)));
+            return Ok(Some((Record::Migration(subgraph, written(&transaction, 0)?), transaction)));
         }
         Ok(None)
     }
 
-    /// Gives a territory whose host is lost to another one.
+    /// Gives a territory that needs a host to a free one. The former host need not agree, because the new one fences the
+    /// log.
     fn appoint(&self, territory: u32, now: &Now) -> Result<Option<Write>, Invalid> {
-        if self.host(territory, now).is_some() && !self.is_stuck(territory, now) {
+        if !self.needs_host(territory, now) {
             return Ok(None);
         }
-        let is_free = |host: usize, known: &Known| {
-            let has = |post: &Found<Post>| {
-                post.record.host as usize == host && post.record.incarnation == known.report.incarnation
-            };
-            let heard = known.heard.is_some_and(|(heard, _)| now.time.since(heard) < now.lost_after / 2);
-            let is_idle = known.report.serves.is_none() && !self.posts.values().any(has);
-            heard && is_idle && now.time.since(known.steady) >= now.steady_after
-        };
-        let free = self.hosts.iter().enumerate().filter(|(host, known)| is_free(*host, known));
+        let free = self.hosts.iter().enumerate().filter(|(host, _)| self.is_free(*host, now));
+        // A host that has just lost a territory may fail again, so it comes last.
         let Some((host, known)) = free.min_by_key(|(_, known)| known.failed) else { return Ok(None) };
         let before = self.posts.get(&territory);
         let last = before.and_then(|post| self.hosts.get(post.record.host as usize)?.heard);
@@ -321,11 +336,14 @@ impl View {
         let are_up = self.is_up(from, now) && self.is_up(to, now);
         let step = match (found.record.state, source, destination) {
             (State::Failed, ..) if are_up => Step::Retry,
+            // The source still owns the subgraph, so starting over loses nothing.
             (State::Pending | State::SnapshotStreaming, ..) if !are_up => Step::Fail,
             (State::Pending | State::SnapshotStreaming, _, Some(Stage::Lost)) => Step::Fail,
             // The source may have dropped its copy by now, and the destination has all of it.
             (State::Pending, Some(Stage::Copied(snapshot_lsn)), _)
             | (State::Pending, _, Some(Stage::Follows(snapshot_lsn))) => Step::Stream { snapshot_lsn },
+            // The destination's log has the whole copy, and the rest is in the source's log. No crash of a host can stop
+            // the migration now, so the route may flip.
             (State::SnapshotStreaming, _, Some(Stage::Follows(_))) => {
                 let Some(route) = self.routes.get(&subgraph) else { return Ok(None) };
                 if now.planted.has(Defect::RestartsFromOldCopy)
@@ -334,8 +352,7 @@ impl View {
                     return planted::force(subgraph, found, State::RouteFlipped).map(Some);
                 }
                 let transaction = migration::flip(found, route, &date())?;
-                let [migration, route] = [0, 1].map(|step| transaction.then.get(step).cloned());
-                let record = Record::Flip(subgraph, read(migration)?, read(route)?);
+                let record = Record::Flip(subgraph, written(&transaction, 0)?, written(&transaction, 1)?);
                 return Ok(Some((record, transaction)));
             }
             (State::RouteFlipped | State::CatchupStreaming, ..)
@@ -346,27 +363,29 @@ impl View {
             (State::RouteFlipped, Some(Stage::Left), _) => Step::CatchUp,
             (State::CatchupStreaming, _, Some(Stage::Joined)) => Step::Synced,
             (State::SyncComplete, ..) => Step::Commit,
+            // Recording the destination's progress lets the source trim its log.
             (State::RouteFlipped | State::CatchupStreaming, _, Some(Stage::Follows(lsn)))
                 if found.record.last_acknowledged_lsn_by_dest.is_none_or(|before| before < lsn) =>
             {
                 let transaction = migration::acknowledge(found, lsn, &date())?;
-                return Ok(Some((Record::Migration(subgraph, written(&transaction)?), transaction)));
+                return Ok(Some((Record::Migration(subgraph, written(&transaction, 0)?), transaction)));
             }
             _ => return Ok(None),
         };
         let transaction = migration::advance(found, step, &date())?;
-        Ok(Some((Record::Migration(subgraph, written(&transaction)?), transaction)))
+        Ok(Some((Record::Migration(subgraph, written(&transaction, 0)?), transaction)))
     }
 
     /// Notes that a record was written in that revision.
     pub fn wrote(&mut self, record: Record, modified: u64) {
         match record {
             Record::Post(territory, record) => {
-                let before = self.posts.insert(territory, Found { record, modified });
-                let before = before.and_then(|post| self.hosts.get_mut(post.record.host as usize));
-                before
-                    .into_iter()
-                    .for_each(|known| known.failed = known.heard.map_or(known.failed, |(heard, _)| heard));
+                if let Some(former) = self.posts.insert(territory, Found { record, modified })
+                    && let Some(known) = self.hosts.get_mut(former.record.host as usize)
+                    && let Some((heard, _)) = known.heard
+                {
+                    known.failed = heard;
+                }
             }
             Record::Policy(record) => {
                 self.ordained.remove(&record.id);
@@ -381,35 +400,38 @@ impl View {
         }
     }
 
-    /// Takes out the subgraphs that are where operators want them, and returns them.
+    /// Removes and returns the requested subgraphs whose migration is finished.
     pub fn settle(&mut self) -> Vec<u32> {
-        let is_settled = |(subgraph, to): (&u32, &u32)| {
-            let route = self.routes.get(subgraph).map(|route| &route.record.primary_territory_id);
-            let is_still = self.migrations.get(subgraph).is_none_or(|found| found.record.state == State::Committed);
-            (is_still && route == Some(&name(*to))).then_some(*subgraph)
-        };
-        let settled: Vec<u32> = self.wanted.iter().filter_map(is_settled).collect();
+        let mut settled = Vec::new();
+        for (subgraph, to) in &self.wanted {
+            let is_routed =
+                self.routes.get(subgraph).is_some_and(|route| route.record.primary_territory_id == name(*to));
+            let is_moving = self.migrations.get(subgraph).is_some_and(|found| found.record.state != State::Committed);
+            if is_routed && !is_moving {
+                settled.push(*subgraph);
+            }
+        }
         self.wanted.retain(|subgraph, _| !settled.contains(subgraph));
         settled
     }
 }
 
-/// The territories of a migration.
+fn insert_readable<T: schema::Record>(records: &mut BTreeMap<u32, Found<T>>, number: u32, row: &Row) {
+    if let Ok(found) = Found::read(row) {
+        records.insert(number, found);
+    }
+}
+
+/// The source and destination of a migration.
 fn ends(migration: &Migration) -> Option<(u32, u32)> {
     Some((number(&migration.source_territory_id)?, number(&migration.destination_territory_id)?))
 }
 
-/// The record that a transaction writes first.
-fn written<T: schema::Record>(transaction: &Transaction) -> Result<T, Invalid> {
-    read(transaction.then.first().cloned())
-}
-
-fn read<T: schema::Record>(step: Option<message::Step>) -> Result<T, Invalid> {
-    match step {
-        Some(message::Step::Put { key, value, .. }) => {
-            let row = Row { key, value, created: 0, modified: 0, version: 0, lease: 0 };
-            Ok(Found::read(&row)?.record)
-        }
-        _ => Err(Invalid("the transaction writes no record".to_owned())),
-    }
+/// The record that a transaction writes in this step.
+fn written<T: schema::Record>(transaction: &Transaction, step: usize) -> Result<T, Invalid> {
+    let Some(message::Step::Put { key, value, .. }) = transaction.then.get(step).cloned() else {
+        return Err(Invalid("the transaction writes no record".to_owned()));
+    };
+    let row = Row { key, value, created: 0, modified: 0, version: 0, lease: 0 };
+    Ok(Found::read(&row)?.record)
 }

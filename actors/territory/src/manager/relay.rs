@@ -1,0 +1,79 @@
+//! Relays requests to hosts. Under a partial partition, a manager often reaches two nodes that cannot reach each other.
+//!
+//! Every manager relays, elected or not. It sends each request once, and leaves retries to the caller.
+
+use super::Manager;
+use crate::hubs::message::Barrier;
+use crate::message::{Feed, Fetch, Reply, Request};
+use component::{Answer, Ask, Call, Ctx, Question, To, once};
+use contract::mark;
+use std::collections::BTreeMap;
+
+/// The callers of relayed requests, by the id of the manager's own request.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Relays {
+    fetches: BTreeMap<u64, Call<Fetch>>,
+    barriers: BTreeMap<u64, Call<Barrier>>,
+    pub requests: BTreeMap<u64, Call<Request>>,
+    pub feeds: BTreeMap<u64, Call<Feed>>,
+}
+
+impl Manager {
+    pub(super) fn relay_fetch(&mut self, ask: &Ask<Fetch>, ctx: &mut Ctx<'_, Self>) {
+        if let Some(source) = self.config.sources.get(ask.question.host as usize) {
+            let id = ctx.ask(*source, ask.question, once(self.config.host_timeout()));
+            self.relays.fetches.insert(id, ask.call);
+        }
+    }
+
+    pub(super) fn return_part(&mut self, reply: Answer<Fetch>, ctx: &mut Ctx<'_, Self>) {
+        if let (Some(call), Some(part)) = (self.relays.fetches.remove(&reply.id), reply.answer) {
+            ctx.mark(mark!("territory.passed_on"));
+            call.answer(part, ctx);
+        }
+    }
+
+    /// Asks all hosts. Only the territory's own replies with an LSN.
+    pub(super) fn relay_barrier(&mut self, ask: &Ask<Barrier>, ctx: &mut Ctx<'_, Self>) {
+        for host in &self.config.writers {
+            let id = ctx.ask(*host, ask.question, once(self.config.host_timeout()));
+            self.relays.barriers.insert(id, ask.call);
+        }
+    }
+
+    pub(super) fn return_barrier(&mut self, reply: &Answer<Barrier>, ctx: &mut Ctx<'_, Self>) {
+        if let (Some(call), Some(lsn)) = (self.relays.barriers.remove(&reply.id), reply.answer.flatten()) {
+            ctx.mark(mark!("territory.barrier_passed_on"));
+            call.answer(Some(lsn), ctx);
+        }
+    }
+
+    pub(super) fn relay_request(&mut self, ask: &Ask<Request>, ctx: &mut Ctx<'_, Self>) {
+        for host in self.candidates(ask.question.subgraph) {
+            let id = ctx.ask(host, ask.question.clone(), once(self.config.host_timeout()));
+            self.relays.requests.insert(id, ask.call);
+        }
+    }
+
+    /// Returns the reply to a [`Request`] or a [`Feed`].
+    pub(super) fn return_reply<Q: Question<Answer = Reply>>(
+        &self,
+        call: Option<Call<Q>>,
+        reply: Option<Reply>,
+        ctx: &mut Ctx<'_, Self>,
+    ) {
+        let (Some(call), Some(reply)) = (call, reply) else { return };
+        // A manager that does not lead may have asked every host, and waits for the one that has the subgraph.
+        if self.is_leading() || reply != Reply::Elsewhere {
+            call.answer(reply, ctx);
+        }
+    }
+
+    /// The host of a subgraph, or all hosts if this manager does not know it.
+    pub(super) fn candidates(&self, subgraph: u32) -> Vec<To<Request>> {
+        match self.view.host_of(subgraph).and_then(|host| self.config.peers.get(host as usize)) {
+            Some(host) => vec![*host],
+            None => self.config.peers.clone(),
+        }
+    }
+}
