@@ -1,13 +1,14 @@
 //! Appends: records that arrive for the first time go to the bookies, others get the answer that was lost.
 
-use super::writer::Pending;
+use super::writer::{Pending, Writer};
 use super::{Phase, Runs, TerritoryLog};
-use crate::chain::Member;
+use crate::chain::{Ledger, Member};
 use crate::limits::record_bytes_max;
-use crate::message::{Batch, BookieRequest, Reply, Request};
+use crate::message::{Batch, BookieRequest, LedgerId, Reply, Request};
 use crate::planted::Defect;
 use component::{Call, Ctx};
 use contract::mark;
+use std::collections::VecDeque;
 
 /// The payload that one request to a bookie has, about.
 const ADD_BYTES: usize = 256 << 10;
@@ -81,6 +82,84 @@ impl TerritoryLog {
                 self.ask(slot as usize, add, ctx);
             }
             first += records.len() as u64;
+        }
+    }
+
+    /// Acknowledges the records that enough bookies have.
+    pub(super) fn commit(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+        let Some(listed) = self.listed() else { return };
+        let quorum = if self.config.planted.has(Defect::AckAfterOneCopy) { 1 } else { listed.quorum };
+        let ensemble = listed.last().ensemble.clone();
+        let Phase::Writing(writer) = &mut self.phase else { return };
+        let before = writer.confirmed;
+        while let Some((lsn, open)) = writer.commit(&ensemble, quorum) {
+            self.producers.note(&open.record, lsn);
+            let number = open.record.number;
+            open.call.into_iter().for_each(|call| call.answer(Reply::Appended { number, lsn }, ctx));
+        }
+        let (next, is_settled) = (writer.confirmed, writer.is_settled());
+        self.producers.forget(self.config.producers);
+        if !self.opened && is_settled {
+            (self.opened, self.uses_reserve) = (true, false);
+            self.answer_opener(Reply::Opened { epoch: self.chain.epoch, next }, ctx);
+        }
+        if next > before {
+            ctx.mark(mark!("rls.committed", records = next - before));
+            self.serve_waiting(ctx);
+        }
+    }
+
+    /// The most urgent thing that the ledger, or the list, needs.
+    pub(super) fn maintain_ledger(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+        if self.opened && self.lacks_space() && !self.is_full && self.trim(ctx) {
+            return;
+        }
+        let is_garbage = self.is_last_ledger_garbage();
+        let (quorums, first) = (self.config.quorums(), self.listed().map(Ledger::first));
+        let Phase::Writing(writer) = &mut self.phase else { return };
+        let LedgerId { epoch, roll, .. } = writer.id;
+        let quorums = (writer.quorum, quorums.1);
+        if let Some(better) =
+            self.bookies.choose(writer.ensemble(), |member| self.bookies.is_up(member), quorums, epoch + roll)
+        {
+            ctx.mark(mark!("rls.ensemble_changed"));
+            let new = writer.change(better);
+            self.send(0, &new, ctx);
+            if first.is_some() {
+                self.list_ledger(ctx);
+            }
+        } else if first.is_none() || self.is_full {
+            if writer.is_carried() {
+                self.list_ledger(ctx);
+            }
+        } else if is_garbage || first.is_some_and(|first| writer.confirmed - first >= self.config.ledger_records) {
+            ctx.mark(mark!("rls.rolled"));
+            let (first, open) = (writer.confirmed, writer.pending.clone());
+            self.begin_ledger(roll + 1, first, open, ctx);
+        } else if !self.trim(ctx) {
+            self.audit(ctx);
+        }
+    }
+
+    /// Begins a ledger with records of the one before, if there are enough bookies.
+    pub(super) fn begin_ledger(
+        &mut self,
+        roll: u64,
+        first: u64,
+        carried: VecDeque<Pending>,
+        ctx: &mut Ctx<'_, impl Runs>,
+    ) {
+        let (quorum, want) = self.config.quorums();
+        let id = LedgerId { log: self.territory, epoch: self.chain.epoch, roll };
+        let is_empty = carried.is_empty();
+        let needs_no_room = self.uses_reserve || (is_empty && self.lacks_space());
+        let bookies = if needs_no_room { &self.bookies.including_full() } else { &self.bookies };
+        let Some(ensemble) = bookies.choose(&[], |_| true, (quorum, want), id.epoch + roll) else { return };
+        self.phase = Phase::Writing(Writer::new(id, quorum, first, ensemble.clone(), carried));
+        self.send(0, &ensemble, ctx);
+        // No bookie was asked, so no reply will prompt the next step.
+        if is_empty {
+            self.list_ledger(ctx);
         }
     }
 }

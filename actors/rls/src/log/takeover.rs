@@ -3,10 +3,11 @@
 use super::recovery::Recovered;
 use super::writer::{Pending, Writer};
 use super::{Phase, Runs, TerritoryLog, planted};
-use crate::chain::Member;
-use crate::message::{BookieReply, BookieRequest, LedgerId};
+use crate::chain::{Chain, Member, NO_REVISION};
+use crate::message::{BookieReply, BookieRequest, Claim, LedgerId, Reply, Request};
+use crate::owners::Kind;
 use crate::planted::Defect;
-use component::Ctx;
+use component::{Call, Ctx};
 use contract::mark;
 use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -15,6 +16,59 @@ use std::collections::btree_map::{BTreeMap, Entry};
 const ROLLS: u64 = 1 << 31;
 
 impl TerritoryLog {
+    /// Takes the log over, also from itself: the asker is then its only writer.
+    pub(super) fn on_open(&mut self, call: Call<Request>, claim: Claim, ctx: &mut Ctx<'_, impl Runs>) {
+        let again = self.opener.is_some_and(|(opener, _)| (opener.from, opener.id) == (call.from, call.id));
+        match &self.phase {
+            Phase::Writing(writer) if self.opened && (again || claim == Claim::Reader) => {
+                call.answer(Reply::Opened { epoch: self.chain.epoch, next: writer.confirmed }, ctx);
+            }
+            Phase::Writing(_) if claim.must_yield_to(self.chain.owner) => {
+                call.answer(Reply::Replaced { epoch: self.chain.epoch }, ctx);
+            }
+            Phase::Closed if again => call.answer(Reply::NotOpen, ctx),
+            _ if again => {}
+            // It asks again until the owner has the log.
+            Phase::Claiming(_) | Phase::Founding(_) | Phase::Sealing(_) | Phase::Writing(_)
+                if claim == Claim::Reader => {}
+            _ => {
+                self.step_down(ctx);
+                (self.opener, self.phase) = (Some((call, claim)), Phase::Claiming(None));
+                self.poll_bookies(ctx);
+            }
+        }
+    }
+
+    /// Raises the epoch. `is_read` says that the list was read for this.
+    pub(super) fn claim(&mut self, is_read: bool, ctx: &mut Ctx<'_, impl Runs>) {
+        let claim = self.opener.map_or(Claim::Reader, |(_, claim)| claim);
+        if matches!(claim, Claim::Again { .. }) && !is_read {
+            // An older list may name another owner. This change fails, and the answer is the current one.
+            self.revision = NO_REVISION;
+            return self.change_list(self.chain.clone(), ctx);
+        }
+        let mut chain = self.chain.clone();
+        if chain.epoch < self.epoch_floor {
+            // The list is from a backup. Its owner may remember records that are gone, so it must start afresh too.
+            let nobody = if Kind::Service.has(chain.owner) { Kind::Service.owner(0) } else { 0 };
+            (chain.epoch, chain.owner, chain.since) = (self.epoch_floor, nobody, self.epoch_floor);
+        }
+        let epoch = chain.epoch + 1;
+        match claim.grant((chain.owner, chain.since), epoch) {
+            Some((owner, since)) => self.change_list(Chain { epoch, owner, since, ..chain }, ctx),
+            None => {
+                self.phase = Phase::Closed;
+                self.answer_opener(Reply::Replaced { epoch: chain.epoch }, ctx);
+            }
+        }
+    }
+
+    pub(super) fn answer_opener(&self, reply: Reply, ctx: &mut Ctx<'_, impl Runs>) {
+        if let Some((call, _)) = self.opener {
+            call.answer(reply, ctx);
+        }
+    }
+
     /// Seals the last ledger, now that its owner can no longer change the list.
     pub(super) fn seal(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
         self.producers.clone_from(&self.chain.producers);
