@@ -1,7 +1,7 @@
-//! A bookie: keeps copies of records for many logs, and answers only for what is durable.
+//! A bookie: keeps copies of records for many logs, and acknowledges only durable ones.
 //!
 //! Adds that arrive within [`Config::group_wait`] share one sync. Before a ledger is sealed, the adds that still wait
-//! are written. So the answer to a seal has every record that was or will be acknowledged.
+//! are written. So the reply to a seal has every record that was or will be acknowledged.
 //!
 //! After a failed sync, or when records cannot be read back, the process halts, and its next start finds out what is
 //! left. If the disk refuses a write, nothing is answered, and the bookie is silent until it can write again: logs then
@@ -56,28 +56,36 @@ pub enum Timer {
 pub struct Bookie {
     config: Arc<Config>,
     store: Store,
-    /// Records that wait for the next sync, and who gets an answer after it.
-    group: Vec<Item>,
-    /// Their size, at most.
-    group_bytes: usize,
-    askers: Vec<Call<BookieRequest>>,
-    /// Why the disk has refused the last write.
+    group: Group,
+    space: Space,
+    /// The error with which the disk refused the last write.
     refused: Option<DiskError>,
-    reserve: Reserve,
-    /// The size of the last group, if it did not fit. The bookie is full until it would, or until `wanted_until`.
-    wanted: u64,
-    wanted_until: Time,
-    /// The current group may use the reserve.
-    uses_reserve: bool,
     /// This start has drawn the disk's id.
     is_new: bool,
     /// When it was first asked to seal each ledger that may have lost a record with a doubtful append.
     abstains_since: BTreeMap<LedgerId, Time>,
 }
 
-/// A service that runs a bookie.
-trait Runs: Service<Timer = Timer> {}
-impl<S: Service<Timer = Timer>> Runs for S {}
+/// The adds that share the next sync.
+#[derive(Clone, Debug, Default)]
+struct Group {
+    items: Vec<Item>,
+    /// The size of the items, including duplicates.
+    bytes: usize,
+    /// The requests that get a reply after the sync.
+    calls: Vec<Call<BookieRequest>>,
+}
+
+/// Keeps records out of the disk's reserve.
+#[derive(Clone, Debug, Default)]
+struct Space {
+    reserve: Reserve,
+    /// The size of the last group, if it did not fit. The bookie is full until it would, or until `wanted_until`.
+    wanted: u64,
+    wanted_until: Time,
+    /// The current group may use the reserve.
+    uses_reserve: bool,
+}
 
 impl Service for Bookie {
     type Config = Config;
@@ -85,20 +93,6 @@ impl Service for Bookie {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Bookie::start(config, ctx)
-    }
-
-    fn hear(&mut self, request: Ask<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.on_request(request, ctx)
-    }
-
-    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.on_timer(timer, ctx)
-    }
-}
-
-impl Bookie {
-    fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Runs>) -> Result<Self, Halt> {
         let random = ctx.random().max(1);
         let (store, lost) = Store::open(config.file_bytes, random, &mut ctx.disk())?;
         if store.torn() > 0 {
@@ -111,35 +105,23 @@ impl Bookie {
             ctx.mark(mark!("rls.journal_damaged"));
         }
         ctx.state(Fact::Found { disk: store.disk(), has: store.stretches() });
-        let (config, group, askers) = (Arc::clone(config), Vec::new(), Vec::new());
-        let is_new = store.disk() == random;
         Ok(Bookie {
-            config,
+            config: Arc::clone(config),
+            is_new: store.disk() == random,
             store,
-            group,
-            group_bytes: 0,
-            askers,
+            group: Group::default(),
+            space: Space::default(),
             refused: None,
-            reserve: Reserve::default(),
-            wanted: 0,
-            wanted_until: Time::ZERO,
-            uses_reserve: false,
-            is_new,
             abstains_since: BTreeMap::new(),
         })
     }
 
-    fn on_request(
-        &mut self,
-        Ask { call, question }: Ask<BookieRequest>,
-        ctx: &mut Ctx<'_, impl Runs>,
-    ) -> Result<(), Halt> {
+    fn hear(&mut self, Ask { call, question }: Ask<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match question {
             BookieRequest::Hello { writes: Some(ledger), .. } if self.is_superseded(ledger) => {
                 call.answer(BookieReply::Fenced, ctx);
-                Ok(())
             }
-            BookieRequest::Hello { start, .. } => self.on_hello(call, start, ctx),
+            BookieRequest::Hello { start, .. } => self.on_hello(call, start, ctx)?,
             BookieRequest::Add { ledger, disk, first, records, confirmed, copy } => {
                 let fenced = self.store.is_sealed(ledger) && !copy;
                 if first.max(confirmed) > LSN_MAX {
@@ -152,39 +134,39 @@ impl Bookie {
                     ctx.mark(mark!("rls.add_fenced"));
                     call.answer(BookieReply::Fenced, ctx);
                 } else if copy && confirmed <= first {
+                    // A takeover on full disks carries these over. Only they may use the reserve, so they get their own group.
                     self.flush(ctx)?;
-                    self.uses_reserve = true;
+                    self.space.uses_reserve = true;
                     self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;
                     self.flush(ctx)?;
-                    self.uses_reserve = false;
+                    self.space.uses_reserve = false;
                 } else {
                     self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;
                 }
-                Ok(())
             }
             BookieRequest::Seal { ledger, disk, epoch, from } => {
                 if self.config.planted.has(Defect::SealsBeforeFlush) {
-                    return self.seal(call, (ledger, from), disk, epoch, ctx);
+                    return self.seal(call, ledger, from, disk, epoch, ctx);
                 }
+                // A waiting add would otherwise be acknowledged after the seal, whose reply does not have it.
                 self.flush(ctx)?;
-                self.seal(call, (ledger, from), disk, epoch, ctx)
+                self.seal(call, ledger, from, disk, epoch, ctx)?;
             }
             BookieRequest::Fetch { ledger, from, until } => {
                 let bytes = self.config.page_bytes.min(record_bytes_max(ctx.message_bytes_max()));
                 let records = self.store.read(Stretch { ledger, from, until }, bytes, &mut ctx.disk())?;
                 call.answer(BookieReply::Fetched(records), ctx);
-                Ok(())
             }
             BookieRequest::Check { ledger, disk, from, until } => {
                 let missing = || (from..until).find(|&lsn| !self.store.has(ledger, lsn));
                 let known = disk == self.store.disk();
                 call.answer(if known { BookieReply::Lacks(missing()) } else { BookieReply::Stranger }, ctx);
-                Ok(())
             }
         }
+        Ok(())
     }
 
-    fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx<'_, impl Runs>) -> Result<(), Halt> {
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Group => self.flush(ctx),
             Timer::Rest => {
@@ -193,25 +175,25 @@ impl Bookie {
             }
         }
     }
+}
 
+impl Bookie {
+    /// Whether a later owner has sealed this ledger. Any record of a log supersedes its [`LedgerId::origin`].
     fn is_superseded(&self, ledger: LedgerId) -> bool {
         self.store.is_sealed(ledger) || (ledger == LedgerId::origin(ledger.log) && self.store.has_log(ledger.log))
     }
 
-    /// Frees what the log no longer needs, and answers unless the disk is broken.
-    fn on_hello(
-        &mut self,
-        call: Call<BookieRequest>,
-        start: LedgerId,
-        ctx: &mut Ctx<'_, impl Runs>,
-    ) -> Result<(), Halt> {
+    /// Drops the ledgers before `start`, and reports whether the bookie takes records. With a broken disk it stays silent.
+    fn on_hello(&mut self, call: Call<BookieRequest>, start: LedgerId, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.store.is_later(start) {
             self.flush(ctx)?;
             ctx.state(Fact::Dropped { start });
             self.write(&[Item::Start(start)], ctx)?;
         }
         self.compact(ctx)?;
-        let has_room = self.reserve.admits(if ctx.now() < self.wanted_until { self.wanted } else { 0 }, ctx);
+        let has_room =
+            self.space.reserve.admits(if ctx.now() < self.space.wanted_until { self.space.wanted } else { 0 }, ctx);
+        // Logs send no records to a silent bookie, so it must test the disk itself.
         if has_room && self.refused.is_some() {
             self.write(&[Item::Rest], ctx)?;
         }
@@ -224,11 +206,11 @@ impl Bookie {
         Ok(())
     }
 
-    fn compact(&mut self, ctx: &mut Ctx<'_, impl Runs>) -> Result<(), Halt> {
+    fn compact(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match self.store.compact(&mut ctx.disk()) {
             Ok(true) => {
                 ctx.mark(mark!("rls.journal_compacted"));
-                self.wanted = 0;
+                self.space.wanted = 0;
                 // The next step follows as soon as the bookie is idle.
                 ctx.set_timer(Timer::Rest, self.config.seal_after);
             }
@@ -239,13 +221,14 @@ impl Bookie {
         Ok(())
     }
 
+    /// Puts records into the current group, except those that are stored already.
     fn add(
         &mut self,
         call: Call<BookieRequest>,
         ledger: LedgerId,
         confirmed: u64,
         records: impl Iterator<Item = (u64, Record)>,
-        ctx: &mut Ctx<'_, impl Runs>,
+        ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
         for (lsn, record) in records {
             match self.store.matches(ledger, lsn, &record) {
@@ -259,11 +242,11 @@ impl Bookie {
                 }
             }
             let item = Item::Record { ledger, lsn, confirmed, record };
-            self.group_bytes += item.bytes();
-            self.group.push(item);
+            self.group.bytes += item.bytes();
+            self.group.items.push(item);
         }
-        self.askers.push(call);
-        if self.group_bytes >= BATCH_BYTES {
+        self.group.calls.push(call);
+        if self.group.bytes >= BATCH_BYTES {
             return self.flush(ctx);
         }
         if !ctx.timer_is_set(Timer::Group) {
@@ -273,23 +256,24 @@ impl Bookie {
         Ok(())
     }
 
-    /// Writes the records that wait, then answers.
-    fn flush(&mut self, ctx: &mut Ctx<'_, impl Runs>) -> Result<(), Halt> {
+    /// Makes the group durable, and only then acknowledges it (Q1).
+    fn flush(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         ctx.cancel_timer(Timer::Group);
-        self.group_bytes = 0;
-        let mut group = std::mem::take(&mut self.group);
-        // Repeated adds may bring a record twice.
-        group.sort_by_key(Item::place);
-        group.dedup_by_key(|item| item.place());
-        let askers = std::mem::take(&mut self.askers);
-        if group.is_empty() || (self.has_room(&group, ctx) && self.write_group(&group, ctx)?) {
-            askers.into_iter().for_each(|call| call.answer(BookieReply::Added, ctx));
+        let Group { mut items, calls, .. } = std::mem::take(&mut self.group);
+        // Retries may bring a record twice.
+        items.sort_by_key(Item::place);
+        items.dedup_by_key(|item| item.place());
+        let is_durable = items.is_empty() || (self.has_room(&items, ctx) && self.write_group(&items, ctx)?);
+        if is_durable {
+            for call in calls {
+                call.answer(BookieReply::Added, ctx);
+            }
         }
         Ok(())
     }
 
     /// Writes records with one sync, or with several on a small disk. Returns whether all are durable.
-    fn write_group(&mut self, group: &[Item], ctx: &mut Ctx<'_, impl Runs>) -> Result<bool, Halt> {
+    fn write_group(&mut self, group: &[Item], ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         let most = if group.len() > 1 { Store::write_bytes_max(&mut ctx.disk()) } else { usize::MAX };
         let (mut first, mut bytes) = (0, 0);
         for (last, item) in group.iter().enumerate() {
@@ -304,22 +288,22 @@ impl Bookie {
         Ok(true)
     }
 
-    fn has_room(&mut self, group: &[Item], ctx: &mut Ctx<'_, impl Runs>) -> bool {
-        if self.uses_reserve {
+    fn has_room(&mut self, group: &[Item], ctx: &mut Ctx<'_, Self>) -> bool {
+        if self.space.uses_reserve {
             return true;
         }
         let bytes = group.iter().map(Item::bytes).sum::<usize>() as u64;
-        let fits = self.reserve.admits(bytes, ctx);
-        self.wanted = if fits { 0 } else { bytes };
+        let fits = self.space.reserve.admits(bytes, ctx);
+        self.space.wanted = if fits { 0 } else { bytes };
         if !fits {
-            self.wanted_until = ctx.now() + REFUSAL_LASTS;
+            self.space.wanted_until = ctx.now() + REFUSAL_LASTS;
             ctx.mark(mark!("rls.write_refused", error = DiskError::NoSpace.to_string()));
         }
         fits
     }
 
     /// Makes entries durable. If the disk refuses, returns `false`, and nothing has changed.
-    fn write(&mut self, items: &[Item], ctx: &mut Ctx<'_, impl Runs>) -> Result<bool, Halt> {
+    fn write(&mut self, items: &[Item], ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         let written = self.store.write(items, &mut ctx.disk());
         self.refused = if let Err(Failure::Refused(error)) = written { Some(error) } else { None };
         match written {
@@ -341,15 +325,16 @@ impl Bookie {
         }
     }
 
-    /// Seals the ledgers of former owners for good, also those that are not in the list yet, and tells what it has.
-    /// Accepted records must have been written first.
+    /// Seals all ledgers of epochs before `epoch`, listed or not, and replies with the tail of `ledger`. The group must
+    /// have been flushed.
     fn seal(
         &mut self,
         call: Call<BookieRequest>,
-        (ledger, from): (LedgerId, u64),
+        ledger: LedgerId,
+        from: u64,
         disk: u64,
         epoch: u64,
-        ctx: &mut Ctx<'_, impl Runs>,
+        ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
         let is_in_doubt = are_related(self.store.disk(), disk);
         if is_in_doubt && ctx.now().since(*self.abstains_since.entry(ledger).or_insert(ctx.now())) < ABSTAINS_FOR {
@@ -359,6 +344,7 @@ impl Bookie {
         // A ledger on a disk that is gone accepts nothing anyway.
         let sure = disk == self.store.disk() || is_in_doubt;
         let last = LedgerId { epoch: epoch.saturating_sub(1), roll: u64::MAX, ..ledger }.max(ledger);
+        // The seal is durable before the reply, or a restart would let the former owner write again (Q2).
         if sure && !self.store.is_sealed(last) && !self.write(&[Item::Sealed(last)], ctx)? {
             return Ok(());
         }

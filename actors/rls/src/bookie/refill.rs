@@ -57,6 +57,7 @@ pub(crate) struct BookieNode {
     lists: Lists,
     /// Selects the member that is asked.
     turn: usize,
+    /// The open request was never sent: its timeout ends the pause between two passes.
     is_paused: bool,
 }
 
@@ -66,7 +67,7 @@ impl Service for BookieNode {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let bookie = Bookie::start(&config.bookie, ctx)?;
+        let bookie = Bookie::boot(&config.bookie, &mut ctx.lend())?;
         let node =
             BookieNode { config: Arc::clone(config), bookie, lists: Lists::default(), turn: 0, is_paused: false };
         let mut disk = ctx.disk();
@@ -86,14 +87,14 @@ impl Service for BookieNode {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Request(request) => self.bookie.on_request(request, ctx)?,
+            Heard::Request(request) => self.bookie.hear(request, &mut ctx.lend())?,
             Heard::Lists(reply) => self.on_lists(reply, ctx),
         }
         Ok(())
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.bookie.on_timer(timer, ctx)
+        self.bookie.wake(timer, &mut ctx.lend())
     }
 }
 

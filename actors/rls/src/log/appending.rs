@@ -1,35 +1,43 @@
-//! Appends: records that arrive for the first time go to the bookies, others get the answer that was lost.
+//! Appends records, and keeps the current ledger on working bookies.
+//!
+//! 1. Compare the batch with its producer's last number, so that a retry is not appended again (Q3).
+//! 2. Send the records to every bookie of the ensemble.
+//! 3. Commit them in LSN order, each once a quorum has it. A recovery stops at the first gap, so it would lose a record
+//!    that was acknowledged out of order (Q1).
 
 use super::writer::{Pending, Writer};
-use super::{Phase, Runs, TerritoryLog};
+use super::{Phase, Quorums, TerritoryLog};
 use crate::chain::{Ledger, Member};
 use crate::limits::record_bytes_max;
-use crate::message::{Batch, BookieRequest, LedgerId, Reply, Request};
+use crate::message::{Batch, BookieReply, BookieRequest, LedgerId, Reply, Request};
 use crate::planted::Defect;
 use component::{Call, Ctx};
 use contract::mark;
 use std::collections::VecDeque;
 
-/// The payload that one request to a bookie has, about.
+/// The approximate payload of one request to a bookie.
 const ADD_BYTES: usize = 256 << 10;
 
 impl TerritoryLog {
-    pub(super) fn on_append(&mut self, call: Call<Request>, epoch: u64, batch: Batch, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn on_append(&mut self, call: Call<Request>, epoch: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {
         let writer = match &mut self.phase {
-            Phase::Writing(writer) if self.opened && epoch == self.chain.epoch => writer,
+            Phase::Writing(writer) if self.takeover.is_complete && epoch == self.list.chain.epoch => writer,
             _ => return call.answer(Reply::NotOpen, ctx),
         };
         let Some(end) = batch.last() else { return ctx.mark(mark!("rls.invalid")) };
         let is_own = |pending: &&mut Pending| pending.record.producer == batch.producer;
-        let (pending, known) = (writer.pending.iter_mut().rev().find(is_own), self.producers.last(batch.producer));
-        let last = pending.map(|pending| pending.record.number).or(known.map(|last| last.number)).unwrap_or_default();
+        let committed = self.producers.last(batch.producer);
+        let last = match writer.pending.iter_mut().rfind(is_own) {
+            Some(pending) => pending.record.number,
+            None => committed.map_or(0, |last| last.number),
+        };
         if self.config.planted.has(Defect::AppendsRetryAgain) {
             return self.accept(call, last, batch, ctx);
         }
         if last >= batch.first {
             ctx.mark(mark!("rls.sent_again"));
             let waits = writer.pending.iter_mut().rev().filter(is_own).find(|pending| pending.record.number <= end);
-            return match (waits, known) {
+            return match (waits, committed) {
                 (Some(pending), _) => pending.call = Some(call),
                 (None, Some(last)) => call.answer(Reply::Appended { number: last.number, lsn: last.lsn }, ctx),
                 (None, None) => unreachable!("a number is known from a record"),
@@ -39,14 +47,14 @@ impl TerritoryLog {
     }
 
     /// Sends a batch to the bookies if it follows `last`, its producer's last number, and there is room.
-    fn accept(&mut self, call: Call<Request>, last: u64, batch: Batch, ctx: &mut Ctx<'_, impl Runs>) {
+    fn accept(&mut self, call: Call<Request>, last: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &mut self.phase else { unreachable!("only an open log accepts records") };
         // Only new records are refused: `record_bytes` may have been lowered since the others were appended.
         let most = self.config.record_bytes.min(record_bytes_max(ctx.message_bytes_max()));
         if batch.payloads.iter().any(|payload| payload.len() > most) {
             return call.answer(Reply::TooLong { most }, ctx);
         }
-        // The client sends these again.
+        // The next three conditions are temporary, so the client gets no reply, and retries.
         if batch.first > last + 1 {
             return ctx.mark(mark!("rls.too_early"));
         }
@@ -58,14 +66,14 @@ impl TerritoryLog {
             return ctx.mark(mark!("rls.window_full"));
         }
         let (new, members) = (writer.pending.len(), writer.ensemble().to_vec());
-        writer.pending.extend(batch.records().map(|record| Pending { record, holders: Vec::new(), call: None }));
-        // The answer to the last one is the answer to all.
+        writer.pending.extend(batch.records().map(Pending::new));
+        // Records commit in order, so the reply for the last one covers the batch.
         writer.pending.back_mut().into_iter().for_each(|last| last.call = Some(call));
         self.send(new, &members, ctx);
     }
 
-    /// Sends the open records from the `skip`-th on to these bookies.
-    pub(super) fn send(&self, skip: usize, members: &[Member], ctx: &mut Ctx<'_, impl Runs>) {
+    /// Sends the pending records from the `skip`-th on to these bookies.
+    pub(super) fn send(&self, skip: usize, members: &[Member], ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &self.phase else { return };
         let (ledger, confirmed) = (writer.id, writer.confirmed);
         let mut first = confirmed + skip as u64;
@@ -77,7 +85,7 @@ impl TerritoryLog {
                     first,
                     records: records.clone(),
                     confirmed,
-                    copy: self.uses_reserve,
+                    copy: self.takeover.uses_reserve,
                 };
                 self.ask(slot as usize, add, ctx);
             }
@@ -85,23 +93,50 @@ impl TerritoryLog {
         }
     }
 
+    /// Handles a bookie's reply to pending records, or a timeout.
+    pub(super) fn on_added(
+        &mut self,
+        member: Member,
+        add: BookieRequest,
+        reply: Option<&BookieReply>,
+        ctx: &mut Ctx<'_, Self>,
+    ) {
+        let Phase::Writing(writer) = &mut self.phase else { return };
+        let BookieRequest::Add { ledger, first, records, .. } = &add else { return };
+        if writer.id != *ledger || !writer.ensemble().contains(&member) {
+            return;
+        }
+        match reply {
+            Some(BookieReply::Added) => {
+                for lsn in (*first..).take(records.len()) {
+                    writer.hold(lsn, member);
+                }
+            }
+            Some(BookieReply::Fenced) => self.step_down(ctx),
+            // As long as no other bookie takes its place, this one is still needed.
+            None => _ = self.ask(member.slot as usize, add, ctx),
+            Some(_) => {}
+        }
+    }
+
     /// Acknowledges the records that enough bookies have.
-    pub(super) fn commit(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn commit(&mut self, ctx: &mut Ctx<'_, Self>) {
+        // A takeover would not find the records of an unlisted ledger.
         let Some(listed) = self.listed() else { return };
         let quorum = if self.config.planted.has(Defect::AckAfterOneCopy) { 1 } else { listed.quorum };
         let ensemble = listed.last().ensemble.clone();
         let Phase::Writing(writer) = &mut self.phase else { return };
         let before = writer.confirmed;
-        while let Some((lsn, open)) = writer.commit(&ensemble, quorum) {
-            self.producers.note(&open.record, lsn);
-            let number = open.record.number;
-            open.call.into_iter().for_each(|call| call.answer(Reply::Appended { number, lsn }, ctx));
+        while let Some((lsn, pending)) = writer.commit(&ensemble, quorum) {
+            self.producers.note(&pending.record, lsn);
+            let number = pending.record.number;
+            pending.call.into_iter().for_each(|call| call.answer(Reply::Appended { number, lsn }, ctx));
         }
         let (next, is_settled) = (writer.confirmed, writer.is_settled());
         self.producers.forget(self.config.producers);
-        if !self.opened && is_settled {
-            (self.opened, self.uses_reserve) = (true, false);
-            self.answer_opener(Reply::Opened { epoch: self.chain.epoch, next }, ctx);
+        if !self.takeover.is_complete && is_settled {
+            (self.takeover.is_complete, self.takeover.uses_reserve) = (true, false);
+            self.answer_opener(Reply::Opened { epoch: self.list.chain.epoch, next }, ctx);
         }
         if next > before {
             ctx.mark(mark!("rls.committed", records = next - before));
@@ -109,53 +144,49 @@ impl TerritoryLog {
         }
     }
 
-    /// The most urgent thing that the ledger, or the list, needs.
-    pub(super) fn maintain_ledger(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
-        if self.opened && self.lacks_space() && !self.is_full && self.trim(ctx) {
+    /// Does the most urgent of these: replace a failed bookie, list the ledger, begin the next one, trim, or audit. Commits
+    /// may wait for the first two, so they come first.
+    pub(super) fn maintain_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
+        // On full disks, only a trim lets appends continue.
+        if self.takeover.is_complete && self.lacks_space() && !self.list.is_full && self.trim(ctx) {
             return;
         }
         let is_garbage = self.is_last_ledger_garbage();
-        let (quorums, first) = (self.config.quorums(), self.listed().map(Ledger::first));
+        let listed_from = self.listed().map(Ledger::first);
         let Phase::Writing(writer) = &mut self.phase else { return };
         let LedgerId { epoch, roll, .. } = writer.id;
-        let quorums = (writer.quorum, quorums.1);
-        if let Some(better) =
-            self.bookies.choose(writer.ensemble(), |member| self.bookies.is_up(member), quorums, epoch + roll)
-        {
+        let size = writer.quorum..=self.config.quorums().write;
+        let is_up = |member| self.bookies.is_up(member);
+        if let Some(better) = self.bookies.choose(writer.ensemble(), is_up, size, epoch + roll) {
             ctx.mark(mark!("rls.ensemble_changed"));
             let new = writer.change(better);
             self.send(0, &new, ctx);
-            if first.is_some() {
+            if listed_from.is_some() {
                 self.list_ledger(ctx);
             }
-        } else if first.is_none() || self.is_full {
+        } else if listed_from.is_none() || self.list.is_full {
             if writer.is_carried() {
                 self.list_ledger(ctx);
             }
-        } else if is_garbage || first.is_some_and(|first| writer.confirmed - first >= self.config.ledger_records) {
+        } else if is_garbage || listed_from.is_some_and(|first| writer.confirmed - first >= self.config.ledger_records)
+        {
             ctx.mark(mark!("rls.rolled"));
-            let (first, open) = (writer.confirmed, writer.pending.clone());
-            self.begin_ledger(roll + 1, first, open, ctx);
+            let (first, pending) = (writer.confirmed, writer.pending.clone());
+            self.begin_ledger(roll + 1, first, pending, ctx);
         } else if !self.trim(ctx) {
             self.audit(ctx);
         }
     }
 
     /// Begins a ledger with records of the one before, if there are enough bookies.
-    pub(super) fn begin_ledger(
-        &mut self,
-        roll: u64,
-        first: u64,
-        carried: VecDeque<Pending>,
-        ctx: &mut Ctx<'_, impl Runs>,
-    ) {
-        let (quorum, want) = self.config.quorums();
-        let id = LedgerId { log: self.territory, epoch: self.chain.epoch, roll };
+    pub(super) fn begin_ledger(&mut self, roll: u64, first: u64, carried: VecDeque<Pending>, ctx: &mut Ctx<'_, Self>) {
+        let Quorums { ack, write } = self.config.quorums();
+        let id = LedgerId { log: self.territory, epoch: self.list.chain.epoch, roll };
         let is_empty = carried.is_empty();
-        let needs_no_room = self.uses_reserve || (is_empty && self.lacks_space());
+        let needs_no_room = self.takeover.uses_reserve || (is_empty && self.lacks_space());
         let bookies = if needs_no_room { &self.bookies.including_full() } else { &self.bookies };
-        let Some(ensemble) = bookies.choose(&[], |_| true, (quorum, want), id.epoch + roll) else { return };
-        self.phase = Phase::Writing(Writer::new(id, quorum, first, ensemble.clone(), carried));
+        let Some(ensemble) = bookies.choose(&[], |_| true, ack..=write, id.epoch + roll) else { return };
+        self.phase = Phase::Writing(Writer::new(id, ack, first, ensemble.clone(), carried));
         self.send(0, &ensemble, ctx);
         // No bookie was asked, so no reply will prompt the next step.
         if is_empty {

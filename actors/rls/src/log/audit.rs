@@ -7,19 +7,19 @@
 //! A bookie never forgets a record without drawing a new disk id, so each member of a fragment is checked once.
 
 use super::reading::{Fetch, Target};
-use super::{Phase, Runs, TerritoryLog};
+use super::{Phase, TerritoryLog};
 use crate::chain::{Member, Stretch};
 use crate::message::{BookieReply, BookieRequest, Record};
 use component::Ctx;
 use contract::mark;
 use std::collections::BTreeSet;
 
-/// What is known about copies.
+/// The progress of the search for missing copies.
 #[derive(Clone, Debug, Default)]
-pub struct Audit {
+pub(super) struct Audit {
     /// The bookies that have all records of a fragment.
-    whole: BTreeSet<(Stretch, Member)>,
-    /// The bookie that is being checked, or gets records, and the question to it.
+    complete: BTreeSet<(Stretch, Member)>,
+    /// The member that is being checked or refilled.
     job: Option<Job>,
     /// Fragments that no bookie could supply in this pass. They must not hold up the repair of later ones.
     skipped: BTreeSet<Stretch>,
@@ -31,13 +31,14 @@ pub struct Audit {
 struct Job {
     part: Stretch,
     member: Member,
-    question: Option<u64>,
+    /// The open request to that member; `None` while its missing records are being fetched.
+    request: Option<u64>,
 }
 
 impl Audit {
     /// The records before `start` are no longer needed.
     pub fn forget(&mut self, start: u64) {
-        self.whole.retain(|(part, _)| part.until > start);
+        self.complete.retain(|(part, _)| part.until > start);
     }
 
     /// Ends the job if its records cannot be fetched. The next pass over the fragments starts it again.
@@ -50,19 +51,19 @@ impl Audit {
 
 impl TerritoryLog {
     /// Starts the next job, or names a bookie in the list that has taken another's place.
-    pub(super) fn audit(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn audit(&mut self, ctx: &mut Ctx<'_, Self>) {
         if !self.audit.is_due || self.audit.job.is_some() {
             return;
         }
-        for (part, ensemble) in self.chain.stretches().into_iter().filter(|(part, _)| part.until < u64::MAX) {
+        for (part, ensemble) in self.list.chain.stretches().into_iter().filter(|(part, _)| part.until < u64::MAX) {
             if self.audit.skipped.contains(&part) {
                 continue;
             }
             let keeps = |member| !self.bookies.is_lost(member, ctx.now(), self.config.lost_after);
-            let size = (ensemble.len(), self.config.quorums().1.max(ensemble.len()));
+            let size = ensemble.len()..=self.config.quorums().write.max(ensemble.len());
             let better = self.bookies.choose(ensemble, keeps, size, part.from);
             let wanted = better.as_deref().unwrap_or(ensemble);
-            let lacking = |member: &&Member| !self.audit.whole.contains(&(part, **member));
+            let lacking = |member: &&Member| !self.audit.complete.contains(&(part, **member));
             if let Some(&member) = wanted.iter().filter(lacking).find(|member| self.bookies.is_up(**member)) {
                 return self.check(part, member, ctx);
             }
@@ -72,7 +73,7 @@ impl TerritoryLog {
                     break;
                 }
                 ctx.mark(mark!("rls.bookie_replaced"));
-                let mut chain = self.chain.clone();
+                let mut chain = self.list.chain.clone();
                 chain.move_to(part, &better);
                 return self.change_list(chain, ctx);
             }
@@ -82,10 +83,10 @@ impl TerritoryLog {
     }
 
     /// Tells the operator when the number of fragments with too few working bookies has changed.
-    pub(super) fn report_redundancy(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
-        let (log, wanted) = (self.territory, self.config.quorums().1);
+    pub(super) fn report_redundancy(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let (log, wanted) = (self.territory, self.config.quorums().write);
         let working = |ensemble: &[Member]| ensemble.iter().filter(|member| self.bookies.is_readable(**member)).count();
-        let all = self.chain.ledgers.iter().flat_map(|ledger| &ledger.fragments);
+        let all = self.list.chain.ledgers.iter().flat_map(|ledger| &ledger.fragments);
         let fragments = all.filter(|fragment| working(&fragment.ensemble) < wanted).count();
         if std::mem::replace(&mut self.under_replicated, fragments) != fragments {
             ctx.mark(match fragments {
@@ -95,39 +96,46 @@ impl TerritoryLog {
         }
     }
 
-    fn check(&mut self, part: Stretch, member: Member, ctx: &mut Ctx<'_, impl Runs>) {
+    fn check(&mut self, part: Stretch, member: Member, ctx: &mut Ctx<'_, Self>) {
         let Stretch { ledger, from, until } = part;
         let check = BookieRequest::Check { ledger, disk: member.disk, from, until };
-        let question = self.ask(member.slot as usize, check, ctx);
-        self.audit.job = Some(Job { part, member, question });
+        let request = self.ask(member.slot as usize, check, ctx);
+        self.audit.job = Some(Job { part, member, request });
     }
 
-    pub(super) fn on_audited(&mut self, id: u64, answer: Option<&BookieReply>, ctx: &mut Ctx<'_, impl Runs>) {
-        let Some(Job { part, member, .. }) = self.audit.job.take_if(|job| job.question == Some(id)) else { return };
+    /// Continues a job. It repeats check, fetch and copy until the member lacks nothing.
+    pub(super) fn on_audited(&mut self, id: u64, answer: Option<&BookieReply>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Job { part, member, .. }) = self.audit.job.take_if(|job| job.request == Some(id)) else { return };
         match answer {
-            Some(BookieReply::Lacks(None)) => _ = self.audit.whole.insert((part, member)),
+            Some(BookieReply::Lacks(None)) => _ = self.audit.complete.insert((part, member)),
             Some(&BookieReply::Lacks(Some(lsn))) => {
-                self.audit.job = Some(Job { part, member, question: None });
-                let sources = self.chain.find(part.from).map_or(Vec::new(), |(_, ensemble)| ensemble.to_vec());
-                let sources = sources.into_iter().filter(|source| *source != member).collect();
+                self.audit.job = Some(Job { part, member, request: None });
+                let mut sources = self.list.chain.find(part.from).map_or(Vec::new(), |(_, ensemble)| ensemble.to_vec());
+                sources.retain(|source| *source != member);
                 let part = Stretch { from: lsn.max(part.from), ..part };
                 self.fetch(Fetch { target: Target::Copy(member), part, sources }, ctx);
             }
             Some(BookieReply::Added) => self.check(part, member, ctx),
-            // It is asked again after the next look at the bookies.
+            // It is asked again after the next poll of the bookies.
             _ => self.audit.is_due = false,
         }
     }
 
     /// Gives records to a bookie that lacks them.
-    pub(super) fn copy(&mut self, member: Member, from: Stretch, records: Vec<Record>, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn copy(&mut self, member: Member, from: Stretch, records: Vec<Record>, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(mark!("rls.copied", records = records.len()));
         let confirmed = from.from + records.len() as u64;
-        let (ledger, disk, first) = (from.ledger, member.disk, from.from);
-        let add = BookieRequest::Add { ledger, disk, first, records, confirmed, copy: true };
-        let question = self.ask(member.slot as usize, add, ctx);
+        let add = BookieRequest::Add {
+            ledger: from.ledger,
+            disk: member.disk,
+            first: from.from,
+            records,
+            confirmed,
+            copy: true,
+        };
+        let request = self.ask(member.slot as usize, add, ctx);
         if let Some(job) = &mut self.audit.job {
-            job.question = question;
+            job.request = request;
         }
     }
 }

@@ -2,24 +2,26 @@
 
 use crate::chain::{Member, are_related};
 use contract::{Duration, Time};
+use std::ops::RangeInclusive;
 
 /// The bookies, by slot.
 #[derive(Clone, Debug)]
-pub struct Bookies(Vec<Peer>);
+pub(super) struct Bookies(Vec<Peer>);
 
 #[derive(Clone, Copy, Debug)]
 struct Peer {
     /// Its disk, if it has ever answered.
     disk: Option<u64>,
-    /// It has answered since its last silence.
+    /// It takes records, and no request has failed since it said so.
     up: bool,
     /// It has answered the last greeting, but has no room for records.
     full: bool,
+    /// When it last said that it takes records.
     heard: Time,
 }
 
 impl Bookies {
-    /// Nothing is known yet.
+    /// All bookies count as down until they reply.
     pub fn new(count: usize, now: Time) -> Self {
         Bookies(vec![Peer { disk: None, up: false, full: false, heard: now }; count])
     }
@@ -88,24 +90,27 @@ impl Bookies {
         self.0.get(member.slot as usize).is_none_or(lost)
     }
 
-    /// An ensemble of up to `want` bookies: those of `current` that are worth keeping, then others that can be asked,
-    /// beginning with a different one each `turn`. `None` if that is the current one, or has less than `least` members.
+    /// Picks an ensemble: the members of `current` that `keep` accepts, then other working bookies up to the largest
+    /// `size`. `turn` rotates the candidates to spread the load. `None` if the result equals `current` or is too small.
     pub fn choose(
         &self,
         current: &[Member],
         keep: impl Fn(Member) -> bool,
-        (least, want): (usize, usize),
+        size: RangeInclusive<usize>,
         turn: u64,
     ) -> Option<Vec<Member>> {
         let mut chosen: Vec<Member> = current.iter().copied().filter(|member| keep(*member)).collect();
         let count = self.0.len();
         for slot in (0..count).map(|index| (index + turn as usize % count) % count) {
             let is_free = chosen.iter().all(|member| member.slot as usize != slot);
-            if let (Peer { disk: Some(disk), up: true, .. }, true) = (self.0[slot], is_free && chosen.len() < want) {
+            if is_free
+                && chosen.len() < *size.end()
+                && let Peer { disk: Some(disk), up: true, .. } = self.0[slot]
+            {
                 chosen.push(Member { slot: slot as u32, disk });
             }
         }
-        (chosen != current && chosen.len() >= least).then_some(chosen)
+        (chosen != current && chosen.len() >= *size.start()).then_some(chosen)
     }
 }
 
@@ -123,8 +128,8 @@ mod tests {
             bookies.set_up(slot, 7, now);
         }
         let first = [member(0, 7), member(1, 7), member(2, 7)];
-        let better = |bookies: &Bookies| bookies.choose(&first, |member| bookies.is_up(member), (2, 3), 0);
-        assert_eq!(bookies.choose(&[], |_| true, (2, 3), 0).as_deref(), Some(&first[..]));
+        let better = |bookies: &Bookies| bookies.choose(&first, |member| bookies.is_up(member), 2..=3, 0);
+        assert_eq!(bookies.choose(&[], |_| true, 2..=3, 0).as_deref(), Some(&first[..]));
         assert_eq!(better(&bookies), None);
         bookies.set_failed(1);
         assert_eq!(better(&bookies), Some(vec![member(0, 7), member(2, 7)]));

@@ -4,7 +4,7 @@
 //! before the head that names them, or with it. Pages are deleted only together with a change of the head, and every
 //! transaction requires an unchanged head. So the pages of the current head always exist.
 
-use super::Runs;
+use super::TerritoryLog;
 use crate::chain::{Chain, NO_REVISION};
 use crate::limits::ENVELOPE;
 use crate::pages::{self, Pages, Unreadable};
@@ -16,9 +16,9 @@ use std::collections::BTreeSet;
 
 /// Half of the longest value at the lowest `answer_bytes`.
 const PAGE_BYTES: usize = 4_096;
-/// What one transaction puts, unless that is a single value. With its deletions it fits the lowest `answer_bytes`.
+/// The bytes that one transaction puts, unless it has a single value. With its deletions it fits the lowest `answer_bytes`.
 const PUT_BYTES: usize = 13 << 10;
-/// What a step takes besides its value.
+/// The size of a step without its value.
 const STEP_BYTES: usize = 128;
 /// The most pages that one transaction writes, and that it deletes.
 const STEPS_MAX: usize = 16;
@@ -35,6 +35,7 @@ pub(super) struct Metadata {
     is_paged: bool,
     /// No node is known or suspected to be too old to read pages.
     pub(super) may_page: bool,
+    /// Identifies the open request of `job`.
     ticket: u64,
     job: Option<Job>,
 }
@@ -57,11 +58,23 @@ enum Job {
 struct Write {
     /// The revision that is being replaced.
     revision: u64,
+    /// The list, or the head that names its pages.
     value: Blob,
+    /// The pages that the head names.
     named: BTreeSet<u64>,
+    /// The named pages that have yet to be written.
     unsent: Vec<u64>,
     /// The pages that the transaction with the head deletes, once it is sent.
     deleted: Option<Vec<u64>>,
+}
+
+/// Why a list was not sent to the routing service.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unwritable {
+    #[error(transparent)]
+    Encoding(#[from] codec::CodecError),
+    #[error("it does not fit into a message")]
+    TooLong,
 }
 
 /// How an operation ended.
@@ -107,15 +120,20 @@ impl Metadata {
         self.job = None;
     }
 
-    pub(super) fn read(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn read(&mut self, ctx: &mut Ctx<'_, TerritoryLog>) {
         self.ask(Keys::One(Chain::key(self.log)), 0, Job::Reading { failed: None }, ctx);
     }
 
     /// Replaces the list that was last read or written, which has that revision.
-    pub(super) fn write(&mut self, chain: &Chain, revision: u64, ctx: &mut Ctx<'_, impl Runs>) -> Result<(), String> {
+    pub(super) fn write(
+        &mut self,
+        chain: &Chain,
+        revision: u64,
+        ctx: &mut Ctx<'_, TerritoryLog>,
+    ) -> Result<(), Unwritable> {
         let room = ctx.message_bytes_max().saturating_sub(2 * ENVELOPE);
         let page_bytes = PAGE_BYTES.min(room / 4).max(1);
-        let list = codec::encode_large(chain).map_err(|error| error.to_string())?;
+        let list = codec::encode_large(chain)?;
         self.is_paged = list.len() > room || (self.is_paged && list.len() > page_bytes);
         let value = match self.is_paged && !self.is_held_back() {
             // The transaction is bound to fail, and only fetches the current list.
@@ -124,7 +142,7 @@ impl Metadata {
             false => list.into(),
         };
         if value.len() > room {
-            return Err("it does not fit into a message".to_owned());
+            return Err(Unwritable::TooLong);
         }
         let named = BTreeSet::from_iter(pages::named_by(&value).unwrap_or_default());
         let unsent = named.difference(&self.current).copied().collect();
@@ -133,7 +151,7 @@ impl Metadata {
     }
 
     /// Sends the next transaction of a write.
-    fn send(&mut self, mut write: Write, ctx: &mut Ctx<'_, impl Runs>) {
+    fn send(&mut self, mut write: Write, ctx: &mut Ctx<'_, TerritoryLog>) {
         // The routing service takes transactions of half a message, including the comparison and the read.
         let room = (ctx.message_bytes_max() / 2).saturating_sub(2 * STEP_BYTES);
         let fits =
@@ -161,12 +179,12 @@ impl Metadata {
         self.job = Some(Job::Writing(write));
     }
 
-    fn ask(&mut self, keys: Keys, limit: u64, job: Job, ctx: &mut Ctx<'_, impl Runs>) {
+    fn ask(&mut self, keys: Keys, limit: u64, job: Job, ctx: &mut Ctx<'_, TerritoryLog>) {
         self.ticket = self.service.read(Read { keys, revision: 0, limit, linearizable: true, traced: 0 }, ctx);
         self.job = Some(job);
     }
 
-    pub(super) fn hear(&mut self, reply: component::Answer<Ask>, ctx: &mut Ctx<'_, impl Runs>) -> Option<Finished> {
+    pub(super) fn hear(&mut self, reply: component::Answer<Ask>, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
         let ended = self.service.hear(reply, ctx).filter(|ended| ended.ticket == self.ticket)?;
         let job = self.job.take()?;
         let Outcome::Answered(answer) = ended.outcome else { return Some(Finished::Unknown) };
@@ -191,6 +209,7 @@ impl Metadata {
                 if self.pages.0.contains_key(&wanted) {
                     return self.load(head, ctx);
                 }
+                // A writer may have replaced the head and deleted the page. If the head is unchanged, the list is damaged.
                 self.ask(Keys::One(head.key), 0, Job::Reading { failed: Some(head.modified) }, ctx);
                 None
             }
@@ -198,7 +217,7 @@ impl Metadata {
         }
     }
 
-    fn on_written(&mut self, write: Write, revision: u64, ctx: &mut Ctx<'_, impl Runs>) -> Option<Finished> {
+    fn on_written(&mut self, write: Write, revision: u64, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
         let Some(deleted) = &write.deleted else {
             self.send(write, ctx);
             return None;
@@ -211,7 +230,7 @@ impl Metadata {
         Some(Finished::Written { revision })
     }
 
-    fn on_head(&mut self, mut range: Range, failed: Option<u64>, ctx: &mut Ctx<'_, impl Runs>) -> Option<Finished> {
+    fn on_head(&mut self, mut range: Range, failed: Option<u64>, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
         match range.rows.pop() {
             Some(head) if Some(head.modified) == failed => Some(Finished::Failed),
             Some(head) => self.load(head, ctx),
@@ -222,7 +241,7 @@ impl Metadata {
         }
     }
 
-    fn load(&mut self, head: Row, ctx: &mut Ctx<'_, impl Runs>) -> Option<Finished> {
+    fn load(&mut self, head: Row, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
         match self.pages.join(&head.value) {
             Ok(chain) => {
                 self.current = BTreeSet::from_iter(pages::named_by(&head.value).unwrap_or_default());

@@ -51,9 +51,9 @@ pub(crate) struct LogNode {
     log: TerritoryLog,
     /// The nodes that may be too old.
     unconfirmed: BTreeSet<To<Request>>,
-    /// Those with an open probe.
+    /// The nodes with an open probe.
     asked: BTreeSet<To<Request>>,
-    /// Those that were reported to the operator.
+    /// The old nodes that were reported to the operator.
     reported: BTreeSet<To<Request>>,
 }
 
@@ -63,7 +63,7 @@ impl Service for LogNode {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut log = TerritoryLog::start(&config.log, ctx)?;
+        let mut log = TerritoryLog::boot(&config.log, &mut ctx.lend())?;
         let mut unconfirmed: BTreeSet<_> = config.nodes.iter().copied().collect();
         unconfirmed.retain(|node| !config.log.logs.contains(node));
         log.metadata.may_page = unconfirmed.is_empty();
@@ -74,9 +74,9 @@ impl Service for LogNode {
         let was_held_back = self.log.metadata.is_held_back();
         match heard {
             Heard::Asked(ask) if ask.question == PROBE => ask.call.answer(Reply::NotOpen, ctx),
-            Heard::Asked(ask) => self.log.on_heard(ask.into(), ctx),
-            Heard::List(reply) => self.log.on_heard(reply.into(), ctx),
-            Heard::Bookie(reply) => self.log.on_heard(reply.into(), ctx),
+            Heard::Asked(ask) => self.log.hear(ask.into(), &mut ctx.lend())?,
+            Heard::List(reply) => self.log.hear(reply.into(), &mut ctx.lend())?,
+            Heard::Bookie(reply) => self.log.hear(reply.into(), &mut ctx.lend())?,
             Heard::Probed(reply) => self.on_probed(&reply, ctx),
         }
         if !was_held_back {
@@ -86,7 +86,7 @@ impl Service for LogNode {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.log.on_timer(ctx);
+        self.log.wake((), &mut ctx.lend())?;
         self.probe(ctx);
         Ok(())
     }
@@ -114,8 +114,8 @@ impl LogNode {
         }
         if self.unconfirmed.is_empty() {
             self.log.metadata.may_page = true;
-            self.log.attempted_from = None;
-            self.log.advance(ctx);
+            self.log.list.attempted_from = None;
+            self.log.advance(&mut ctx.lend());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Recovery of a sealed ledger: where it ends, and which records the next owner has to carry over.
 //!
-//! A record is committed once a quorum of the ensemble has it. Of those asked, all but `quorum - 1` must answer for
-//! certain. Then every record that was committed is in one of the answers, and no other one can be committed any more,
+//! A record is committed once a quorum of the ensemble has it. Of those asked, all but `quorum - 1` must reply for
+//! certain. Then every record that was committed is in one of the replies, and no other one can be committed any more,
 //! because a sealed ledger accepts nothing. A bookie that lost data helps with what it has, but its "I never had it"
 //! does not count.
 
@@ -10,9 +10,9 @@ use crate::message::{Record, Sealed};
 use crate::producers::Producers;
 use std::collections::BTreeMap;
 
-/// What was found.
+/// The end of a sealed ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovered {
+pub(super) struct Recovered {
     /// The ledger ends before this LSN. All records up to there are committed.
     pub end: u64,
     /// The records from there on, which the next ledger begins with. Some may have been acknowledged.
@@ -22,7 +22,7 @@ pub struct Recovered {
 }
 
 impl Sealed {
-    /// Adds the next part of a bookie's answer.
+    /// Adds the next part of a bookie's reply.
     pub(super) fn extend(&mut self, next: Sealed) {
         self.confirmed = self.confirmed.max(next.confirmed);
         self.tail.extend(next.tail);
@@ -37,25 +37,25 @@ impl Recovered {
         Recovered { end: 1, tail: Vec::new(), producers: Producers::default() }
     }
 
-    /// Reads the answers of the bookies that have sealed the ledger; `None` if there are too few.
-    pub fn from(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>) -> Option<Self> {
+    /// Reads the replies of the bookies that have sealed the ledger; `None` if there are too few.
+    pub fn from(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> Option<Self> {
         let last = ledger.last();
         assert!(last.ensemble.len() >= ledger.quorum, "a quorum of the ensemble can hold a record");
         let enough = last.ensemble.len() + 1 - ledger.quorum;
-        if answers.values().filter(|sealed| !sealed.more && sealed.sure).count() < enough {
+        if replies.values().filter(|sealed| !sealed.more && sealed.sure).count() < enough {
             return None;
         }
-        Some(Recovered::gather(ledger, answers))
+        Some(Recovered::gather(ledger, replies))
     }
 
     /// Ends the ledger so that little is carried over, for bookies without space. Records stay where they are if a quorum
-    /// has them, and are dropped if no quorum can have had them. The tail begins where the answers leave that open.
-    pub(super) fn in_place(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>) -> Option<Self> {
-        let Recovered { end: first, tail, mut producers } = Recovered::from(ledger, answers)?;
-        let mut end = answers.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
+    /// has them, and are dropped if no quorum can have had them. The tail begins where the replies leave that open.
+    pub(super) fn in_place(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> Option<Self> {
+        let Recovered { end: first, tail, mut producers } = Recovered::from(ledger, replies)?;
+        let mut end = replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
         for record in tail.iter().skip((end - first) as usize) {
             let (mut copies, mut denials) = (0, 0);
-            for sealed in answers.values() {
+            for sealed in replies.values() {
                 if sealed.tail.iter().any(|(lsn, _)| *lsn == end) {
                     copies += 1;
                 } else if sealed.sure && !sealed.more {
@@ -74,17 +74,17 @@ impl Recovered {
         Some(Recovered { end, tail: Vec::new(), producers })
     }
 
-    /// Puts the answers together, however few they are.
-    pub(super) fn gather(ledger: &Ledger, answers: &BTreeMap<Member, Sealed>) -> Self {
-        let end = answers.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
+    /// Puts the replies together, however few they are.
+    pub(super) fn gather(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> Self {
+        let end = replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
         let mut producers = Producers::default();
-        for sealed in answers.values() {
+        for sealed in replies.values() {
             producers.merge(&sealed.producers);
             // This bookie did not know yet that they are committed.
             let committed = sealed.tail.iter().filter(|(lsn, _)| *lsn < end);
             committed.for_each(|(lsn, record)| producers.note(record, *lsn));
         }
-        let find = |lsn| answers.values().flat_map(|sealed| &sealed.tail).find(|(at, _)| *at == lsn);
+        let find = |lsn| replies.values().flat_map(|sealed| &sealed.tail).find(|(at, _)| *at == lsn);
         // A short ledger is carried over as a whole and leaves the list. Otherwise many owners in a row would make the
         // list too long.
         let is_short = (ledger.first()..end).rev().all(|lsn| find(lsn).is_some());
@@ -108,16 +108,16 @@ mod tests {
         Record { producer: 7, number, payload: vec![1].into() }
     }
 
-    /// Recovers a ledger that begins at LSN 10, from what each of three bookies answers: how much is committed, which
+    /// Recovers a ledger that begins at LSN 10, from what each of three bookies replies: how much is committed, which
     /// LSNs it has after that, and whether it is sure. The record at LSN n has number n.
-    fn recover(answers: Answers<'_>) -> Option<(u64, Vec<u64>, Option<u64>)> {
-        recover_by(Recovered::from, answers)
+    fn recover(replies: Replies<'_>) -> Option<(u64, Vec<u64>, Option<u64>)> {
+        recover_by(Recovered::from, replies)
     }
 
-    type Answers<'a> = [Option<(u64, &'a [u64], bool)>; 3];
+    type Replies<'a> = [Option<(u64, &'a [u64], bool)>; 3];
     type Rule = fn(&Ledger, &std::collections::BTreeMap<Member, Sealed>) -> Option<Recovered>;
 
-    fn recover_by(rule: Rule, answers: Answers<'_>) -> Option<(u64, Vec<u64>, Option<u64>)> {
+    fn recover_by(rule: Rule, replies: Replies<'_>) -> Option<(u64, Vec<u64>, Option<u64>)> {
         let member = |slot| Member { slot, disk: 1 };
         let fragments = vec![Fragment { first: 10, ensemble: (0..3).map(member).collect() }];
         let ledger = Ledger { id: LedgerId { log: 0, epoch: 1, roll: 0 }, quorum: 2, fragments };
@@ -125,8 +125,8 @@ mod tests {
             let tail = has.iter().map(|&lsn| (lsn, record(lsn))).collect();
             Sealed { confirmed, tail, producers: Producers::default(), sure, more: false }
         };
-        let answers = (0..).zip(answers).filter_map(|(slot, answer)| Some((member(slot), sealed(answer?)))).collect();
-        let found = rule(&ledger, &answers)?;
+        let replies = (0..).zip(replies).filter_map(|(slot, reply)| Some((member(slot), sealed(reply?)))).collect();
+        let found = rule(&ledger, &replies)?;
         let last = found.producers.last(7).map(|last| last.lsn);
         Some((found.end, found.tail.iter().map(|record| record.number).collect(), last))
     }

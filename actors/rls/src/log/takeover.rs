@@ -1,8 +1,15 @@
-//! The steps of a takeover after the epoch was raised: sealing the last ledger, and beginning the next one.
+//! Takes a log over from a process that may still be writing it.
+//!
+//! 1. Raise the epoch in the list. This comes first: otherwise the former owner could escape the seal by listing a new ledger.
+//! 2. Seal the last ledger. Once enough bookies have done so, no record can reach a quorum any more, and their replies
+//!    contain every record that has (see [`super::recovery`]).
+//! 3. Write the records that may be uncommitted to a new ledger, since some of them may have been acknowledged.
+//! 4. List the new ledger, which ends the old one. A quorum must have the carried records by then, because the next
+//!    takeover looks only at the last ledger.
 
 use super::recovery::Recovered;
 use super::writer::{Pending, Writer};
-use super::{Phase, Runs, TerritoryLog, planted};
+use super::{Phase, TerritoryLog, planted};
 use crate::chain::{Chain, Member, NO_REVISION};
 use crate::message::{BookieReply, BookieRequest, Claim, LedgerId, Reply, Request};
 use crate::owners::Kind;
@@ -15,39 +22,59 @@ use std::collections::btree_map::{BTreeMap, Entry};
 /// The first ledger of an epoch gets a random number below this, which is encoded in five bytes.
 const ROLLS: u64 = 1 << 31;
 
+/// The latest takeover by this process.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Takeover {
+    /// `None` if the process took the log in order to repair it.
+    pub opener: Option<Opener>,
+    /// All steps are done, and the log accepts appends.
+    pub is_complete: bool,
+    /// The carried records may use the bookies' reserve, because a full log must open before it can be trimmed.
+    pub uses_reserve: bool,
+}
+
+/// The client that asked for a takeover.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Opener {
+    call: Call<Request>,
+    claim: Claim,
+}
+
 impl TerritoryLog {
-    /// Takes the log over, also from itself: the asker is then its only writer.
-    pub(super) fn on_open(&mut self, call: Call<Request>, claim: Claim, ctx: &mut Ctx<'_, impl Runs>) {
-        let again = self.opener.is_some_and(|(opener, _)| (opener.from, opener.id) == (call.from, call.id));
+    /// Starts a takeover, even if this process has the log already: the new epoch fences the former client.
+    pub(super) fn on_open(&mut self, call: Call<Request>, claim: Claim, ctx: &mut Ctx<'_, Self>) {
+        let is_retry =
+            self.takeover.opener.is_some_and(|opener| opener.call.from == call.from && opener.call.id == call.id);
         match &self.phase {
-            Phase::Writing(writer) if self.opened && (again || claim == Claim::Reader) => {
-                call.answer(Reply::Opened { epoch: self.chain.epoch, next: writer.confirmed }, ctx);
+            Phase::Writing(writer) if self.takeover.is_complete && (is_retry || claim == Claim::Reader) => {
+                call.answer(Reply::Opened { epoch: self.list.chain.epoch, next: writer.confirmed }, ctx);
             }
-            Phase::Writing(_) if claim.must_yield_to(self.chain.owner) => {
-                call.answer(Reply::Replaced { epoch: self.chain.epoch }, ctx);
+            Phase::Writing(_) if claim.must_yield_to(self.list.chain.owner) => {
+                call.answer(Reply::Replaced { epoch: self.list.chain.epoch }, ctx);
             }
-            Phase::Closed if again => call.answer(Reply::NotOpen, ctx),
-            _ if again => {}
-            // It asks again until the owner has the log.
-            Phase::Claiming(_) | Phase::Founding(_) | Phase::Sealing(_) | Phase::Writing(_)
+            Phase::Closed if is_retry => call.answer(Reply::NotOpen, ctx),
+            _ if is_retry => {}
+            // A reader must not interrupt a running takeover. It retries.
+            Phase::Claiming { .. } | Phase::Founding(_) | Phase::Sealing(_) | Phase::Writing(_)
                 if claim == Claim::Reader => {}
             _ => {
                 self.step_down(ctx);
-                (self.opener, self.phase) = (Some((call, claim)), Phase::Claiming(None));
+                self.takeover.opener = Some(Opener { call, claim });
+                self.phase = Phase::Claiming { seen_epoch: None };
                 self.poll_bookies(ctx);
             }
         }
     }
 
-    /// Raises the epoch. `is_read` says that the list was read for this.
-    pub(super) fn claim(&mut self, is_read: bool, ctx: &mut Ctx<'_, impl Runs>) {
-        let claim = self.opener.map_or(Claim::Reader, |(_, claim)| claim);
+    /// Raises the epoch. `is_read` says that this takeover has read the list.
+    pub(super) fn claim(&mut self, is_read: bool, ctx: &mut Ctx<'_, Self>) {
+        let claim = self.takeover.opener.map_or(Claim::Reader, |opener| opener.claim);
         if matches!(claim, Claim::Again { .. }) && !is_read {
-            // An older list may name another owner. This change fails, and the answer is the current one.
-            self.revision = NO_REVISION;
-            return self.change_list(self.chain.clone(), ctx);
+            // An older list may name another owner. This write is bound to fail, and returns the current list.
+            self.list.revision = NO_REVISION;
+            return self.change_list(self.list.chain.clone(), ctx);
         }
-        let mut chain = self.chain.clone();
+        let mut chain = self.list.chain.clone();
         if chain.epoch < self.epoch_floor {
             // The list is from a backup. Its owner may remember records that are gone, so it must start afresh too.
             let nobody = if Kind::Service.has(chain.owner) { Kind::Service.owner(0) } else { 0 };
@@ -63,29 +90,29 @@ impl TerritoryLog {
         }
     }
 
-    pub(super) fn answer_opener(&self, reply: Reply, ctx: &mut Ctx<'_, impl Runs>) {
-        if let Some((call, _)) = self.opener {
+    pub(super) fn answer_opener(&self, reply: Reply, ctx: &mut Ctx<'_, Self>) {
+        if let Some(Opener { call, .. }) = self.takeover.opener {
             call.answer(reply, ctx);
         }
     }
 
     /// Seals the last ledger, now that its owner can no longer change the list.
-    pub(super) fn seal(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
-        self.producers.clone_from(&self.chain.producers);
-        let Some(last) = self.chain.ledgers.last() else {
+    pub(super) fn seal(&mut self, ctx: &mut Ctx<'_, Self>) {
+        self.producers.clone_from(&self.list.chain.producers);
+        let Some(last) = self.list.chain.ledgers.last() else {
             self.phase = Phase::Founding(BTreeSet::new());
             return self.greet_bookies(ctx);
         };
         self.phase = Phase::Sealing(BTreeMap::new());
-        let epoch = self.chain.epoch;
+        let epoch = self.list.chain.epoch;
         for &Member { slot, disk } in &last.last().ensemble {
             self.ask(slot as usize, BookieRequest::Seal { ledger: last.id, disk, epoch, from: 0 }, ctx);
         }
     }
 
-    /// Handles a bookie's reply to the question whether a log without ledgers is really new. Beginning it again would tell
+    /// Handles a bookie's reply on whether a log without ledgers is really new. Beginning it again would tell
     /// the bookies that its earlier ledgers were trimmed.
-    pub(super) fn on_founding(&mut self, slot: usize, reply: &BookieReply, ctx: &mut Ctx<'_, impl Runs>) {
+    pub(super) fn on_founding(&mut self, slot: usize, reply: &BookieReply, ctx: &mut Ctx<'_, Self>) {
         let Phase::Founding(empty) = &mut self.phase else { return };
         if *reply != BookieReply::Fenced {
             empty.insert(slot);
@@ -96,21 +123,23 @@ impl TerritoryLog {
         self.step_down(ctx);
     }
 
+    /// Notes a page of a bookie's reply to the seal. Requests the next page, or the same one after a timeout.
     pub(super) fn on_sealed(
         &mut self,
         member: Member,
-        (ledger, from): (LedgerId, u64),
+        ledger: LedgerId,
+        from: u64,
         answer: Option<BookieReply>,
-        ctx: &mut Ctx<'_, impl Runs>,
+        ctx: &mut Ctx<'_, Self>,
     ) {
-        let Phase::Sealing(answers) = &mut self.phase else { return };
-        if self.chain.ledgers.last().is_none_or(|last| last.id != ledger) {
+        let Phase::Sealing(replies) = &mut self.phase else { return };
+        if self.list.chain.ledgers.last().is_none_or(|last| last.id != ledger) {
             return;
         }
         let next = match answer {
             Some(BookieReply::Sealed(sealed)) => {
                 let next = sealed.tail.last().filter(|_| sealed.more).map(|(lsn, _)| lsn + 1);
-                match answers.entry(member) {
+                match replies.entry(member) {
                     Entry::Vacant(entry) => _ = entry.insert(sealed),
                     Entry::Occupied(mut entry) => entry.get_mut().extend(sealed),
                 }
@@ -120,47 +149,47 @@ impl TerritoryLog {
             Some(_) => None,
         };
         if let Some(from) = next {
-            let (disk, epoch) = (member.disk, self.chain.epoch);
+            let (disk, epoch) = (member.disk, self.list.chain.epoch);
             self.ask(member.slot as usize, BookieRequest::Seal { ledger, disk, epoch, from }, ctx);
         }
     }
 
     /// Begins the first ledger of this epoch, once enough bookies have replied.
-    pub(super) fn recover(&mut self, ctx: &mut Ctx<'_, impl Runs>) {
-        let found = match (&self.phase, self.chain.ledgers.last()) {
+    pub(super) fn recover(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let found = match (&self.phase, self.list.chain.ledgers.last()) {
             (Phase::Founding(empty), None) => (empty.len() > self.config.bookies.len() / 2).then(Recovered::nothing),
-            (Phase::Sealing(answers), Some(ledger)) if self.config.planted.has(Defect::TrustsFirstBookie) => {
-                planted::recover_from_one(ledger, answers)
+            (Phase::Sealing(replies), Some(ledger)) if self.config.planted.has(Defect::TrustsFirstBookie) => {
+                planted::recover_from_one(ledger, replies)
             }
-            (Phase::Sealing(answers), Some(ledger)) if self.lacks_space() => {
+            (Phase::Sealing(replies), Some(ledger)) if self.lacks_space() => {
                 let is_awaited = |member: &Member| {
-                    self.bookies.is_readable(*member) && answers.get(member).is_none_or(|sealed| sealed.more)
+                    self.bookies.is_readable(*member) && replies.get(member).is_none_or(|sealed| sealed.more)
                 };
                 // A bookie that has yet to reply may spare the others a write.
-                Recovered::in_place(ledger, answers)
+                Recovered::in_place(ledger, replies)
                     .filter(|found| found.tail.is_empty() || !ledger.last().ensemble.iter().any(is_awaited))
             }
-            (Phase::Sealing(answers), Some(ledger)) => Recovered::from(ledger, answers),
+            (Phase::Sealing(replies), Some(ledger)) => Recovered::from(ledger, replies),
             _ => unreachable!("the list does not change while its last ledger is being sealed"),
         };
         let Some(Recovered { end, tail, producers }) = found else { return };
         self.producers.merge(&producers);
-        self.uses_reserve = self.lacks_space();
-        let carried = tail.into_iter().map(|record| Pending { record, holders: Vec::new(), call: None });
+        self.takeover.uses_reserve = self.lacks_space();
+        let carried = tail.into_iter().map(Pending::new);
         self.begin_ledger(ctx.random_below(ROLLS), end, carried.collect(), ctx);
     }
 
     /// Whether the takeover must begin again, because its bookies cannot take the records that it carries over.
     pub(super) fn is_stuck(&self, writer: &Writer) -> bool {
-        if self.opened || self.listed().is_some() || writer.is_carried() || !self.lacks_space() {
+        if self.takeover.is_complete || self.listed().is_some() || writer.is_carried() || !self.lacks_space() {
             return false;
         }
         let working = writer.ensemble().iter().filter(|member| self.bookies.is_readable(**member));
-        !self.uses_reserve || working.count() < writer.quorum
+        !self.takeover.uses_reserve || working.count() < writer.quorum
     }
 
     /// Whether full disks keep records from being committed.
     pub(super) fn lacks_space(&self) -> bool {
-        self.bookies.lack_space(self.config.quorums().0)
+        self.bookies.lack_space(self.config.quorums().ack)
     }
 }

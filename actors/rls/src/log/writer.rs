@@ -8,13 +8,18 @@ use std::collections::VecDeque;
 
 /// A record that is not committed yet.
 #[derive(Clone, Debug)]
-pub struct Pending {
-    /// The record.
+pub(super) struct Pending {
     pub record: Record,
     /// The bookies that have it.
     pub holders: Vec<Member>,
-    /// Who waits for it.
+    /// The client that gets a reply when this record is committed.
     pub call: Option<Call<Request>>,
+}
+
+impl Pending {
+    pub fn new(record: Record) -> Pending {
+        Pending { record, holders: Vec::new(), call: None }
+    }
 }
 
 /// A ledger that is being written.
@@ -28,8 +33,7 @@ pub struct Pending {
 /// Nothing is committed before the ledger is in the log's list, and it gets there only when a quorum has the records
 /// that were carried over from the ledger before.
 #[derive(Clone, Debug)]
-pub struct Writer {
-    /// The ledger.
+pub(super) struct Writer {
     pub id: LedgerId,
     /// The copies that make a record committed.
     pub quorum: usize,
@@ -39,7 +43,7 @@ pub struct Writer {
     pub confirmed: u64,
     /// The records from `confirmed` on.
     pub pending: VecDeque<Pending>,
-    /// How many records were carried over.
+    /// The number of pending records that were carried over. They come first.
     carried: usize,
 }
 
@@ -47,7 +51,10 @@ impl Writer {
     /// A new ledger that begins at `first` with records of the one before.
     pub fn new(id: LedgerId, quorum: usize, first: u64, ensemble: Vec<Member>, mut pending: VecDeque<Pending>) -> Self {
         assert!(ensemble.len() >= quorum, "a quorum of the ensemble can hold a record");
-        pending.iter_mut().for_each(|pending| pending.holders.clear());
+        // Copies in the former ledger do not count for this one.
+        for carried in &mut pending {
+            carried.holders.clear();
+        }
         Writer { id, quorum, fragment: Fragment { first, ensemble }, confirmed: first, carried: pending.len(), pending }
     }
 
@@ -61,7 +68,7 @@ impl Writer {
         self.pending.iter().map(|pending| pending.record.payload.len()).sum()
     }
 
-    /// The open records from the `skip`-th on, in groups of about `bytes` of payload, so that many of them share a sync.
+    /// The pending records from the `skip`-th on, in groups of about `bytes` of payload, so that many of them share a sync.
     /// Each group fits into a message.
     pub fn batches(&self, mut skip: usize, bytes: usize, message_bytes: usize) -> Vec<Vec<Record>> {
         let mut batches = Vec::new();
@@ -111,7 +118,7 @@ impl Writer {
         Some((self.confirmed - 1, self.pending.pop_front()?))
     }
 
-    /// Sends records from the first open one on to other bookies; returns the new ones. Earlier records stay where they
+    /// Sends records from the first pending one on to other bookies; returns the new ones. Earlier records stay where they
     /// are.
     pub fn change(&mut self, ensemble: Vec<Member>) -> Vec<Member> {
         assert!(ensemble.len() >= self.quorum, "a quorum of the ensemble can hold a record");

@@ -56,7 +56,8 @@ impl Store {
         }
         if self.first_needed() < file.end {
             let is_short = Reserve::room(disk) < Reserve::size(disk).max(2 * BATCH_BYTES as u64);
-            if garbage < if is_short { live / MOVED_PER_FREED_MAX } else { live } {
+            let worthwhile = if is_short { live / MOVED_PER_FREED_MAX } else { live };
+            if garbage < worthwhile {
                 return Ok(false);
             }
             let Some(entries) = self.entries_to_move(file.end, disk) else { return Ok(false) };
@@ -67,6 +68,7 @@ impl Store {
         }
         let cut = self.first_needed();
         assert!(cut > file.start, "each step makes progress");
+        // The entries before the cut may hold the only copy of the disk's id, a seal or a trim.
         self.save_state(disk)?;
         self.log.cut_before(cut, disk)?;
         Ok(true)

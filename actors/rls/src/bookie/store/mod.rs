@@ -1,4 +1,4 @@
-//! What a bookie keeps: one journal for all ledgers, and an index of it in memory.
+//! A bookie's storage: one journal for all ledgers, and an index of it in memory.
 //!
 //! A recovery must know whether a record is *absent* or *unknown*. Absent means that this disk never had it, and enough
 //! such answers end a ledger there. So a bookie answers for one disk, which has an id:
@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the journal.
 const JOURNAL: &str = "bookie.log";
-/// If a sealed ledger has at most this many committed records, they are all part of the answer.
+/// If a sealed ledger has at most this many committed records, they are all part of the reply.
 const SHORT_LEDGER_RECORDS: u64 = 64;
 
 /// Entries that are written together have at least this many bytes, if there are so many, and at most this much more
@@ -73,28 +73,31 @@ pub struct Store {
 
 #[derive(Clone, Debug, Default)]
 struct Index {
+    /// The disk's id; 0 until it has one.
     disk: u64,
     ledgers: BTreeMap<LedgerId, LedgerIndex>,
-    /// By log.
+    /// The newest sealed ledger of each log.
     sealed: BTreeMap<u32, LedgerId>,
+    /// The oldest needed ledger of each log.
     start: BTreeMap<u32, LedgerId>,
 }
 
-/// What a bookie has of a ledger.
+/// The records that a bookie has of one ledger.
 #[derive(Clone, Debug, Default)]
 struct LedgerIndex {
     /// Where each record is in the journal, and who appended it, by LSN.
     records: BTreeMap<u64, RecordSlot>,
     /// All records before this LSN are committed.
     confirmed: u64,
-    /// What the records take in the journal.
+    /// The size of the records in the journal.
     bytes: u64,
-    /// None of them is before this entry.
+    /// No record of this ledger is before this journal entry.
     oldest: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct RecordSlot {
+    /// The number of the record's journal entry.
     entry: u64,
     producer: u64,
     number: u64,
@@ -159,7 +162,7 @@ impl Index {
         self.ledgers.get(&ledger)?.records.get(&lsn)
     }
 
-    /// Everything but the records.
+    /// The entries that restore the disk's id, the seals and the trims.
     fn state(&self) -> Vec<Item> {
         let sealed = self.sealed.values().map(|ledger| Item::Sealed(*ledger));
         let starts = self.start.values().map(|ledger| Item::Start(*ledger));
@@ -174,14 +177,13 @@ impl Store {
     /// When the disk fails.
     pub fn open(file_bytes: u64, random: u64, disk: &mut Disk<'_>) -> Result<(Store, bool), Failure> {
         let fresh = random.max(1);
-        let (store, lost) = match Store::recover(file_bytes, random, disk) {
+        let (mut store, lost) = match Store::recover(file_bytes, random, disk) {
             Err(failure @ (Failure::Damaged { .. } | Failure::Refused(DiskError::Io))) => {
                 salvage(&failure, fresh, disk)?;
                 (Store::recover(file_bytes, random, disk)?, true)
             }
             recovered => (recovered?, false),
         };
-        let mut store = store;
         let is_in_doubt = store.log.is_in_doubt(disk)?;
         if store.index.disk == 0 {
             store.write(&[Item::Disk(fresh)], disk)?;
@@ -189,6 +191,7 @@ impl Store {
             store.index.disk = successor(store.index.disk, random);
             store.save_state(disk)?;
         }
+        // The new id is durable by now. In the other order, a crash would leave the old id with no sign of the cut.
         if is_in_doubt {
             store.log.clear_doubt(disk);
         }
@@ -333,7 +336,7 @@ impl Store {
         Ok(found)
     }
 
-    /// What it knows of a ledger that is sealed, from LSN `from` on if that is not 0; `sure` if the asker means this disk.
+    /// The reply to a seal, with the ledger's tail from LSN `from` on. `sure` says that the request names this disk.
     ///
     /// # Errors
     /// Those of [`Store::read`].

@@ -92,7 +92,7 @@ impl Judge for Outages {
                 }
             }
             OutageFact::Watched { token, silent, settled } if token == self.token => {
-                self.watched(&silent, &settled, seen.at)
+                self.watched(&silent, &settled, seen.at);
             }
             OutageFact::Appointed { token, territory, epoch } if token == self.token => {
                 let territory = self.territories.entry(territory).or_default();
