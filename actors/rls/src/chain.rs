@@ -159,11 +159,16 @@ impl Chain {
 
     /// Every fragment with its range, in order.
     pub fn stretches(&self) -> Vec<(Stretch, &[Member])> {
-        let all = || self.ledgers.iter().flat_map(|ledger| ledger.fragments.iter().map(|part| (ledger.id, part)));
-        let ends = all().skip(1).map(|(_, next)| next.first).chain([u64::MAX]);
-        let stretch =
-            |((ledger, part), until): ((LedgerId, &Fragment), u64)| Stretch { ledger, from: part.first, until };
-        all().zip(ends).map(|found| (stretch(found), &found.0.1.ensemble[..])).collect()
+        let mut all: Vec<(Stretch, &[Member])> = Vec::new();
+        for ledger in &self.ledgers {
+            for fragment in &ledger.fragments {
+                if let Some((before, _)) = all.last_mut() {
+                    before.until = fragment.first;
+                }
+                all.push((Stretch { ledger: ledger.id, from: fragment.first, until: u64::MAX }, &fragment.ensemble));
+            }
+        }
+        all
     }
 
     /// The fragment that holds this LSN, or will.
@@ -178,9 +183,10 @@ impl Chain {
 
     /// Names other bookies for a fragment that has ended.
     pub fn move_to(&mut self, stretch: Stretch, ensemble: &[Member]) {
-        let ledger = self.ledgers.iter_mut().find(|ledger| ledger.id == stretch.ledger);
-        let parts = ledger.into_iter().flat_map(|ledger| &mut ledger.fragments);
-        parts.filter(|part| part.first == stretch.from).for_each(|part| part.ensemble = ensemble.to_vec());
+        let Some(ledger) = self.ledgers.iter_mut().find(|ledger| ledger.id == stretch.ledger) else { return };
+        for fragment in ledger.fragments.iter_mut().filter(|fragment| fragment.first == stretch.from) {
+            fragment.ensemble = ensemble.to_vec();
+        }
     }
 
     /// Removes the ledgers that end at `below` or before; returns whether there were any.
@@ -193,7 +199,8 @@ impl Chain {
     /// The transaction that takes these steps if the list of `revision` is still there, and reads the list otherwise.
     pub(crate) fn if_unchanged(log: u32, revision: u64, then: Vec<Step>) -> Transaction {
         let key = Chain::key(log);
-        let (target, relation) = (Target::Modified(revision), Relation::Equal);
+        let target = Target::Modified(revision);
+        let relation = Relation::Equal;
         Transaction {
             compare: vec![Compare { key: key.clone(), target, relation }],
             then,

@@ -57,11 +57,11 @@ pub struct Client {
     heard: Time,
     state: State,
     /// The open question.
-    question: u64,
+    request: u64,
     /// The last epoch in which this actor had the log.
-    last: Option<u64>,
+    last_epoch: Option<u64>,
     /// The last epoch that it knows of.
-    known: u64,
+    known_epoch: u64,
     /// The actor knows that it has all records.
     is_told: bool,
     /// The LSN of the next record that is returned; 0 until the actor has said where to begin.
@@ -128,24 +128,23 @@ impl Client {
     /// Takes a log over. After [`Event::Held`], say where to begin: see [`Client::read_from`].
     pub fn take_over<S: Owner>(config: Arc<Config>, log: u32, ctx: &mut Ctx<'_, S>) -> Self {
         assert!(!config.nodes.is_empty(), "there is a node to ask");
-        let (id, node) = (ctx.random().max(1), ctx.random_below(config.nodes.len() as u64) as usize);
-        let (state, queue) = (State::Opening, VecDeque::new());
-        let (question, last, known, is_told, failures) = (0, None, 0, false, 0);
+        let id = ctx.random().max(1);
+        let node = ctx.random_below(config.nodes.len() as u64) as usize;
         let mut client = Client {
             config,
             log,
             id,
             node,
-            failures,
+            failures: 0,
             backoff: Backoff::default(),
             heard: ctx.now(),
-            state,
-            question,
-            last,
-            known,
-            is_told,
+            state: State::Opening,
+            request: 0,
+            last_epoch: None,
+            known_epoch: 0,
+            is_told: false,
             next: 0,
-            queue,
+            queue: VecDeque::new(),
             number: 1,
         };
         client.claim(ctx);
@@ -172,7 +171,7 @@ impl Client {
     /// Says that these holders no longer need the records before LSN `below`. Nobody answers, so repeat it now and then.
     pub fn release<S: Owner>(&self, holders: &[Holder], below: u64, ctx: &mut Ctx<'_, S>) {
         for &holder in holders {
-            let action = Action::Release { holder, below, epoch: self.last };
+            let action = Action::Release { holder, below, epoch: self.last_epoch };
             let id = ctx.ask(self.config.nodes[self.node], Request { log: self.log, action }, self.config.retry);
             ctx.forget::<Request>(id);
         }
@@ -180,12 +179,12 @@ impl Client {
 
     /// Whether the question with this id is this one's.
     pub fn asked(&self, id: u64) -> bool {
-        self.question == id
+        self.request == id
     }
 
     /// Ends the client. The log stays open until somebody else takes it over.
     pub fn close<S: Owner>(&self, ctx: &mut Ctx<'_, S>) {
-        ctx.forget::<Request>(self.question);
+        ctx.forget::<Request>(self.request);
     }
 
     /// Appends a record, which may have `record_bytes` of the role `rls`. It comes back as an [`Event::Record`] when it is
@@ -236,21 +235,21 @@ impl Client {
                 self.send(epoch, ctx);
             }
             (Action::Open(Claim::New { .. }), Some(Reply::Replaced { epoch }), State::Opening)
-                if epoch > self.known =>
+                if epoch > self.known_epoch =>
             {
-                self.known = epoch;
+                self.known_epoch = epoch;
                 self.claim(ctx);
             }
-            (_, Some(Reply::Replaced { .. }), _) => (self.state, events) = (State::Ended, vec![Event::Replaced]),
+            (_, Some(Reply::Replaced { .. }), _) => return self.end(Event::Replaced),
             (_, Some(Reply::Trimmed { start }), _) => {
-                (self.state, events) = (State::Ended, vec![Event::Trimmed(start)]);
+                return self.end(Event::Trimmed(start));
             }
             (_, Some(Reply::TooLong { most }), State::Sending { epoch }) => {
                 events = self.give_back(most);
                 self.send(epoch, ctx);
             }
             (_, Some(refused @ Reply::NoLog { .. }), _) => {
-                (self.state, events) = (State::Ended, vec![Event::Refused(refused)]);
+                return self.end(Event::Refused(refused));
             }
             (_, reply @ (None | Some(Reply::NotOpen)), _) => {
                 if reply.is_none() {
@@ -266,8 +265,15 @@ impl Client {
         events
     }
 
+    /// Stops for good, with one last event.
+    fn end(&mut self, event: Event) -> Vec<Event> {
+        self.state = State::Ended;
+        vec![event]
+    }
+
     fn on_opened<S: Owner>(&mut self, epoch: u64, until: u64, events: &mut Vec<Event>, ctx: &mut Ctx<'_, S>) {
-        (self.last, self.failures) = (Some(epoch), 0);
+        self.last_epoch = Some(epoch);
+        self.failures = 0;
         if self.next == 0 {
             self.state = State::Held { epoch, until };
             events.push(Event::Held { next: until });
@@ -316,7 +322,7 @@ impl Client {
         self.state = State::Sending { epoch };
         if self.queue[0].len() > record_bytes_max(ctx.message_bytes_max()) {
             // It may not even reach the log. Only `hear` returns events, so the refusal follows an empty pause.
-            ctx.forget::<Request>(self.question);
+            ctx.forget::<Request>(self.request);
             return self.pause(Duration::ZERO, ctx);
         }
         let count = fitting(ctx.message_bytes_max(), self.queue.iter().take(BATCH_MAX).map(|payload| payload.len()));
@@ -329,23 +335,23 @@ impl Client {
         self.state = State::Opening;
         let owner = Kind::Service.owner(self.id);
         let again = |epoch| Claim::Again { owner, epoch };
-        let new = Claim::New { owner, after: self.known };
-        self.ask(Action::Open(self.last.map_or(new, again)), ctx);
+        let new = Claim::New { owner, after: self.known_epoch };
+        self.ask(Action::Open(self.last_epoch.map_or(new, again)), ctx);
     }
 
     fn ask<S: Owner>(&mut self, action: Action, ctx: &mut Ctx<'_, S>) {
-        ctx.forget::<Request>(self.question);
+        ctx.forget::<Request>(self.request);
         let Retry { deadline, .. } = self.config.retry;
         let longer = |deadline: Duration| deadline.max(LONGEST.min(deadline * (1 << self.failures.min(8))));
         let deadline = deadline.map(|deadline| longer(deadline).max(self.backoff.timeout(deadline, ctx.now())));
         let request = Request { log: self.log, action };
-        self.question = ctx.ask(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
+        self.request = ctx.ask(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
     }
 
     /// A question that is not sent, and so ends with the pause.
     fn pause<S: Owner>(&mut self, pause: Duration, ctx: &mut Ctx<'_, S>) {
-        self.question = ctx.random();
+        self.request = ctx.random();
         let status = Request { log: self.log, action: Action::Status };
-        ctx.wait_on(self.question, self.config.nodes[self.node], status, pause);
+        ctx.wait_on(self.request, self.config.nodes[self.node], status, pause);
     }
 }

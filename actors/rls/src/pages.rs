@@ -53,7 +53,8 @@ impl Pages {
     /// Reads the value of `logs/N`, in either format.
     pub(crate) fn join(&self, value: &[u8]) -> Result<Chain, Unreadable> {
         let Some(ids) = named_by(value) else { return Chain::decode(value).ok_or(Unreadable::Invalid) };
-        let (mut list, mut missing) = (Vec::new(), Vec::new());
+        let mut list = Vec::new();
+        let mut missing = Vec::new();
         for id in ids {
             match self.0.get(&id) {
                 Some(page) => list.extend_from_slice(page),
@@ -88,11 +89,14 @@ fn boundary(list: &[u8], bytes_max: usize) -> usize {
     if list.len() <= bytes_max {
         return list.len();
     }
-    let (mut rolling, mut lowest, mut end) = (0_u32, u32::MAX, bytes_max);
+    let mut rolling = 0_u32;
+    let mut lowest = u32::MAX;
+    let mut end = bytes_max;
     for (at, byte) in list[..bytes_max].iter().enumerate() {
         rolling = (rolling << 1).wrapping_add(u32::from(*byte).wrapping_mul(0x9e37_79b1));
         if at >= bytes_max / 4 && rolling < lowest {
-            (lowest, end) = (rolling, at + 1);
+            lowest = rolling;
+            end = at + 1;
         }
     }
     end

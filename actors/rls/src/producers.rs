@@ -44,7 +44,9 @@ impl Producers {
 
     /// Adds what another bookie knows.
     pub fn merge(&mut self, other: &Producers) {
-        other.0.iter().for_each(|(&producer, &last)| self.note_last(producer, last));
+        for (&producer, &last) in &other.0 {
+            self.note_last(producer, last);
+        }
     }
 
     /// Forgets the producers that have been silent for longest, down to `most`.

@@ -52,10 +52,13 @@ enum Entry {
 /// A log without its records.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Head {
-    /// The owner, and since which epoch.
-    owned: (u64, u64),
-    /// The first LSN that is kept, and the next one.
-    lsns: (u64, u64),
+    owner: u64,
+    /// The epoch in which the owner took the log over.
+    epoch: u64,
+    /// The first LSN that is kept.
+    start: u64,
+    /// The LSN of the next record; 0 before the first.
+    next: u64,
     producers: Producers,
 }
 
@@ -77,6 +80,12 @@ struct Append {
     due: Option<Time>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct BatchEnd {
+    log: u32,
+    lsn: u64,
+}
+
 /// The process.
 #[derive(Clone, Debug)]
 pub struct Single {
@@ -84,10 +93,10 @@ pub struct Single {
     journal: Log<Entry>,
     logs: BTreeMap<u32, Kept>,
     /// The log and the last LSN of each entry of the journal that has records.
-    batches: BTreeMap<u64, (u32, u64)>,
+    batches: BTreeMap<u64, BatchEnd>,
     /// The first ones are being made.
     appends: VecDeque<Append>,
-    readers: Vec<(Call<Request>, Request)>,
+    readers: Vec<Ask<Request>>,
 }
 
 impl Service for Single {
@@ -96,11 +105,13 @@ impl Service for Single {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (mut logs, mut batches) = (BTreeMap::new(), BTreeMap::new());
+        let mut logs = BTreeMap::new();
+        let mut batches = BTreeMap::new();
         let random = ctx.random();
         let each = |number, entry| take(&mut logs, &mut batches, number, entry);
         let journal = Log::recover((LOG, 1 << 20), random, &mut ctx.disk(), each)?;
-        let (appends, readers) = (VecDeque::new(), Vec::new());
+        let appends = VecDeque::new();
+        let readers = Vec::new();
         Ok(Single { config: Arc::clone(config), journal, logs, batches, appends, readers })
     }
 
@@ -122,7 +133,7 @@ impl Service for Single {
                 Ok(())
             }
             action @ Action::Read { .. } => {
-                self.readers.retain(|(waiting, _)| (waiting.from, waiting.id) != (call.from, call.id));
+                self.readers.retain(|ask| (ask.call.from, ask.call.id) != (call.from, call.id));
                 self.serve(call, Request { log, action }, ctx);
                 Ok(())
             }
@@ -133,7 +144,7 @@ impl Service for Single {
                 self.trim(log, ctx)
             }
             Action::Status => {
-                let Head { owned: (owner, epoch), lsns: (start, next), .. } = kept.head;
+                let Head { owner, epoch, start, next, .. } = kept.head;
                 let released = kept.released.iter().map(|(holder, below)| (*holder, *below)).collect();
                 let known = Status { open: epoch > 0, epoch, owner, start, next, released, ..Status::default() };
                 call.answer(Reply::Status(Status { logs: u32::MAX, ledgers: 1, ..known }), ctx);
@@ -146,7 +157,7 @@ impl Service for Single {
         match timer {
             Timer::Commit => self.commit(ctx),
             Timer::Idle => {
-                for (call, Request { log, .. }) in std::mem::take(&mut self.readers) {
+                for Ask { call, question: Request { log, .. } } in std::mem::take(&mut self.readers) {
                     let from = self.logs.get(&log).map_or(1, |kept| kept.next());
                     call.answer(Reply::Rows { from, records: Vec::new() }, ctx);
                 }
@@ -158,7 +169,7 @@ impl Service for Single {
 
 impl Kept {
     fn next(&self) -> u64 {
-        self.head.lsns.1.max(1)
+        self.head.next.max(1)
     }
 
     /// Forgets the records before an LSN.
@@ -166,16 +177,16 @@ impl Kept {
         let start = self.next() - self.records.len() as u64;
         let count = below.saturating_sub(start).min(self.records.len() as u64);
         self.records.drain(..count as usize);
-        self.head.lsns.0 = start + count;
+        self.head.start = start + count;
     }
 }
 
 impl Single {
     fn open(&mut self, call: Call<Request>, log: u32, claim: Claim, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let kept = self.logs.entry(log).or_default();
-        let known = kept.head.owned;
-        let Some(owned) = claim.grant(known, known.1 + 1) else {
-            call.answer(Reply::Replaced { epoch: known.1 }, ctx);
+        let known = (kept.head.owner, kept.head.epoch);
+        let Some(owned) = claim.grant(known, kept.head.epoch + 1) else {
+            call.answer(Reply::Replaced { epoch: kept.head.epoch }, ctx);
             return Ok(());
         };
         let opened = Reply::Opened { epoch: owned.1, next: kept.next() };
@@ -188,8 +199,9 @@ impl Single {
     /// Begins the commits that need not wait.
     fn begin(&mut self, ctx: &mut Ctx<'_, Self>) {
         let due = ctx.now() + self.config.takes;
-        let begun = self.appends.iter_mut().take(self.config.at_once);
-        begun.filter(|it| it.due.is_none()).for_each(|it| it.due = Some(due));
+        for append in self.appends.iter_mut().take(self.config.at_once) {
+            append.due.get_or_insert(due);
+        }
         ctx.wake_at(Timer::Commit, self.appends.front().and_then(|it| it.due));
     }
 
@@ -200,8 +212,10 @@ impl Single {
         // They share one write of the journal, whose size is limited. The others follow at once.
         let sizes = due.clone().map(|it| it.batch.bytes() + OVERHEAD * it.batch.payloads.len());
         let due = due.count().min(fitting(BODY_MAX, sizes));
-        let (mut entries, mut answers) = (Vec::new(), Vec::new());
-        let (mut ends, mut producers) = (BTreeMap::new(), BTreeSet::new());
+        let mut entries = Vec::new();
+        let mut answers = Vec::new();
+        let mut ends = BTreeMap::new();
+        let mut producers = BTreeSet::new();
         for Append { call, log, epoch, batch, .. } in self.appends.drain(..due) {
             let Kept { head, .. } = self.logs.entry(log).or_default();
             let last = head.producers.last(batch.producer);
@@ -210,13 +224,14 @@ impl Single {
             if !producers.insert((log, batch.producer)) {
                 continue;
             }
-            if epoch != head.owned.1 {
-                answers.push((call, Reply::Replaced { epoch: head.owned.1 }));
+            if epoch != head.epoch {
+                answers.push((call, Reply::Replaced { epoch: head.epoch }));
             } else if let Some(last) = last.filter(|last| batch.first <= last.number) {
                 answers.push((call, Reply::Appended { number: last.number, lsn: last.lsn }));
             } else if batch.first == known + 1 {
-                let next = ends.entry(log).or_insert(head.lsns.1.max(1));
-                let (first, number) = (*next, batch.first + batch.payloads.len() as u64 - 1);
+                let next = ends.entry(log).or_insert(head.next.max(1));
+                let first = *next;
+                let number = batch.first + batch.payloads.len() as u64 - 1;
                 *next += batch.payloads.len() as u64;
                 answers.push((call, Reply::Appended { number, lsn: *next - 1 }));
                 entries.push(Entry::Added(log, first, batch.records().collect()));
@@ -224,10 +239,14 @@ impl Single {
         }
         // If the disk refuses, the answers would be wrong. Whoever asked asks again.
         if entries.is_empty() || self.add(entries, ctx)? {
-            answers.into_iter().for_each(|(call, reply)| call.answer(reply, ctx));
+            for (call, reply) in answers {
+                call.answer(reply, ctx);
+            }
         }
         self.begin(ctx);
-        std::mem::take(&mut self.readers).into_iter().for_each(|(call, question)| self.serve(call, question, ctx));
+        for Ask { call, question } in std::mem::take(&mut self.readers) {
+            self.serve(call, question, ctx);
+        }
         Ok(())
     }
 
@@ -235,9 +254,9 @@ impl Single {
     fn add(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         match self.journal.append_all(&entries, &mut ctx.disk()) {
             Ok(first) => {
-                (first..).zip(entries).for_each(|(number, entry)| {
+                for (number, entry) in (first..).zip(entries) {
                     take(&mut self.logs, &mut self.batches, number, entry);
-                });
+                }
                 Ok(true)
             }
             Err(Failure::Refused(error)) => {
@@ -261,7 +280,7 @@ impl Single {
             let records = wanted.take(count).cloned().collect();
             call.answer(Reply::Rows { from, records }, ctx);
         } else {
-            self.readers.push((call, question));
+            self.readers.push(Ask { call, question });
             if !ctx.timer_is_set(Timer::Idle) {
                 ctx.set_timer(Timer::Idle, LONG_POLL);
             }
@@ -274,7 +293,7 @@ impl Single {
         let below = Holder::ALL.iter().map(|holder| kept.released.get(holder).copied().unwrap_or(0)).min();
         kept.forget(below.unwrap_or(0));
         while let Some(first) = self.batches.first_entry()
-            && self.logs.get(&first.get().0).is_none_or(|kept| kept.head.lsns.0 > first.get().1)
+            && self.logs.get(&first.get().log).is_none_or(|kept| kept.head.start > first.get().lsn)
         {
             first.remove();
         }
@@ -294,22 +313,28 @@ impl Single {
 }
 
 /// Takes in an entry of the journal.
-fn take(logs: &mut BTreeMap<u32, Kept>, batches: &mut BTreeMap<u64, (u32, u64)>, number: u64, entry: Entry) {
+fn take(logs: &mut BTreeMap<u32, Kept>, batches: &mut BTreeMap<u64, BatchEnd>, number: u64, entry: Entry) {
     match entry {
-        Entry::Owned(log, owned) => logs.entry(log).or_default().head.owned = owned,
+        Entry::Owned(log, (owner, epoch)) => {
+            let head = &mut logs.entry(log).or_default().head;
+            head.owner = owner;
+            head.epoch = epoch;
+        }
         Entry::Added(log, first, records) => {
             let kept = logs.entry(log).or_default();
             assert!(kept.records.is_empty() || kept.next() == first, "a log has no gap");
-            records.iter().zip(first..).for_each(|(record, lsn)| kept.head.producers.note(record, lsn));
+            for (record, lsn) in records.iter().zip(first..) {
+                kept.head.producers.note(record, lsn);
+            }
             kept.head.producers.forget(PRODUCERS_MAX);
-            kept.head.lsns.1 = first + records.len() as u64;
-            batches.insert(number, (log, kept.next() - 1));
+            kept.head.next = first + records.len() as u64;
+            batches.insert(number, BatchEnd { log, lsn: kept.next() - 1 });
             kept.records.extend(records);
         }
         Entry::Heads(heads) => {
             for (log, head) in heads {
                 let kept = logs.entry(log).or_default();
-                let start = head.lsns.0;
+                let start = head.start;
                 kept.head = head;
                 kept.forget(start);
             }

@@ -77,8 +77,16 @@ impl Version3 {
 pub(crate) fn fragments(subgraph: u32, epoch: u64, entry: &[u8]) -> Vec<Vec<u8>> {
     let mut records = Vec::new();
     for (number, bytes) in entry.chunks(FRAGMENT_BYTES).enumerate() {
-        let (is_first, is_last) = (number == 0, (number + 1) * FRAGMENT_BYTES >= entry.len());
-        records.push(Version3::Fragment(Fragment { subgraph, epoch, is_first, is_last, bytes: bytes.into() }).encode());
+        records.push(
+            Version3::Fragment(Fragment {
+                subgraph,
+                epoch,
+                is_first: number == 0,
+                is_last: (number + 1) * FRAGMENT_BYTES >= entry.len(),
+                bytes: bytes.into(),
+            })
+            .encode(),
+        );
     }
     records
 }
@@ -176,7 +184,9 @@ mod tests {
     /// Eight edges of weight 3.
     fn star() -> State {
         let mut state = State::default();
-        (0..8).for_each(|to| state.subgraphs.entry(0).or_default().graph.change(1, to, |_| 3));
+        for to in 0..8 {
+            state.subgraphs.entry(0).or_default().graph.change(1, to, |_| 3);
+        }
         state
     }
 

@@ -186,7 +186,8 @@ impl Graph {
 
     /// Like [`Graph::change_all`], for weights that depend on the whole edge.
     pub(crate) fn reweigh(&mut self, weight: impl Fn(Edge) -> u32) {
-        (self.digest, self.count) = (0, 0);
+        self.digest = 0;
+        self.count = 0;
         self.pages.retain(|_, page| {
             let edges = Arc::make_mut(page);
             edges.retain_mut(|edge| {
@@ -237,11 +238,11 @@ mod tests {
             prop_assert_eq!(graph.count(), model.len());
             prop_assert_eq!(edges, model.into_iter().collect::<Vec<_>>());
             let mut again = Graph::default();
-            graph.edges().for_each(|edge| again.change(edge.from, edge.to, |_| edge.weight));
+            for edge in graph.edges() { again.change(edge.from, edge.to, |_| edge.weight); }
             prop_assert_eq!(again.digest(), graph.digest());
             graph.change_all(|weight| weight / 2);
             let mut half = Graph::default();
-            again.edges().for_each(|edge| half.change(edge.from, edge.to, |_| edge.weight / 2));
+            for edge in again.edges() { half.change(edge.from, edge.to, |_| edge.weight / 2); }
             prop_assert_eq!(half.digest(), graph.digest());
             prop_assert_eq!(graph.count(), graph.edges().count());
             if let Some((copy, edges)) = copy {

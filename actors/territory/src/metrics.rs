@@ -74,7 +74,8 @@ pub const METRICS: &[Role] = &[
                 let mut open = BTreeSet::new();
                 Box::new(move |mark| {
                     if mark.kind == "territory.moving" {
-                        let (subgraph, state) = (mark.number("subgraph")?, mark.text("state")?);
+                        let subgraph = mark.number("subgraph")?;
+                        let state = mark.text("state")?;
                         if state == "Committed" {
                             open.remove(&subgraph)
                         } else {

@@ -98,7 +98,9 @@ mod tests {
         policies.adopt(5, rules);
         policies.adopt(4, Rules::default());
         assert_eq!((policies.epoch(), policies.rules(5), policies.rules(4)), (5, Some(rules), None));
-        (6..40).for_each(|epoch| policies.adopt(epoch, rules));
+        for epoch in 6..40 {
+            policies.adopt(epoch, rules);
+        }
         assert_eq!((policies.rules(5), policies.rules(30)), (None, Some(rules)));
     }
 }

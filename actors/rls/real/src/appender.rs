@@ -43,8 +43,13 @@ pub(crate) struct Appender {
     open: VecDeque<Job>,
     number: u64,
     /// How many records of `open` each batch on its way has, and their bytes.
-    batches: VecDeque<(usize, usize)>,
+    batches: VecDeque<BatchSize>,
     replies: FuturesOrdered<BoxFuture<'static, Result<Reply, AskError>>>,
+}
+
+struct BatchSize {
+    records: usize,
+    bytes: usize,
 }
 
 impl Appender {
@@ -52,10 +57,20 @@ impl Appender {
     pub(crate) async fn open(log: &Log, kind: Option<Kind>) -> Result<(Appender, u64), Error> {
         // A connection of its own: reads of the same program may look for the log elsewhere meanwhile.
         let log = Log { asks: client::Client::new(log.asks.cluster()), ..log.clone() };
-        let (owner, producer) = (log.asks.random().max(1), log.asks.random());
+        let owner = log.asks.random().max(1);
+        let producer = log.asks.random();
         let owner = kind.map_or(owner, |kind| kind.owner(owner));
-        let (open, batches, replies) = (VecDeque::new(), VecDeque::new(), FuturesOrdered::new());
-        let mut appender = Appender { log, owner, epoch: 0, last: 0, producer, open, number: 1, batches, replies };
+        let mut appender = Appender {
+            log,
+            owner,
+            epoch: 0,
+            last: 0,
+            producer,
+            open: VecDeque::new(),
+            number: 1,
+            batches: VecDeque::new(),
+            replies: FuturesOrdered::new(),
+        };
         let next = appender.claim(Claim::New { owner, after: 0 }, appender.log.deadline).await?;
         Ok((appender, next))
     }
@@ -66,7 +81,8 @@ impl Appender {
         loop {
             match asking.next().await? {
                 Reply::Opened { epoch, next } => {
-                    (self.epoch, self.last) = (epoch, epoch);
+                    self.epoch = epoch;
+                    self.last = epoch;
                     return Ok(next);
                 }
                 // Somebody else is opening it, or the process does not reach the routing service.
@@ -110,14 +126,15 @@ impl Appender {
     }
 
     fn has_room(&self) -> bool {
-        self.batches.len() < BATCHES && self.batches.iter().map(|(_, bytes)| bytes).sum::<usize>() < OPEN_BYTES
+        self.batches.len() < BATCHES && self.batches.iter().map(|batch| batch.bytes).sum::<usize>() < OPEN_BYTES
     }
 
     /// Sends this record with those that follow.
     async fn gather(&mut self, first: Job, jobs: &mut mpsc::Receiver<Job>) {
         // Writers whose records were just acknowledged submit their next ones first.
         tokio::task::yield_now().await;
-        let (mut bytes, before) = (first.payload.len(), self.open.len());
+        let mut bytes = first.payload.len();
+        let before = self.open.len();
         self.open.push_back(first);
         while bytes < BATCH_BYTES && self.open.len() - before < BATCH_MAX {
             let Ok(next) = jobs.try_recv() else { break };
@@ -126,8 +143,9 @@ impl Appender {
         }
         let count = self.open.len() - before;
         let append = self.append(before, count);
-        let (log, deadline) = (self.log.clone(), self.log.deadline);
-        self.batches.push_back((count, bytes));
+        let log = self.log.clone();
+        let deadline = self.log.deadline;
+        self.batches.push_back(BatchSize { records: count, bytes });
         self.replies
             .push_back(Box::pin(async move { log.ask(append, NODE_TIMEOUT, Some(deadline)).await?.next().await }));
     }
@@ -141,7 +159,7 @@ impl Appender {
 
     /// Handles the reply to the oldest batch.
     async fn hear(&mut self, reply: Result<Reply, AskError>) -> Result<(), Error> {
-        let (count, _) = self.batches.pop_front().unwrap_or_default();
+        let count = self.batches.pop_front().map_or(0, |batch| batch.records);
         let end = self.number + count as u64 - 1;
         match reply {
             Ok(Reply::Appended { number, lsn }) if number >= end => {

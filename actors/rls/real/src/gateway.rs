@@ -116,7 +116,9 @@ async fn monitor(streams: Streams, health: Health) {
     loop {
         let probed = streams.probe().await;
         if probed.is_ok() && Instant::now() >= advise_at {
-            streams.retention_warnings().await.iter().for_each(|warning| health.advise(warning));
+            for warning in &streams.retention_warnings().await {
+                health.advise(warning);
+            }
             advise_at = Instant::now() + ADVISE_EVERY;
         }
         health.report(CONNECTION, &probed);

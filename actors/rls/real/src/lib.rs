@@ -196,7 +196,8 @@ impl Log {
     /// What each node knows of the log, all asked at once; a text says why one did not answer. Changes nothing, so perhaps
     /// no node has the log.
     pub async fn nodes(&self) -> Vec<(Node, Result<Status, String>)> {
-        let (log, second) = (self.territory, Duration::from_secs(1));
+        let log = self.territory;
+        let second = Duration::from_secs(1);
         let retry = Retry { first: second / 2, longest: second / 2, deadline: Some(second) };
         let ask = |node: client::Client| async move {
             match node.ask(Request { log, action: Action::Status }, retry).await {
@@ -238,8 +239,7 @@ impl Log {
         timeout: Duration,
         deadline: Option<Duration>,
     ) -> Result<client::Asking<Request>, AskError> {
-        let (first, longest) = (Duration::from_millis(50), Duration::from_millis(400));
-        let retry = Retry { first, longest, deadline };
+        let retry = Retry { first: Duration::from_millis(50), longest: Duration::from_millis(400), deadline };
         Ok(self.asks.open(Request { log: self.territory, action }, retry).await?.patient(timeout))
     }
 }

@@ -14,8 +14,10 @@ use std::collections::BTreeMap;
 /// If the cluster has no bookies, or its routing service does not return the lists of ledgers within `deadline`.
 pub async fn copies(cluster: &Cluster, wanted: usize, deadline: Duration) -> Result<Vec<Shortfall>, Error> {
     let role = |name| cluster.role(name).map_err(|error| Error::Invalid(error.to_string()));
-    let (service, bookies) = (Client::new(&role("rcs")?), role("bookie")?);
-    let (mut lists, mut next) = (Lists::default(), Some(Lists::first_page()));
+    let service = Client::new(&role("rcs")?);
+    let bookies = role("bookie")?;
+    let mut lists = Lists::default();
+    let mut next = Some(Lists::first_page());
     while let Some(read) = next {
         next = lists.add(&read_page(&service, read, deadline).await?).map_err(Error::Invalid)?;
     }

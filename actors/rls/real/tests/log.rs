@@ -112,7 +112,9 @@ fn an_owner_goes_on_when_the_logs_process_or_a_bookie_stops() {
             let first = 500 * (round as u32 + 1);
             submit_all(&owner, first..first + 500).await;
             rig.start_node(server);
-            also.into_iter().for_each(|bookie| rig.start_node(bookie));
+            if let Some(bookie) = also {
+                rig.start_node(bookie);
+            }
         }
         assert_eq!(all(&log).await, (0..2_000).map(long).collect::<Vec<_>>());
     });

@@ -175,7 +175,8 @@ impl Survey {
                     let longest = probe.ends.values().copied().max().unwrap_or(from);
                     probe.until = Some(longest);
                     if probe.ends.values().any(|end| *end < longest) {
-                        (probe.asked, probe.ends) = (0, BTreeMap::new());
+                        probe.asked = 0;
+                        probe.ends = BTreeMap::new();
                         return Step::Pause;
                     }
                 }
@@ -201,7 +202,8 @@ impl Survey {
         let Some(Probe { part, ensemble, ends, until, .. }) = self.fragments.pop_front() else { return };
         let complete = ends.into_iter().filter(|(_, end)| Some(*end) >= until);
         let holders: Vec<String> = complete.map(|(slot, _)| format!("bookie-{slot}")).collect();
-        let (log, first) = (part.ledger.log, part.from);
+        let log = part.ledger.log;
+        let first = part.from;
         let last = (part.until < u64::MAX).then(|| part.until - 1);
         // Sealing the last fragment takes nearly all of its members, even if `write_quorum` was lowered since.
         let wanted = if last.is_none() { self.wanted.max(ensemble.len()) } else { self.wanted };

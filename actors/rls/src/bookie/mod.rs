@@ -275,14 +275,16 @@ impl Bookie {
     /// Writes records with one sync, or with several on a small disk. Returns whether all are durable.
     fn write_group(&mut self, group: &[Item], ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         let most = if group.len() > 1 { Store::write_bytes_max(&mut ctx.disk()) } else { usize::MAX };
-        let (mut first, mut bytes) = (0, 0);
+        let mut first = 0;
+        let mut bytes = 0;
         for (last, item) in group.iter().enumerate() {
             bytes += item.bytes();
             if bytes >= most || last + 1 == group.len() {
                 if !self.write(&group[first..=last], ctx)? {
                     return Ok(false);
                 }
-                (first, bytes) = (last + 1, 0);
+                first = last + 1;
+                bytes = 0;
             }
         }
         Ok(true)

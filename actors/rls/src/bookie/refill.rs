@@ -127,7 +127,8 @@ impl BookieNode {
             Some(rcs::Answer::Retry { leader: Some(leader) }) => self.turn = leader as usize,
             Some(_) => self.turn += 1,
         }
-        (self.lists, self.is_paused) = (Lists::default(), true);
+        self.lists = Lists::default();
+        self.is_paused = true;
         let id = ctx.random();
         ctx.wait_on(id, reply.to, rcs::Ask::Read(Lists::first_page()), Survey::PAUSE);
     }

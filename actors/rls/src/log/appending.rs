@@ -65,17 +65,21 @@ impl TerritoryLog {
         if is_full || writer.pending.len() >= self.config.window {
             return ctx.mark(mark!("rls.window_full"));
         }
-        let (new, members) = (writer.pending.len(), writer.ensemble().to_vec());
+        let new = writer.pending.len();
+        let members = writer.ensemble().to_vec();
         writer.pending.extend(batch.records().map(Pending::new));
         // Records commit in order, so the reply for the last one covers the batch.
-        writer.pending.back_mut().into_iter().for_each(|last| last.call = Some(call));
+        if let Some(last) = writer.pending.back_mut() {
+            last.call = Some(call);
+        }
         self.send(new, &members, ctx);
     }
 
     /// Sends the pending records from the `skip`-th on to these bookies.
     pub(super) fn send(&self, skip: usize, members: &[Member], ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &self.phase else { return };
-        let (ledger, confirmed) = (writer.id, writer.confirmed);
+        let ledger = writer.id;
+        let confirmed = writer.confirmed;
         let mut first = confirmed + skip as u64;
         for records in writer.batches(skip, self.config.window_bytes.min(ADD_BYTES), ctx.message_bytes_max()) {
             for &Member { slot, disk } in members {
@@ -130,12 +134,16 @@ impl TerritoryLog {
         while let Some((lsn, pending)) = writer.commit(&ensemble, quorum) {
             self.producers.note(&pending.record, lsn);
             let number = pending.record.number;
-            pending.call.into_iter().for_each(|call| call.answer(Reply::Appended { number, lsn }, ctx));
+            if let Some(call) = pending.call {
+                call.answer(Reply::Appended { number, lsn }, ctx);
+            }
         }
-        let (next, is_settled) = (writer.confirmed, writer.is_settled());
+        let next = writer.confirmed;
+        let is_settled = writer.is_settled();
         self.producers.forget(self.config.producers);
         if !self.takeover.is_complete && is_settled {
-            (self.takeover.is_complete, self.takeover.uses_reserve) = (true, false);
+            self.takeover.is_complete = true;
+            self.takeover.uses_reserve = false;
             self.answer_opener(Reply::Opened { epoch: self.list.chain.epoch, next }, ctx);
         }
         if next > before {
@@ -171,7 +179,8 @@ impl TerritoryLog {
         } else if is_garbage || listed_from.is_some_and(|first| writer.confirmed - first >= self.config.ledger_records)
         {
             ctx.mark(mark!("rls.rolled"));
-            let (first, pending) = (writer.confirmed, writer.pending.clone());
+            let first = writer.confirmed;
+            let pending = writer.pending.clone();
             self.begin_ledger(roll + 1, first, pending, ctx);
         } else if !self.trim(ctx) {
             self.audit(ctx);

@@ -84,7 +84,8 @@ impl TerritoryLog {
 
     /// Tells the operator when the number of fragments with too few working bookies has changed.
     pub(super) fn report_redundancy(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let (log, wanted) = (self.territory, self.config.quorums().write);
+        let log = self.territory;
+        let wanted = self.config.quorums().write;
         let working = |ensemble: &[Member]| ensemble.iter().filter(|member| self.bookies.is_readable(**member)).count();
         let all = self.list.chain.ledgers.iter().flat_map(|ledger| &ledger.fragments);
         let fragments = all.filter(|fragment| working(&fragment.ensemble) < wanted).count();

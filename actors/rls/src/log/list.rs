@@ -163,7 +163,8 @@ impl TerritoryLog {
         if self.list.is_full && chain.ledgers != self.list.chain.ledgers {
             self.on_room(ctx);
         }
-        (self.list.chain, self.list.revision) = (chain, revision);
+        self.list.chain = chain;
+        self.list.revision = revision;
     }
 
     fn on_room(&mut self, ctx: &mut Ctx<'_, Self>) {

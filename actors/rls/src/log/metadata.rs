@@ -156,7 +156,8 @@ impl Metadata {
         let room = (ctx.message_bytes_max() / 2).saturating_sub(2 * STEP_BYTES);
         let fits =
             |used: usize, value: &Blob| used == 0 || used + value.len() + STEP_BYTES <= PUT_BYTES.min(room / 4 * 3);
-        let (mut steps, mut used) = (Vec::new(), 0);
+        let mut steps = Vec::new();
+        let mut used = 0;
         while steps.len() < STEPS_MAX
             && let Some(id) = write.unsent.pop_if(|id| fits(used, &self.pages.0[id]))
         {

@@ -45,7 +45,8 @@ impl TerritoryLog {
     /// Answers a read, or lets it wait for its first record.
     pub(super) fn on_read(&mut self, call: Call<Request>, from: u64, limit: u64, ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &self.phase else { return call.answer(Reply::NotOpen, ctx) };
-        let (start, end) = (self.list.chain.start(), writer.confirmed);
+        let start = self.list.chain.start();
+        let end = writer.confirmed;
         if from < start {
             return call.answer(Reply::Trimmed { start }, ctx);
         }

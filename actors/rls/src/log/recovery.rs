@@ -27,7 +27,8 @@ impl Sealed {
         self.confirmed = self.confirmed.max(next.confirmed);
         self.tail.extend(next.tail);
         self.producers.merge(&next.producers);
-        (self.sure, self.more) = (self.sure && next.sure, next.more);
+        self.sure = self.sure && next.sure;
+        self.more = next.more;
     }
 }
 
@@ -54,7 +55,8 @@ impl Recovered {
         let Recovered { end: first, tail, mut producers } = Recovered::from(ledger, replies)?;
         let mut end = replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
         for record in tail.iter().skip((end - first) as usize) {
-            let (mut copies, mut denials) = (0, 0);
+            let mut copies = 0;
+            let mut denials = 0;
             for sealed in replies.values() {
                 if sealed.tail.iter().any(|(lsn, _)| *lsn == end) {
                     copies += 1;
@@ -81,8 +83,9 @@ impl Recovered {
         for sealed in replies.values() {
             producers.merge(&sealed.producers);
             // This bookie did not know yet that they are committed.
-            let committed = sealed.tail.iter().filter(|(lsn, _)| *lsn < end);
-            committed.for_each(|(lsn, record)| producers.note(record, *lsn));
+            for (lsn, record) in sealed.tail.iter().filter(|(lsn, _)| *lsn < end) {
+                producers.note(record, *lsn);
+            }
         }
         let find = |lsn| replies.values().flat_map(|sealed| &sealed.tail).find(|(at, _)| *at == lsn);
         // A short ledger is carried over as a whole and leaves the list. Otherwise many owners in a row would make the

@@ -80,7 +80,9 @@ impl TerritoryLog {
         }
         let is_idle = previous == Some(self.list.revision) && !self.standby.has_grown;
         self.standby.overdue = if is_idle && self.needs_takeover(ctx) { self.standby.overdue + 1 } else { 0 };
-        (self.standby.has_grown, self.standby.must_change_list, self.audit.is_due) = (false, false, is_idle);
+        self.standby.has_grown = false;
+        self.standby.must_change_list = false;
+        self.audit.is_due = is_idle;
         if self.standby.overdue >= GRACE_ROUNDS << self.standby.takeovers {
             self.adopt(ctx);
         } else {

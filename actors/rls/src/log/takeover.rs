@@ -78,7 +78,9 @@ impl TerritoryLog {
         if chain.epoch < self.epoch_floor {
             // The list is from a backup. Its owner may remember records that are gone, so it must start afresh too.
             let nobody = if Kind::Service.has(chain.owner) { Kind::Service.owner(0) } else { 0 };
-            (chain.epoch, chain.owner, chain.since) = (self.epoch_floor, nobody, self.epoch_floor);
+            chain.epoch = self.epoch_floor;
+            chain.owner = nobody;
+            chain.since = self.epoch_floor;
         }
         let epoch = chain.epoch + 1;
         match claim.grant((chain.owner, chain.since), epoch) {
@@ -149,8 +151,11 @@ impl TerritoryLog {
             Some(_) => None,
         };
         if let Some(from) = next {
-            let (disk, epoch) = (member.disk, self.list.chain.epoch);
-            self.ask(member.slot as usize, BookieRequest::Seal { ledger, disk, epoch, from }, ctx);
+            self.ask(
+                member.slot as usize,
+                BookieRequest::Seal { ledger, disk: member.disk, epoch: self.list.chain.epoch, from },
+                ctx,
+            );
         }
     }
 

@@ -25,7 +25,9 @@ impl Service for Writer {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut log = Client::open(Arc::clone(config), 1, ctx);
         log.append(vec![0; BODY_MAX], ctx);
-        (0..RECORDS).for_each(|_| log.append(vec![1; 64 << 10], ctx));
+        for _ in 0..RECORDS {
+            log.append(vec![1; 64 << 10], ctx);
+        }
         Ok(Writer { log, reopen: Some(Arc::clone(config)) })
     }
 

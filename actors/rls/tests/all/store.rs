@@ -35,7 +35,9 @@ fn restart(random: u64, disk: &mut FakeDisk) -> (Store, bool) {
 fn filled(disk: &mut FakeDisk) -> Store {
     let (mut store, lost) = open(5, disk);
     assert!(!lost);
-    (1..10).for_each(|lsn| write(&mut store, disk, &[item(1, lsn)]));
+    for lsn in 1..10 {
+        write(&mut store, disk, &[item(1, lsn)]);
+    }
     store
 }
 
@@ -170,7 +172,7 @@ proptest! {
     ) {
         let mut disk = FakeDisk::default();
         let (mut store, _) = open(5, &mut disk);
-        groups.iter().for_each(|group| write(&mut store, &mut disk, group));
+        for group in &groups { write(&mut store, &mut disk, group); }
         let has = store.stretches();
         let files: Vec<(String, usize)> = disk.paths().iter().map(|path| ((*path).into(), disk.bytes(path).len())).collect();
         // Without another entry after it, a damaged one looks like an append that was not finished.

@@ -174,8 +174,10 @@ impl Graph {
         let Some(proxies) = &self.proxies else { return self.edges_from(vertex).await };
         let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let known = seen().get(&subgraph).copied().unwrap_or(0);
-        let (retry, mut all) = (Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN }, Vec::new());
-        let (mut question, mut first) = (Terminals { subgraph, hub: vertex, known, first: 0 }, None);
+        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
+        let mut all = Vec::new();
+        let mut question = Terminals { subgraph, hub: vertex, known, first: 0 };
+        let mut first = None;
         while let Ok(Page { version, edges, next }) = proxies.ask(question, retry).await {
             // It has changed between two pages. A host keeps a version for its reader, a proxy does not.
             if *first.get_or_insert(version) != version {
@@ -245,7 +247,8 @@ impl Graph {
     /// See [`Error`]. After [`Error::Unavailable`], the migration may go on.
     pub async fn migrate(&self, subgraph: u32, territory: u32) -> Result<(), Error> {
         let view = self.refresh().await?;
-        let (subgraphs, territories) = (view.subgraphs().unwrap_or(0), view.posts.len() as u32);
+        let subgraphs = view.subgraphs().unwrap_or(0);
+        let territories = view.posts.len() as u32;
         if subgraph >= subgraphs || territory >= territories {
             return Err(Error::Invalid(format!(
                 "there are {subgraphs} subgraphs and {territories} territories, both numbered from 0"
@@ -372,7 +375,8 @@ impl Graph {
     /// The edges between these ends, as of one version.
     async fn edges(&self, subgraph: u32, first: (u32, u32), last: (u32, u32)) -> Result<Vec<Edge>, Error> {
         let expires = Instant::now() + self.deadline;
-        let (mut edges, mut read) = (Vec::new(), Read { subgraph, version: None, first, last });
+        let mut edges = Vec::new();
+        let mut read = Read { subgraph, version: None, first, last };
         loop {
             let Page { version, edges: more, next } =
                 self.at_host(subgraph, read, Option::is_some).await?.unwrap_or_default();
@@ -381,7 +385,8 @@ impl Graph {
                 if Instant::now() >= expires {
                     return Err(Error::Unavailable(format!("subgraph {subgraph} has too many readers")));
                 }
-                (edges, read) = (Vec::new(), Read { version: None, first, ..read });
+                edges = Vec::new();
+                read = Read { version: None, first, ..read };
                 continue;
             }
             edges.extend(more);
@@ -398,7 +403,8 @@ impl Graph {
         fits: impl Fn(&Q::Answer) -> bool,
     ) -> Result<Q::Answer, Error> {
         let expires = Instant::now() + self.deadline;
-        let (mut view, mut pause) = (self.view(), Duration::from_millis(5));
+        let mut view = self.view();
+        let mut pause = Duration::from_millis(5);
         loop {
             // Before each attempt, because the one before may have failed while the cluster was restored.
             naming::confirm(self, self.names).await?;

@@ -24,13 +24,16 @@ impl Graph {
     /// # Errors
     /// See [`Error`]. Some of the edges are there.
     pub async fn import(&self, edges: Vec<Edge>, mut progress: impl FnMut(Loaded)) -> Result<(), Error> {
-        let (subgraphs, of) = (self.subgraphs().await?, edges.len());
+        let subgraphs = self.subgraphs().await?;
+        let of = edges.len();
         let (done, mut imported) = mpsc::unbounded_channel();
-        let (mut waiting, mut tasks, mut loaded) =
-            (by_subgraph(edges.into_iter().map(Edit::from), subgraphs).into_iter(), JoinSet::new(), 0);
+        let mut waiting = by_subgraph(edges.into_iter().map(Edit::from), subgraphs).into_iter();
+        let mut tasks = JoinSet::new();
+        let mut loaded = 0;
         loop {
             for (subgraph, edits) in waiting.by_ref().take(AT_ONCE - tasks.len()) {
-                let (graph, done) = (self.clone(), done.clone());
+                let graph = self.clone();
+                let done = done.clone();
                 tasks.spawn(async move { graph.fill(subgraph, &edits, &done).await });
             }
             tokio::select! {
@@ -51,7 +54,8 @@ impl Graph {
 
     async fn fill(&self, subgraph: u32, edits: &[Edit], done: &mpsc::UnboundedSender<usize>) -> Result<(), Error> {
         let mut since = self.version(subgraph).await?;
-        let (mut rest, mut most) = (edits, EDITS_MAX);
+        let mut rest = edits;
+        let mut most = EDITS_MAX;
         while !rest.is_empty() {
             let (edits, later) = rest.split_at(most.min(rest.len()));
             let Some(version) = self.send(subgraph, since, edits.to_vec()).await? else {
@@ -62,7 +66,8 @@ impl Graph {
                 }
                 continue;
             };
-            (since, rest) = (version, later);
+            since = version;
+            rest = later;
             // The receiver is gone after a failure.
             let _ = done.send(edits.len());
         }

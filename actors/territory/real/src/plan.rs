@@ -50,9 +50,10 @@ fn partition(overview: &Overview, parts: u32) -> Result<Vec<i32>, String> {
     }
     // METIS takes 32 bits, and adds them up.
     let scale = |of: u64| 1 + of / (i32::MAX as u64 / 4);
-    let (links, edges) =
-        (weights.iter().flat_map(BTreeMap::values), overview.subgraphs.values().map(|(_, edges)| *edges));
-    let (link, edge) = (scale(links.sum()), scale(edges.clone().sum()));
+    let links = weights.iter().flat_map(BTreeMap::values);
+    let edges = overview.subgraphs.values().map(|(_, edges)| *edges);
+    let link = scale(links.sum());
+    let edge = scale(edges.clone().sum());
     let starts: Vec<i32> = std::iter::once(0)
         .chain(weights.iter().scan(0, |end, it| {
             *end += it.len() as i32;

@@ -40,8 +40,7 @@ impl Seat {
             }
             Event::Ruled(..) => {
                 self.state.apply(lsn, event, self.config.planted);
-                let (territory, epoch) = (self.duty.territory, self.state.policies.epoch());
-                ctx.state(Fact::Ruled { territory, lsn, epoch });
+                ctx.state(Fact::Ruled { territory: self.duty.territory, lsn, epoch: self.state.policies.epoch() });
             }
             event => self.apply_other(lsn, Entry { rounding, position, ..event.into() }, ctx),
         }
@@ -59,7 +58,9 @@ impl Seat {
             self.pull_next(migration, ctx);
         }
         if joined.is_some() {
-            std::mem::take(&mut self.clients.early).into_iter().for_each(|ask| self.on_request(ask, ctx));
+            for ask in std::mem::take(&mut self.clients.early) {
+                self.on_request(ask, ctx);
+            }
         }
     }
 
@@ -75,7 +76,8 @@ impl Seat {
         if self.config.planted.has(Defect::ReplaysWithNewestPolicy) {
             planted::decide_anew(self, &mut change);
         }
-        let (id, step) = (change.id, change.step);
+        let id = change.id;
+        let step = change.step;
         let before = self.state.subgraphs.get(&subgraph).map(|it| it.head.version);
         let entry = Entry { position, ..Event::Changed(subgraph, change).into() };
         let Some(made) = self.state.apply_entry(lsn, entry, self.config.planted) else {

@@ -36,7 +36,8 @@ impl Seat {
         let (current, mut changed): (Vec<_>, Vec<_>) = self.state.subgraphs.iter().partition(is_known);
         // Round robin, so that busy subgraphs do not starve the others.
         changed.sort_by_key(|(subgraph, _)| (*subgraph <= after, *subgraph));
-        let (mut sketches, mut vertices) = (Vec::new(), 0);
+        let mut sketches = Vec::new();
+        let mut vertices = 0;
         for (&subgraph, found) in changed {
             let sketch = sketch_within(&found.graph, subgraphs, limits.page_edges());
             vertices += sketch.vertices();

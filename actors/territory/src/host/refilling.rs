@@ -72,7 +72,8 @@ impl Refiller {
             // A crash may have interrupted a refill.
             self.doubtful.extend(spares.iter().cloned());
         }
-        (self.unread, self.served) = (spares, served);
+        self.unread = spares;
+        self.served = served;
         self.ask_next(ctx);
     }
 
@@ -97,7 +98,8 @@ impl Refiller {
 
     /// Queues a pass for each spare of one territory that a recovery could need, and deletes the retired ones.
     fn on_records(&mut self, records: &[Found<Snapshot>], ctx: &mut Ctx<'_, Host>) {
-        let (usable, territory) = (usable(records), self.unread.last().map(|spare| spare.territory));
+        let usable = usable(records);
+        let territory = self.unread.last().map(|spare| spare.territory);
         while let Some(spare) = self.unread.pop_if(|spare| Some(spare.territory) == territory) {
             if let Some(location) = usable.iter().find_map(|found| spare.location_of(&found.record)) {
                 if territory != self.served || self.doubtful.contains(&spare) {
@@ -119,8 +121,8 @@ impl Refiller {
         if *answer == Answer::Absent {
             pass.has_put = true;
             self.doubtful.insert(pass.spare.clone());
-            let (key, bytes) = (part(&pass.location, pass.number), std::mem::take(&mut pass.bytes).into());
-            return self.access.ask(Ask::Put { key, bytes }, ctx);
+            let bytes = std::mem::take(&mut pass.bytes).into();
+            return self.access.ask(Ask::Put { key: part(&pass.location, pass.number), bytes }, ctx);
         }
         pass.number += 1;
         if !self.doubtful.contains(&pass.spare) {

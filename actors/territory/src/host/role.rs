@@ -61,7 +61,8 @@ impl Service for HostRole {
     }
 
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let (host, ctx) = (&mut self.0, &mut ctx.lend());
+        let host = &mut self.0;
+        let ctx = &mut ctx.lend();
         match heard {
             Plus::Added(Ask { call, question: FullOrder { order, decay_ms } }) => {
                 call.answer(host.on_order(order, Mode::Current { decay_ms }, ctx), ctx);

@@ -58,6 +58,12 @@ impl Partition {
     }
 }
 
+#[derive(Clone, Copy, Debug)]
+struct BatchSize {
+    partition: u32,
+    records: usize,
+}
+
 /// A broker.
 #[derive(Clone, Debug)]
 pub struct Broker {
@@ -65,9 +71,9 @@ pub struct Broker {
     log: Log<Entry>,
     partitions: BTreeMap<u32, Partition>,
     /// How many records each batch has, with its partition, by the entry.
-    batches: BTreeMap<u64, (u32, usize)>,
+    batches: BTreeMap<u64, BatchSize>,
     /// Readers who have everything.
-    waiting: Vec<(Call<Consume>, Consume)>,
+    waiting: Vec<Ask<Consume>>,
 }
 
 impl Service for Broker {
@@ -76,7 +82,8 @@ impl Service for Broker {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (mut partitions, mut batches) = (BTreeMap::new(), BTreeMap::new());
+        let mut partitions = BTreeMap::new();
+        let mut batches = BTreeMap::new();
         let random = ctx.random();
         let log = Log::recover((LOG, 1 << 20), random, &mut ctx.disk(), |number, entry| {
             take(&mut partitions, &mut batches, number, entry);
@@ -87,19 +94,21 @@ impl Service for Broker {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Publish(Ask { call, question: Publish { partition, first, records } }) => {
-                let it = self.partitions.entry(partition).or_default();
-                let next = it.next;
+                let stored = self.partitions.entry(partition).or_default();
+                let next = stored.next;
                 if let Some(first) = first.filter(|first| *first != next) {
-                    call.answer(it.has(first, &records), ctx);
+                    call.answer(stored.has(first, &records), ctx);
                 } else if self.add(Entry::Batch(partition, next, records), ctx)? {
                     call.answer(true, ctx);
                     self.drop_old(ctx)?;
-                    std::mem::take(&mut self.waiting).into_iter().for_each(|(call, it)| self.serve(call, it, ctx));
+                    for ask in std::mem::take(&mut self.waiting) {
+                        self.serve(ask.call, ask.question, ctx);
+                    }
                 }
             }
             Heard::Consume(Ask { call, question }) => {
                 // A repeated question replaces the one before.
-                self.waiting.retain(|(waiting, _)| (waiting.from, waiting.id) != (call.from, call.id));
+                self.waiting.retain(|ask| (ask.call.from, ask.call.id) != (call.from, call.id));
                 self.serve(call, question, ctx);
             }
         }
@@ -127,7 +136,7 @@ impl Broker {
         if next - self.log.start() < 2 * self.config.keep {
             return Ok(());
         }
-        let ends = self.partitions.iter().map(|(partition, it)| (*partition, it.next)).collect();
+        let ends = self.partitions.iter().map(|(partition, stored)| (*partition, stored.next)).collect();
         if !self.add(Entry::Ends(ends), ctx)? {
             return Ok(());
         }
@@ -138,9 +147,9 @@ impl Broker {
             Err(failure) => return Err(failure.into()),
         }
         let kept = self.batches.split_off(&start);
-        for (partition, count) in std::mem::replace(&mut self.batches, kept).into_values() {
-            if let Some(it) = self.partitions.get_mut(&partition) {
-                it.records.drain(..count.min(it.records.len()));
+        for BatchSize { partition, records } in std::mem::replace(&mut self.batches, kept).into_values() {
+            if let Some(stored) = self.partitions.get_mut(&partition) {
+                stored.records.drain(..records.min(stored.records.len()));
             }
         }
         Ok(())
@@ -149,13 +158,13 @@ impl Broker {
     /// Answers a reader, or lets it wait for the next record.
     fn serve(&mut self, call: Call<Consume>, question: Consume, ctx: &mut Ctx<'_, Self>) {
         let nothing = Partition::default();
-        let it = self.partitions.get(&question.partition).unwrap_or(&nothing);
-        let start = it.next - it.records.len() as u64;
-        let from = question.from.unwrap_or(it.next.saturating_sub(1)).max(start);
-        if question.from.is_some() && from >= it.next {
-            return self.waiting.push((call, question));
+        let stored = self.partitions.get(&question.partition).unwrap_or(&nothing);
+        let start = stored.next - stored.records.len() as u64;
+        let from = question.from.unwrap_or(stored.next.saturating_sub(1)).max(start);
+        if question.from.is_some() && from >= stored.next {
+            return self.waiting.push(Ask { call, question });
         }
-        let unread = it.records.iter().skip((from - start) as usize).take(LIMIT);
+        let unread = stored.records.iter().skip((from - start) as usize).take(LIMIT);
         let fitting = Limits::of(ctx).batch_len(unread.clone().map(|record| record.len()));
         let records = unread.take(fitting).cloned().collect();
         call.answer(Batch { from, records }, ctx);
@@ -163,21 +172,18 @@ impl Broker {
 }
 
 /// Takes in an entry of the log.
-fn take(
-    partitions: &mut BTreeMap<u32, Partition>,
-    batches: &mut BTreeMap<u64, (u32, usize)>,
-    number: u64,
-    entry: Entry,
-) {
+fn take(partitions: &mut BTreeMap<u32, Partition>, batches: &mut BTreeMap<u64, BatchSize>, number: u64, entry: Entry) {
     match entry {
         Entry::Batch(partition, first, records) => {
-            let it = partitions.entry(partition).or_default();
-            batches.insert(number, (partition, records.len()));
-            it.next = first + records.len() as u64;
-            it.records.extend(records);
+            let stored = partitions.entry(partition).or_default();
+            batches.insert(number, BatchSize { partition, records: records.len() });
+            stored.next = first + records.len() as u64;
+            stored.records.extend(records);
         }
         Entry::Ends(ends) => {
-            ends.into_iter().for_each(|(partition, next)| partitions.entry(partition).or_default().next = next);
+            for (partition, next) in ends {
+                partitions.entry(partition).or_default().next = next;
+            }
         }
     }
 }

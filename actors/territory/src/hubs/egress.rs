@@ -74,26 +74,44 @@ pub struct Egress {
     config: Arc<Config>,
     follower: Follower,
     /// The last entry whose news are in the stream, on their way, or waiting.
-    told: u64,
+    queued_lsn: u64,
     /// Records that are to be published, with their entries.
-    queue: VecDeque<(u64, Blob)>,
+    queue: VecDeque<QueuedRecord>,
     /// The number of the next record in the stream.
     next: u64,
     /// Batches on their way, by question: the last entry of each.
     sending: BTreeMap<u64, u64>,
     /// Who is asked for the end of the log: the hosts in turn, then the managers, who may reach a host that it does not.
     host: usize,
-    /// Proxies whose questions have come since the last barrier was asked for.
+    /// The pulses that arrived after the open barrier was requested. They need the next one.
     new: Vec<Ask<Pulse>>,
-    /// Those that it is asked for, by that question.
-    asked: Option<(u64, Vec<Ask<Pulse>>)>,
-    /// Those that are answered once the log has been read up to an entry.
-    due: Vec<(u64, Ask<Pulse>)>,
+    barrier: Option<OpenBarrier>,
+    /// The pulses whose barrier is in the log, and has yet to be read.
+    due: Vec<DuePulse>,
     /// For barriers, each of which is a new entry of the log.
     backoff: Backoff,
 }
 
-/// What an egress waits for.
+#[derive(Clone, Debug)]
+struct QueuedRecord {
+    lsn: u64,
+    bytes: Blob,
+}
+
+/// A request for a barrier, and the pulses that it serves.
+#[derive(Clone, Debug)]
+struct OpenBarrier {
+    request: u64,
+    pulses: Vec<Ask<Pulse>>,
+}
+
+#[derive(Clone, Debug)]
+struct DuePulse {
+    barrier_lsn: u64,
+    pulse: Ask<Pulse>,
+}
+
+/// The egress's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The snapshot could not be read.
@@ -114,13 +132,13 @@ impl Service for Egress {
         Ok(Egress {
             config,
             follower,
-            told: 0,
+            queued_lsn: 0,
             queue: VecDeque::new(),
             next: 0,
             sending: BTreeMap::new(),
             host: 0,
             new: Vec::new(),
-            asked: None,
+            barrier: None,
             due: Vec::new(),
             backoff: Backoff::up_to(HOST_TIMEOUT_MAX),
         })
@@ -132,10 +150,10 @@ impl Service for Egress {
                 let end = answer.unwrap_or_default();
                 self.next = end.next();
                 let last = end.records.last().and_then(|record| codec::decode::<Record>(record).ok());
-                self.told = last.map_or(0, |record| record.lsn);
+                self.queued_lsn = last.map_or(0, |record| record.lsn);
                 // The start before this one may have been lost before it heard that.
-                if self.told > 0 {
-                    ctx.state(Fact::Published { territory: self.config.territory, lsn: self.told });
+                if self.queued_lsn > 0 {
+                    ctx.state(Fact::Published { territory: self.config.territory, lsn: self.queued_lsn });
                 }
                 self.follower.start(ctx);
             }
@@ -181,12 +199,12 @@ impl Egress {
             None => {}
             Some(Loaded::Failed) => ctx.set_timer_about(Timer::Load, self.config.again_after),
             Some(Loaded::Until(lsn)) => {
-                if lsn > self.told {
+                if lsn > self.queued_lsn {
                     let stands = |(subgraph, it): (&u32, &Subgraph)| (*subgraph, it.head.version, What::Stands);
                     let news = self.follower.state.subgraphs.iter().map(stands).collect();
-                    self.tell(&Record { lsn, news });
-                } else if self.told > 0 {
-                    self.release(self.told, ctx);
+                    self.enqueue(&Record { lsn, news });
+                } else if self.queued_lsn > 0 {
+                    self.release(self.queued_lsn, ctx);
                 }
                 self.publish(ctx);
             }
@@ -196,16 +214,16 @@ impl Egress {
     fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(entry.mark(self.config.territory, lsn));
         let news = follow(&mut self.follower.state, lsn, entry, self.config.planted);
-        if !news.is_empty() && lsn > self.told {
-            self.tell(&Record { lsn, news });
+        if !news.is_empty() && lsn > self.queued_lsn {
+            self.enqueue(&Record { lsn, news });
         }
     }
 
-    fn tell(&mut self, record: &Record) {
+    fn enqueue(&mut self, record: &Record) {
         // Numbers have an encoding, and a record is not longer than its entry, apart from a few numbers for each subgraph.
         let bytes = codec::encode(record).unwrap_or_else(|why| unreachable!("a record is encoded: {why}"));
-        self.queue.push_back((record.lsn, bytes.into()));
-        self.told = record.lsn;
+        self.queue.push_back(QueuedRecord { lsn: record.lsn, bytes: bytes.into() });
+        self.queued_lsn = record.lsn;
     }
 
     /// Sends the next batch, if none is on its way: if two were, and the first one was lost with this egress, the next one
@@ -227,14 +245,17 @@ impl Egress {
 
     /// Takes the next batch from the queue, with the entry of its last record.
     fn take_batch(&mut self, ctx: &mut Ctx<'_, Self>) -> (Publish, u64) {
-        let (mut records, mut bytes, mut last) = (Vec::new(), 0, 0);
-        let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|(_, record)| record.len()));
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut last = 0;
+        let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|record| record.bytes.len()));
         while records.len() < fitting
             && bytes < BATCH_BYTES
-            && let Some((lsn, record)) = self.queue.pop_front()
+            && let Some(record) = self.queue.pop_front()
         {
-            (bytes, last) = (bytes + record.len(), lsn);
-            records.push(record);
+            bytes += record.bytes.len();
+            last = record.lsn;
+            records.push(record.bytes);
         }
         let first = Some(self.next);
         self.next += records.len() as u64;
@@ -268,23 +289,23 @@ impl Egress {
 
     /// Asks the host for the end of the log, for all proxies that have asked since the last time.
     fn ask_host(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if self.asked.is_some() || self.new.is_empty() || ctx.timer_is_set(Timer::Seek) {
+        if self.barrier.is_some() || self.new.is_empty() || ctx.timer_is_set(Timer::Seek) {
             return;
         }
         let Config { territory, ref hosts, ref managers, .. } = *self.config;
         let host = *hosts.get(self.host).unwrap_or_else(|| &managers[self.host - hosts.len()]);
-        let question =
+        let request =
             ctx.ask(host, Barrier { territory }, once(self.backoff.timeout(self.config.retry.longest, ctx.now())));
-        self.asked = Some((question, std::mem::take(&mut self.new)));
+        self.barrier = Some(OpenBarrier { request, pulses: std::mem::take(&mut self.new) });
     }
 
     fn on_passed(&mut self, Answer { id, answer, .. }: Answer<Barrier>, ctx: &mut Ctx<'_, Self>) {
-        let Some((_, asked)) = self.asked.take_if(|(question, _)| *question == id) else { return };
+        let Some(barrier) = self.barrier.take_if(|barrier| barrier.request == id) else { return };
         if answer.is_none() {
             self.backoff.timed_out(ctx.now());
         }
         if let Some(lsn) = answer.flatten() {
-            self.due.extend(asked.into_iter().map(|ask| (lsn, ask)));
+            self.due.extend(barrier.pulses.into_iter().map(|pulse| DuePulse { barrier_lsn: lsn, pulse }));
             self.answer_due(ctx);
         } else {
             // The proxies ask again if they still want to know.
@@ -296,9 +317,9 @@ impl Egress {
 
     fn answer_due(&mut self, ctx: &mut Ctx<'_, Self>) {
         let state = &self.follower.state;
-        for (_, Ask { call, question }) in self.due.extract_if(.., |(lsn, _)| *lsn <= state.lsn) {
+        for DuePulse { pulse, .. } in self.due.extract_if(.., |due| due.barrier_lsn <= state.lsn) {
             let version = |it: &u32| Some((*it, state.subgraphs.get(it)?.head.version));
-            call.answer(question.subgraphs.iter().filter_map(version).collect(), ctx);
+            pulse.call.answer(pulse.question.subgraphs.iter().filter_map(version).collect(), ctx);
         }
     }
 }

@@ -331,7 +331,8 @@ impl Manager {
 
     /// Forgets the territories beyond the setting, unless that would leave a subgraph without a host.
     fn retire_territories(&mut self) -> Result<(), Halt> {
-        let (wanted, used) = (self.config.territories, self.view.territories_in_use());
+        let wanted = self.config.territories;
+        let used = self.view.territories_in_use();
         if used > wanted {
             return Err(Halt::new(format!(
                 "`territories` is {wanted}, but the graph uses {used}: set it back to {used}, and migrate the subgraphs first"
@@ -474,7 +475,8 @@ fn mark_migration(
     ctx: &mut Ctx<'_, Manager>,
 ) {
     let Migration { migration_epoch: epoch, state, .. } = migration;
-    let (state, before) = (format!("{state:?}"), before.map(|before| format!("{before:?}")));
+    let state = format!("{state:?}");
+    let before = before.map(|before| format!("{before:?}"));
     ctx.state(Fact::Moving { subgraph, epoch: *epoch, state, before, revision });
 }
 

@@ -272,7 +272,8 @@ impl View {
         // The last one comes first: see [`View::subgraphs`].
         let mut subgraphs = (0..self.subgraphs().unwrap_or(subgraphs)).rev();
         if let Some(subgraph) = subgraphs.find(|subgraph| !self.routes.contains_key(subgraph)) {
-            let (first, date) = (name(subgraph % territories), date::iso(now.wall));
+            let first = name(subgraph % territories);
+            let date = date::iso(now.wall);
             let record = Route { primary_territory_id: first.clone(), version: 1, last_updated_ts: date.clone() };
             let mut transaction = route::register(&subgraph.to_string(), &first, &date)?;
             if self.routes.is_empty() {
@@ -290,7 +291,9 @@ impl View {
         }
         for (&subgraph, &to) in &self.wanted {
             let Some(route) = self.routes.get(&subgraph) else { continue };
-            let (from, to, date) = (&route.record.primary_territory_id, name(to), date::iso(now.wall));
+            let from = &route.record.primary_territory_id;
+            let to = name(to);
+            let date = date::iso(now.wall);
             let key = subgraph.to_string();
             let transaction = match self.migrations.get(&subgraph) {
                 _ if *from == to => continue,

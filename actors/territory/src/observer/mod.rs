@@ -130,20 +130,26 @@ impl Observer {
             return;
         }
         self.model.subgraphs = subgraphs;
-        current.into_iter().for_each(|subgraph| self.model.confirm(subgraph, asked));
+        for subgraph in current {
+            self.model.confirm(subgraph, asked);
+        }
         let place = self.config.hosts.iter().position(|other| other.process() == host.process());
         if let Some((last, place)) = sketches.last().zip(place) {
             self.turns[place] = last.subgraph;
         }
-        sketches.into_iter().for_each(|sketch| self.model.learn(sketch, asked));
+        for sketch in sketches {
+            self.model.learn(sketch, asked);
+        }
     }
 
     /// States what it sees, and proposes edges if the graph has been in several parts for too long.
     fn look(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let (now, components) = (ctx.now(), self.model.components());
+        let now = ctx.now();
+        let components = self.model.components();
         let overview = self.model.overview(&components, now);
         let place = |subgraph| overview.subgraphs.get(&subgraph).map(|(territory, _)| *territory);
-        let (count, crossing) = (components.len() as u64, overview.crossing(place));
+        let count = components.len() as u64;
+        let crossing = overview.crossing(place);
         ctx.state(Fact::Surveyed {
             components: count,
             crossing,

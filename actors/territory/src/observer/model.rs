@@ -83,13 +83,17 @@ impl Model {
         let members = |(_, sources, others): &(u32, Vec<u32>, Vec<u32>)| [&sources[..], others].concat();
         let mut parts = Parts::new(groups.iter().flat_map(members).collect());
         for group in &groups {
-            members(group).windows(2).for_each(|pair| parts.join(pair[0], pair[1]));
+            for pair in members(group).windows(2) {
+                parts.join(pair[0], pair[1]);
+            }
         }
         let component = |(part, size): (usize, u64)| (part, Component { size: size << level, sources: Vec::new() });
         let mut all: BTreeMap<usize, Component> = parts.sizes().into_iter().map(component).collect();
         for (subgraph, sources, _) in groups {
             let part = sources.first().and_then(|source| all.get_mut(&parts.of(*source)));
-            part.into_iter().for_each(|part| part.sources.extend(sources.iter().map(|source| (subgraph, *source))));
+            if let Some(part) = part {
+                part.sources.extend(sources.iter().map(|source| (subgraph, *source)));
+            }
         }
         let mut all: Vec<Component> = all.into_values().filter(|it| it.size >= least(level)).collect();
         all.sort_by_key(|it| std::cmp::Reverse(it.size));

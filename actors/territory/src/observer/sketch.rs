@@ -106,6 +106,7 @@ pub(crate) fn sketch_within(graph: &Graph, subgraphs: u32, vertices: usize) -> S
             if is_source { &mut group.sources } else { &mut group.others }.push(vertex);
         }
     }
-    let (groups, weights) = (groups.into_values().collect(), weights.into_iter().collect());
+    let groups = groups.into_values().collect();
+    let weights = weights.into_iter().collect();
     Sketch { edges: graph.count() as u64, level, groups, weights, ..Sketch::default() }
 }

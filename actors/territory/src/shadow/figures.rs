@@ -78,7 +78,9 @@ mod tests {
 
     fn sample(millis: impl IntoIterator<Item = u64>) -> Sample {
         let mut sample = Sample::default();
-        millis.into_iter().for_each(|it| sample.add(Duration::from_millis(it), 200));
+        for ms in millis {
+            sample.add(Duration::from_millis(ms), 200);
+        }
         sample
     }
 

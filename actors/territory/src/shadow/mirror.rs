@@ -25,7 +25,8 @@ pub struct Mirror {
 impl Mirror {
     /// A shadow wants to know what has come since the last time.
     pub fn on_reflect<S: Service>(&mut self, call: Call<Reflect>, ctx: &mut Ctx<'_, S>) {
-        (self.is_on, self.waiting) = (true, Some(call));
+        self.is_on = true;
+        self.waiting = Some(call);
         self.tell(ctx);
     }
 

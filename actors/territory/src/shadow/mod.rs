@@ -80,8 +80,8 @@ pub struct Shadow {
     figures: Figures,
     /// How many writes were tried since the first one of this round.
     seen: u64,
-    /// Reads on their way, by question: since when, and whether from the other log.
-    reads: BTreeMap<u64, (Time, bool)>,
+    /// The open reads, by request id.
+    reads: BTreeMap<u64, TimedRead>,
     /// Which process has the territory's log.
     log: usize,
 }
@@ -93,8 +93,16 @@ struct Lane {
     log: Client,
     /// What has been appended, and is not durable yet.
     trials: VecDeque<Trial>,
-    /// The last entry, and the first one that is kept.
-    lsn: (u64, u64),
+    last_lsn: u64,
+    /// The first entry that has not been released.
+    first_lsn: u64,
+}
+
+/// A read whose latency is being measured.
+#[derive(Clone, Copy, Debug)]
+struct TimedRead {
+    began: Time,
+    is_other: bool,
 }
 
 /// A write that is being tried.
@@ -135,12 +143,21 @@ impl Service for Shadow {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let other = client::Config { nodes: config.other.clone(), ..(*config.follower.log).clone() };
-        let (other, first) = (Arc::new(other), config.territory * config.crowd);
+        let other = Arc::new(other);
+        let first = config.territory * config.crowd;
         let lanes = (first..first + config.crowd).map(|number| Lane::open(&other, number, ctx)).collect();
         let mut follower = Follower::new(&config.follower, config.territory, ctx);
         follower.start(ctx);
-        let (config, figures, reads) = (Arc::clone(config), Figures::default(), BTreeMap::new());
-        let shadow = Shadow { config, follower, host: 0, lanes, figures, seen: 0, reads, log: 0 };
+        let shadow = Shadow {
+            config: Arc::clone(config),
+            follower,
+            host: 0,
+            lanes,
+            figures: Figures::default(),
+            seen: 0,
+            reads: BTreeMap::new(),
+            log: 0,
+        };
         shadow.reflect(ctx);
         Ok(shadow)
     }
@@ -149,7 +166,9 @@ impl Service for Shadow {
         match heard {
             Heard::Reflected(Answer { answer, .. }) => {
                 if let Some(all) = answer.flatten() {
-                    all.into_iter().for_each(|it| self.on_reflected(it, ctx));
+                    for reflected in all {
+                        self.on_reflected(reflected, ctx);
+                    }
                     self.reflect(ctx);
                 } else {
                     self.host = (self.host + 1) % self.config.hosts.len();
@@ -181,7 +200,13 @@ impl Service for Shadow {
 
 impl Lane {
     fn open(other: &Arc<client::Config>, number: u32, ctx: &mut Ctx<'_, Shadow>) -> Lane {
-        Lane { number, log: Client::take_over(Arc::clone(other), number, ctx), trials: VecDeque::new(), lsn: (0, 0) }
+        Lane {
+            number,
+            log: Client::take_over(Arc::clone(other), number, ctx),
+            trials: VecDeque::new(),
+            last_lsn: 0,
+            first_lsn: 0,
+        }
     }
 
     /// Appends the entry that the host appends, too.
@@ -226,7 +251,8 @@ impl Shadow {
     /// First tries so many writes as they come. Then some alone and some on all logs at once, and nothing beside them. Then the
     /// next ones as they come.
     fn next(&mut self, subgraph: u32, change: &Change, ctx: &mut Ctx<'_, Self>) {
-        let (writes, all) = (self.config.writes as u64, self.lanes.len());
+        let writes = self.config.writes as u64;
+        let all = self.lanes.len();
         if self.seen < writes {
             self.seen += 1;
             return self.attempt(0..1, Kind::Paced, subgraph, change, ctx);
@@ -257,7 +283,7 @@ impl Shadow {
     }
 
     fn on_log(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if let Some((began, is_other)) = self.reads.remove(&answer.id) {
+        if let Some(TimedRead { began, is_other }) = self.reads.remove(&answer.id) {
             self.on_read(began, is_other, answer.answer, ctx);
         } else if let Some(lane) = self.lanes.iter().position(|lane| lane.log.asked(answer.id)) {
             for event in self.lanes[lane].log.hear(answer, ctx) {
@@ -268,7 +294,9 @@ impl Shadow {
                 ctx.mark(entry.mark(self.config.territory, lsn));
                 let changed = if let Event::Changed(subgraph, _) = entry.event { Some(subgraph) } else { None };
                 self.follower.state.apply_entry(lsn, entry, self.config.planted);
-                changed.into_iter().for_each(|subgraph| self.mark_subgraph(subgraph, ctx));
+                if let Some(subgraph) = changed {
+                    self.mark_subgraph(subgraph, ctx);
+                }
             }
         }
         Ok(())
@@ -279,13 +307,15 @@ impl Shadow {
         match event {
             // What an earlier start has tried does not matter.
             client::Event::Held { next } => {
-                (other.lsn, _) = ((next - 1, next), other.log.read_from(next, ctx));
+                other.last_lsn = next - 1;
+                other.first_lsn = next;
+                other.log.read_from(next, ctx);
             }
             client::Event::Record { lsn, .. } => {
-                other.lsn.0 = lsn;
-                if lsn - other.lsn.1 >= RELEASE_AFTER {
+                other.last_lsn = lsn;
+                if lsn - other.first_lsn >= RELEASE_AFTER {
                     other.log.release(&Holder::ALL, lsn, ctx);
-                    other.lsn.1 = lsn;
+                    other.first_lsn = lsn;
                 }
                 if let Some(trial) = other.trials.pop_front() {
                     self.end(trial, ctx);
@@ -313,7 +343,8 @@ impl Shadow {
         if self.config.planted.has(Defect::ShadowLeaksId) {
             planted::leak_id(&mut self.follower.state, subgraph, change.id);
         }
-        let (took, most) = (ctx.now().since(began), self.config.writes);
+        let took = ctx.now().since(began);
+        let most = self.config.writes;
         match kind {
             Kind::Paced => self.figures.write.1.add(took, most),
             Kind::Alone => self.figures.crowd.0.add(took, most),
@@ -325,22 +356,28 @@ impl Shadow {
     fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
         let state = &self.follower.state;
         let Some(found) = state.subgraphs.get(&subgraph) else { return };
-        let (version, digest) = (found.head.version, found.graph.digest());
-        ctx.state(Fact::Shadowed { territory: self.config.territory, lsn: state.lsn, subgraph, version, digest });
+        ctx.state(Fact::Shadowed {
+            territory: self.config.territory,
+            lsn: state.lsn,
+            subgraph,
+            version: found.head.version,
+            digest: found.graph.digest(),
+        });
     }
 
     /// Reads the last entry back from both logs. A host needs that when it takes a territory over.
     fn read(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let (Lane { number, lsn, .. }, here) = (&self.lanes[0], &self.config.follower.log.nodes);
-        if !self.reads.is_empty() || lsn.0 < lsn.1 || self.follower.state.lsn == 0 {
+        let Lane { number, first_lsn, last_lsn, .. } = self.lanes[0];
+        let here = &self.config.follower.log.nodes;
+        if !self.reads.is_empty() || last_lsn < first_lsn || self.follower.state.lsn == 0 {
             return;
         }
-        let there = (self.config.other[0], *number, lsn.0, true);
+        let there = (self.config.other[0], number, last_lsn, true);
         let here = (here[self.log % here.len()], self.config.territory, self.follower.state.lsn, false);
         for (node, log, from, is_other) in [there, here] {
             let request = Request { log, action: Action::Read { from, limit: 1 } };
             let question = ctx.ask(node, request, once(self.config.retry.longest));
-            self.reads.insert(question, (ctx.now(), is_other));
+            self.reads.insert(question, TimedRead { began: ctx.now(), is_other });
         }
     }
 
@@ -365,7 +402,9 @@ impl Shadow {
         let is_ready = count == writes as u64 && crowd.0.count() >= CROWDS / 2 && crowd.1.count() >= CROWDS / 2;
         let verdict = is_ready.then(|| self.figures.verdict(Limits { slower, crowded }, waiting));
         let both = |pair: &(figures::Sample, figures::Sample)| (pair.0.spread(), pair.1.spread());
-        let (write, read, crowd) = (both(write), both(read), both(crowd));
+        let write = both(write);
+        let read = both(read);
+        let crowd = both(crowd);
         Appraisal { territory, writes: (count, writes as u64), write, read, crowd, verdict }
     }
 }

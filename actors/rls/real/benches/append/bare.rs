@@ -92,7 +92,9 @@ impl Sender {
             // All files get the records in the same order.
             let mut state = self.state.lock().unwrap();
             state.waiting.push_back(done);
-            self.queues.iter().for_each(|queue| queue.send(Arc::clone(&payload)).unwrap());
+            for queue in &self.queues {
+                queue.send(Arc::clone(&payload)).unwrap();
+            }
         }
         acknowledged.await.unwrap();
     }

@@ -87,7 +87,8 @@ impl Appended {
     }
 
     fn one(&mut self, lsn: u64) {
-        (self.count, self.last) = (self.count + 1, lsn);
+        self.count += 1;
+        self.last = lsn;
         if self.live && self.shown.unwrap_or(self.began).elapsed() >= PROGRESS_EVERY {
             let rate = self.count as f64 / self.began.elapsed().as_secs_f64();
             let _ = write!(stderr(), "\r{} records, {rate:.0} a second ", self.count);

@@ -8,7 +8,8 @@ use std::process::ExitCode;
 use tokio::time::{Instant, sleep};
 
 pub(super) async fn run(args: &CopiesArgs) -> Result<ExitCode, Failure> {
-    let (common, cluster) = (&args.common, args.common.read_cluster()?);
+    let common = &args.common;
+    let cluster = args.common.read_cluster()?;
     // A cluster file without this role is a usage error.
     cluster.role("rcs")?;
     let write_quorum = common.count_setting("rls", "write_quorum").map(|count| count as usize);

@@ -64,7 +64,10 @@ fn print(entries: &[Entry], common: &Common) -> bool {
 
 pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
     let cluster = common.read_cluster()?;
-    let (mut territory, mut logs, mut answered, mut objects) = (0, 1, false, Vec::new());
+    let mut territory = 0;
+    let mut logs = 1;
+    let mut answered = false;
+    let mut objects = Vec::new();
     let mut text = format!(
         "{:>5} {:<8} {:>6} {:>10} {:>10} {:>8}  {}",
         "log", "node", "epoch", "first", "next", "ledgers", "bookies"

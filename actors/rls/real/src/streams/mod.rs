@@ -350,7 +350,9 @@ async fn append(stream: &S2Stream, open: &mut Open, batch: Batch) -> Result<Opti
                 return Err(FENCED.to_owned());
             }
             let first = open.next() - count as u64;
-            (first..).zip(&records).for_each(|(lsn, record)| open.producers.note(record, lsn));
+            for (lsn, record) in (first..).zip(&records) {
+                open.producers.note(record, lsn);
+            }
             open.backlog.items += count;
             open.backlog.bytes += records.iter().map(|record| record.payload.len()).sum::<usize>();
             records = rest;

@@ -59,7 +59,9 @@ async fn new_streams_keep_their_records_and_existing_ones_their_retention() {
     assert_eq!(server.state().configs["log-0"]["retention_policy"], json!({ "infinite": {} }));
 
     let chosen = json!({ "retention_policy": { "age": 60 } });
-    server.state().configs.values_mut().for_each(|config| config.clone_from(&chosen));
+    for config in server.state().configs.values_mut() {
+        config.clone_from(&chosen);
+    }
     let streams = connect(&server).await;
     assert_eq!(Vec::from_iter(server.state().configs.values()), [&chosen; 3]);
     assert!(streams.retention_warnings().await[0].contains("log-0 deletes records after 60 s"));
@@ -175,7 +177,9 @@ async fn a_log_without_items_keeps_its_owner_and_its_next_lsn() {
 #[tokio::test]
 async fn a_table_of_producers_that_exceeds_a_page_is_read_and_cut_down() {
     let (server, mut producers) = (Server::start().await, Producers::default());
-    (1..=60_000).for_each(|nth| producers.note_last(u64::MAX - nth, Last { number: 1, lsn: nth }));
+    for nth in 1..=60_000 {
+        producers.note_last(u64::MAX - nth, Last { number: 1, lsn: nth });
+    }
     // Epoch 1, begun at 0, `Opened` by its owner since epoch 1.
     let item = codec::encode(&(1_u64, 0_u64, 0_u32, OWNER, 1_u64, producers)).unwrap();
     assert!(item.len() > 512 << 10);

@@ -113,7 +113,9 @@ impl Store {
     fn move_to_end(&mut self, entries: &[u64], disk: &mut Disk<'_>) -> Result<(), Failure> {
         let last = entries.last().copied().unwrap_or(self.first_needed());
         let batch_bytes = BATCH_BYTES.min(Store::write_bytes_max(disk));
-        let (mut batch, mut bytes, mut done) = (Vec::new(), 0, 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        let mut done = 0;
         for &entry in entries {
             if entry < done {
                 continue;

@@ -249,7 +249,9 @@ impl Store {
     fn append(&mut self, items: &[Item], disk: &mut Disk<'_>) -> Result<(), Failure> {
         let first = self.log.append_all(items, disk)?;
         self.log.guard(disk);
-        (first..).zip(items).for_each(|(entry, item)| self.index.apply(entry, item));
+        for (entry, item) in (first..).zip(items) {
+            self.index.apply(entry, item);
+        }
         Ok(())
     }
 
@@ -314,7 +316,8 @@ impl Store {
     /// # Errors
     /// [`Failure::Damaged`] when they cannot be read back.
     pub fn read(&self, part: Stretch, bytes: usize, disk: &mut Disk<'_>) -> Result<Vec<Record>, Failure> {
-        let (mut found, mut size) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut size = 0;
         let next = |found: &Vec<Record>| part.from + found.len() as u64;
         while next(&found) < part.until {
             let Some(held) = self.index.held(part.ledger, next(&found)) else { break };
@@ -356,7 +359,9 @@ impl Store {
             && self.read(whole, BATCH_BYTES, disk)?.len() as u64 + first >= confirmed;
         let from = from.max(if is_short { first } else { confirmed });
         let following = |lsn| records.range(lsn..).next();
-        let (mut tail, mut size, mut next) = (Vec::new(), 0, from);
+        let mut tail = Vec::new();
+        let mut size = 0;
+        let mut next = from;
         while let Some((&lsn, _)) = following(next).filter(|_| size < BATCH_BYTES) {
             let records = self.read(Stretch { ledger, from: lsn, until: u64::MAX }, BATCH_BYTES - size, disk)?;
             next = lsn + records.len() as u64;
@@ -370,7 +375,8 @@ impl Store {
 /// Keeps what can be read of a damaged journal, under a new id. Changes nothing until it has read everything.
 fn salvage(failure: &Failure, fresh: u64, disk: &mut Disk<'_>) -> Result<(), Failure> {
     let mut names = Names::new(fresh);
-    let (mut items, mut lost) = (Vec::new(), matches!(failure, Failure::Damaged { .. }));
+    let mut items = Vec::new();
+    let mut lost = matches!(failure, Failure::Damaged { .. });
     for name in names.find(JOURNAL, disk).map_err(Failure::Refused)? {
         match Segment::open::<Item>(name, disk) {
             Ok((file, contents)) => {

@@ -69,8 +69,13 @@ impl Follows for Copies {
             }
             Event::Restored {} => {
                 let Copies { bookies, lists, degraded, acked, .. } = *self.backup.clone().unwrap_or_default();
-                (self.bookies, self.lists, self.degraded, self.acked) = (bookies, lists, degraded, acked);
-                self.epochs.values_mut().for_each(Epochs::restore);
+                self.bookies = bookies;
+                self.lists = lists;
+                self.degraded = degraded;
+                self.acked = acked;
+                for epochs in self.epochs.values_mut() {
+                    epochs.restore();
+                }
             }
             Event::Elected { group, epoch } => {
                 if let Some(log) = Epochs::log_of(group.as_deref()) {

@@ -45,8 +45,7 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct TerritoryLog {
     logs: BTreeMap<u32, Log>,
-    /// The log, the next LSN and the last event of each reader.
-    readers: BTreeMap<ProcessId, (u32, u64, u64)>,
+    readers: BTreeMap<ProcessId, Reader>,
     /// The operator has given up the records before this LSN, by log.
     given_up: BTreeMap<u32, u64>,
     backup: BTreeMap<u32, Log>,
@@ -79,8 +78,24 @@ struct Epoch {
     next: u64,
     /// The event.
     event: u64,
-    /// The owner, if one has opened it, and whether it has opened it again.
-    owner: Option<(ProcessId, bool)>,
+    /// The owner, if one has opened it.
+    owner: Option<Owner>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Owner {
+    process: ProcessId,
+    /// It claims to have been the last owner too.
+    again: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Reader {
+    log: u32,
+    /// The LSN that it must get next.
+    next: u64,
+    /// Its last event.
+    event: u64,
 }
 
 impl Log {
@@ -89,7 +104,7 @@ impl Log {
         let Epoch { owner, event, .. } =
             self.epochs.entry(epoch).or_insert(Epoch { next, event: seen.event, owner: None });
         if let Some(again) = again {
-            let (owner, _) = *owner.get_or_insert((seen.process, again));
+            let owner = owner.get_or_insert(Owner { process: seen.process, again }).process;
             if owner != seen.process {
                 let facts =
                     format!("epoch {epoch} belongs to process {}, and process {} got it too", owner.0, seen.process.0);
@@ -105,18 +120,23 @@ impl Log {
 
     /// Whoever opened the log again owned it before. Clients may learn late that they had it.
     fn check_succession(&self, epoch: u64) -> Result<(), Violation> {
-        let owners = |epoch: &Epoch| epoch.owner.map(|(owner, again)| (owner, again, epoch.event));
+        let owners = |epoch: &Epoch| epoch.owner.map(|owner| (owner, epoch.event));
         let before = self.epochs.range(..epoch).rev().find_map(|(_, epoch)| owners(epoch));
         let after = self.epochs.range(epoch..).filter_map(|(_, epoch)| owners(epoch)).take(2);
-        let line: Vec<(ProcessId, bool, u64)> = before.into_iter().chain(after).collect();
-        match line.windows(2).find(|pair| pair[1].1 && pair[0].0 != pair[1].0) {
-            None => Ok(()),
-            Some(pair) => {
-                let ((before, _, event), (owner, ..)) = (pair[0], pair[1]);
-                let facts = format!("process {} owned the log before process {} opened it again", before.0, owner.0);
-                Err(broken("Q2", "replaced owner gets the log back", facts).seen_in(&[event]))
+        let succession: Vec<_> = before.into_iter().chain(after).collect();
+        for pair in succession.windows(2) {
+            if let [(former, event), (owner, _)] = *pair
+                && owner.again
+                && owner.process != former.process
+            {
+                let facts = format!(
+                    "process {} owned the log before process {} opened it again",
+                    former.process.0, owner.process.0
+                );
+                return Err(broken("Q2", "replaced owner gets the log back", facts).seen_in(&[event]));
             }
         }
+        Ok(())
     }
 
     fn acked(&mut self, epoch: u64, lsn: u64, record: u64, seen: &Observed) -> Result<(), Violation> {
@@ -158,11 +178,13 @@ impl Follows for TerritoryLog {
         match event {
             Event::BackedUp {} => self.backup.clone_from(&self.logs),
             Event::Restored {} => {
-                for (reader, (log, ..)) in &self.readers {
+                for (reader, Reader { log, .. }) in &self.readers {
                     self.outdated.entry(*reader).or_insert_with(|| self.logs.get(log).cloned().unwrap_or_default());
                 }
                 self.logs.clone_from(&self.backup);
-                self.epochs.values_mut().for_each(Epochs::restore);
+                for epochs in self.epochs.values_mut() {
+                    epochs.restore();
+                }
             }
             Event::TrimAsked { log, below } => {
                 let known = self.given_up.entry(log).or_default();
@@ -211,11 +233,14 @@ impl TerritoryLog {
     }
 
     fn shown(&mut self, log: u32, lsn: u64, seen: &Observed) -> Result<(), Violation> {
-        let Some((_, next, event)) = self.readers.get_mut(&seen.process).filter(|(reads, ..)| *reads == log) else {
+        let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process).filter(|reader| reader.log == log)
+        else {
             return Err(Self::senseless(seen, "the reader has not started"));
         };
-        let (expected, before) = (*next, *event);
-        (*next, *event) = (lsn + 1, seen.event);
+        let expected = *next;
+        let before = *event;
+        *next = lsn + 1;
+        *event = seen.event;
         if lsn == expected {
             return Ok(());
         }
@@ -255,7 +280,7 @@ impl Judge for TerritoryLog {
             }
             Fact::Reading { log } => {
                 self.outdated.remove(&seen.process);
-                self.readers.insert(seen.process, (log, 1, seen.event));
+                self.readers.insert(seen.process, Reader { log, next: 1, event: seen.event });
                 Ok(())
             }
             Fact::Shown { log, lsn, record } => {
@@ -268,10 +293,11 @@ impl Judge for TerritoryLog {
                 self.check_history(log, lsn, record)
             }
             Fact::Skipped { log, start, holds } => {
-                let Some((_, next, event)) = self.readers.get_mut(&seen.process) else {
+                let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process) else {
                     return Err(Self::senseless(seen, "the reader has not started"));
                 };
-                let (lacks, before) = (*next, std::mem::replace(event, seen.event));
+                let lacks = *next;
+                let before = std::mem::replace(event, seen.event);
                 *next = start.max(*next);
                 if !holds || start <= lacks || self.given_up.get(&log).is_some_and(|below| start <= *below) {
                     return Ok(());
@@ -293,7 +319,7 @@ impl Judge for TerritoryLog {
 
     /// Each reader gets everything that was acknowledged.
     fn waits_for(&self) -> Option<String> {
-        self.readers.iter().find_map(|(reader, (log, next, _))| {
+        self.readers.iter().find_map(|(reader, Reader { log, next, .. })| {
             if self.outdated.contains_key(reader) {
                 return Some(format!("reader {} still has to notice the restore of log {log}", reader.0));
             }

@@ -100,7 +100,9 @@ impl Service for Admin {
                 let facts = self.command.advance(self.log, reply, ctx);
                 // The oracle cannot identify the records of a graph.
                 if self.log >= self.config.territories.logs {
-                    facts.into_iter().for_each(|fact| ctx.state(fact));
+                    for fact in facts {
+                        ctx.state(fact);
+                    }
                 }
                 self.step(ctx);
             }
@@ -128,7 +130,8 @@ impl Admin {
     }
 
     fn ask(&self, action: Action, ctx: &mut Ctx<'_, Self>) {
-        let (nodes, retry) = (&self.config.servers.nodes, self.backoff.retry(COMMAND_RETRY, ctx.now()));
+        let nodes = &self.config.servers.nodes;
+        let retry = self.backoff.retry(COMMAND_RETRY, ctx.now());
         ctx.ask(nodes[self.failures % nodes.len()], Request { log: self.log, action }, retry);
     }
 }

@@ -90,7 +90,8 @@ impl Service for Host {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let lane = |_| Lane { producer: ctx.random(), number: 1, records: Vec::new() };
         let lanes = (0..config.lanes).map(lane).collect();
-        let (id, server) = (ctx.random(), ctx.random_below(config.servers.nodes.len() as u64) as usize);
+        let id = ctx.random();
+        let server = ctx.random_below(config.servers.nodes.len() as u64) as usize;
         let (config, log) = (Arc::clone(config), config.servers.log_of(config.index));
         let mut host = Host {
             config,
@@ -118,11 +119,15 @@ impl Service for Host {
             (Action::Open(claim), Some(Reply::Opened { epoch, next })) => {
                 let again = matches!(claim, Claim::Again { .. });
                 ctx.state(Fact::Opened { log: self.log, epoch, next, again });
-                (self.open, self.last, self.losses) = (Some((to, epoch)), Some(epoch), 0);
+                self.open = Some((to, epoch));
+                self.last = Some(epoch);
+                self.losses = 0;
                 if self.sent_in.replace(epoch).is_some_and(|before| epoch > before + RESTORE_JUMP) {
                     self.start_afresh(ctx);
                 }
-                (0..self.lanes.len()).for_each(|lane| self.append(lane, ctx));
+                for lane in 0..self.lanes.len() {
+                    self.append(lane, ctx);
+                }
                 self.open_later(self.config.move_every, ctx);
             }
             (Action::Open(Claim::New { .. }), Some(Reply::Replaced { epoch })) if epoch > self.known => {
@@ -198,7 +203,8 @@ impl Host {
     fn start_afresh(&mut self, ctx: &mut Ctx<'_, Self>) {
         let had_work = self.has_work();
         for lane in &mut self.lanes {
-            (lane.producer, lane.number) = (ctx.random(), 1);
+            lane.producer = ctx.random();
+            lane.number = 1;
             for (id, _) in lane.records.drain(..) {
                 ctx.complete(Done { id, outcome: Outcome::Unknown, output: Value::from("restored") });
             }
@@ -283,7 +289,8 @@ impl Host {
                 self.go_on(ctx);
             }
             (None | Some(Reply::NotOpen), Some(_)) if self.open.is_some_and(|(_, now)| now == epoch) => {
-                (self.open, self.server) = (None, self.server + 1);
+                self.open = None;
+                self.server += 1;
                 self.open_later(self.config.pause, ctx);
             }
             (None | Some(Reply::NotOpen), Some(_)) => {}

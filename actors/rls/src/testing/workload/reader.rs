@@ -124,7 +124,8 @@ impl Reader {
         match (self.epoch.replace(epoch), self.unchecked.take()) {
             (Some(seen), _) if is_restored(seen, epoch) => {
                 ctx.mark(mark!("rls.restore_noticed", log = self.log));
-                (self.released, self.next) = (self.released.max(self.next), 1);
+                self.released = self.released.max(self.next);
+                self.next = 1;
                 ctx.state(Fact::Reading { log: self.log });
             }
             (_, Some(Reply::Rows { from, records })) => {

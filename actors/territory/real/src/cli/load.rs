@@ -14,11 +14,13 @@ use std::time::Instant;
 
 pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let Some(file) = &args.file else { return import_random(args).await };
-    let (began, mut progress) = (Instant::now(), Progress::new(args.common.is_json()));
+    let began = Instant::now();
+    let mut progress = Progress::new(args.common.is_json());
     let EdgeList { graph, columns, notes } =
         edge_list::read_file(file, &args.table, |rows| progress.show(format_args!("{rows} rows read")))
             .map_err(|error| unreadable(file, &error, "nothing was changed"))?;
-    let (count, vertices) = (graph.edges.len(), graph.names.len());
+    let count = graph.edges.len();
+    let vertices = graph.names.len();
     if !args.dry_run {
         connect(&args.common)?.import_named(graph, |it| show(&mut progress, it)).await.map_err(interrupted)?;
     }
@@ -39,7 +41,9 @@ pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
 
 async fn import_random(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let edges = Draw::new(args.vertices.min(NAMED), args.seed).edges(args.random.unwrap_or_default());
-    let (count, began, mut progress) = (edges.len(), Instant::now(), Progress::new(args.common.is_json()));
+    let count = edges.len();
+    let began = Instant::now();
+    let mut progress = Progress::new(args.common.is_json());
     connect(&args.common)?.import(edges, |it| show(&mut progress, it)).await.map_err(interrupted)?;
     drop(progress);
     let seconds = began.elapsed().as_secs_f64();

@@ -84,7 +84,8 @@ pub(super) async fn territories(graph: &Graph) -> Result<(String, Value), Failur
     );
     let mut territories = Vec::new();
     for (territory, post) in &view.posts {
-        let (serves, epoch) = (Some((*territory, post.record.epoch)), post.record.epoch);
+        let serves = Some((*territory, post.record.epoch));
+        let epoch = post.record.epoch;
         let host = hosts.get(post.record.host as usize);
         let status = host.and_then(|(_, status)| status.as_ref().ok());
         let status = status.filter(|status| status.report.serves == serves);
@@ -111,7 +112,9 @@ pub(super) async fn territories(graph: &Graph) -> Result<(String, Value), Failur
     let unreached =
         hosts.iter().filter_map(|(node, status)| Some(format!("{}: {}", node.name, status.as_ref().err()?)));
     let unreached: Vec<String> = unreached.collect();
-    moves.iter().chain(&unreached).for_each(|line| text += &format!("{line}\n"));
+    for line in moves.iter().chain(&unreached) {
+        text += &format!("{line}\n");
+    }
     let json = json!({ "territories": territories, "idle": idle, "migrations": moves, "unreached": unreached });
     Ok((text, json))
 }
@@ -119,7 +122,9 @@ pub(super) async fn territories(graph: &Graph) -> Result<(String, Value), Failur
 /// A migration that has not ended.
 fn migration(it: &Migration) -> Option<String> {
     let Migration { subgraph_id, source_territory_id: from, destination_territory_id: to, .. } = it;
-    let (state, since, attempt) = (json!(it.state), &it.last_updated_ts, it.migration_epoch);
+    let state = json!(it.state);
+    let since = &it.last_updated_ts;
+    let attempt = it.migration_epoch;
     let state = state.as_str().filter(|_| it.state != State::Committed)?;
     Some(format!("subgraph {subgraph_id}: {from} -> {to}, {state} since {since}, attempt {attempt}"))
 }
@@ -130,7 +135,9 @@ pub(super) async fn shadow(common: &Common) -> Result<ExitCode, Failure> {
         let remedy = "add shadow-0 and candidate-0 to the cluster file".to_owned();
         return Err(Failure { code: USAGE, error: "the cluster has no shadows".to_owned(), remedy });
     }
-    let (mut text, mut rows, mut code) = (String::new(), Vec::new(), 0);
+    let mut text = String::new();
+    let mut rows = Vec::new();
+    let mut code = 0;
     for (node, appraisal) in all {
         match appraisal {
             Ok(appraisal) => {

@@ -58,7 +58,8 @@ impl<'a> Collector<'a> {
     }
 
     fn edge(&mut self, row: &Row) -> Result<Edge, String> {
-        let (found, expected) = (row.cells.len(), self.header.names.len());
+        let found = row.cells.len();
+        let expected = self.header.names.len();
         if found != expected {
             let separator = char::from(self.header.separator.byte());
             let remedy = if found > expected {
@@ -69,7 +70,8 @@ impl<'a> Collector<'a> {
             let start = quoted(&row.cells[0]);
             return Err(format!("the table has {expected} columns, but the row at {start} has {found}; {remedy}"));
         }
-        let (from, to) = (self.vertex(row, self.header.from)?, self.vertex(row, self.header.to)?);
+        let from = self.vertex(row, self.header.from)?;
+        let to = self.vertex(row, self.header.to)?;
         let parse = |column: usize| weight::parse(trim(&row.cells[column]), self.options.decimal);
         Ok(Edge { from, to, weight: self.header.weight.map_or(Ok(1), parse)? })
     }
@@ -103,7 +105,8 @@ impl<'a> Collector<'a> {
 
     /// Adds up the weights of repeated edges.
     fn merge(&mut self) -> Result<(), ReadError> {
-        let (before, mut overflow) = (self.edges.len(), None);
+        let before = self.edges.len();
+        let mut overflow = None;
         self.edges.sort_unstable_by_key(|edge| u64::from(edge.from) << 32 | u64::from(edge.to));
         self.edges.dedup_by(|next, kept| {
             let is_repeat = next.ends() == kept.ends();

@@ -203,7 +203,8 @@ impl<'a> Candidate<'a> {
             return Err(format!("it has more than {COLUMNS_MAX} columns; write one edge in each row"));
         }
         let [from, to] = self.ends().unwrap_or_default();
-        let (from, to) = (self.only(&from, "from")?, self.only(&to, "to")?);
+        let from = self.only(&from, "from")?;
+        let to = self.only(&to, "to")?;
         // Columns that are given by number would make a header of any first row.
         if self.names[from].parse::<f64>().is_ok() && self.options.from_column.as_ref() != Some(&self.names[from]) {
             return Err("the header looks like an edge; if it is one, use --no-header".to_owned());

@@ -95,7 +95,8 @@ pub fn read(from: impl Read, options: &Options, mut progress: impl FnMut(u64)) -
     text.by_ref().take(rows::BYTES_MAX as u64 + 1).read_to_end(&mut start).map_err(|error| ReadError::io(&error))?;
     let header = Header::find(&start, options)?;
     let mut rows = Rows::new(start.as_slice().chain(text), header.separator);
-    let (mut collector, mut count) = (Collector::new(&header, options), 0);
+    let mut collector = Collector::new(&header, options);
+    let mut count = 0;
     while let Some(row) = rows.next_row()? {
         collector.add(row)?;
         count += 1;

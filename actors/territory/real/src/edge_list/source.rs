@@ -25,13 +25,15 @@ fn too_large(subject: &str, max: u64) -> io::Error {
 
 /// Opens a file, unless its length or its gzip trailer shows that it is too large.
 pub(super) fn open(path: &Path, options: &Options) -> io::Result<File> {
-    let (mut file, max) = (File::open(path)?, bytes_max(options));
+    let mut file = File::open(path)?;
+    let max = bytes_max(options);
     let metadata = file.metadata()?;
     if metadata.len() > max {
         return Err(too_large("it is", max));
     }
     if metadata.is_file() && metadata.len() * DEFLATE_RATIO_MAX > max {
-        let (mut magic, mut size) = ([0; 2], [0; 4]);
+        let mut magic = [0; 2];
+        let mut size = [0; 4];
         file.read_exact(&mut magic)?;
         file.seek(SeekFrom::End(-4))?;
         file.read_exact(&mut size)?;
@@ -46,7 +48,8 @@ pub(super) fn open(path: &Path, options: &Options) -> io::Result<File> {
 
 /// Decompresses `from` if it begins like gzip, and enforces the limits.
 pub(super) fn unpack<'a>(mut from: impl Read + 'a, options: &Options) -> io::Result<Box<dyn Read + 'a>> {
-    let (mut magic, max) = (Vec::new(), bytes_max(options));
+    let mut magic = Vec::new();
+    let max = bytes_max(options);
     from.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut magic)?;
     let is_gzip = magic == GZIP_MAGIC;
     let raw = Limited { from: Cursor::new(magic).chain(from), bytes: 0, max };

@@ -121,7 +121,9 @@ fn a_refusal_names_line_and_cause() {
     }
     refused(&b"from,to\nZo\xeb,a\n"[..], &Options::default(), "line 2: the byte 0xeb");
     let packed = gzip(CLEAN);
-    (2..packed.len()).for_each(|cut| refused(&packed[..cut], &Options::default(), "truncated"));
+    for cut in 2..packed.len() {
+        refused(&packed[..cut], &Options::default(), "truncated");
+    }
 }
 
 #[test]

@@ -91,7 +91,8 @@ impl Graph {
     pub async fn all_named(&self, hints: &[String]) -> Result<NamedEdges, Error> {
         let mut edges = self.all().await?;
         let known = self.names(hints).await?;
-        let (mut names, mut indices) = (Vec::new(), BTreeMap::new());
+        let mut names = Vec::new();
+        let mut indices = BTreeMap::new();
         for vertex in edges.iter_mut().flat_map(|edge| [&mut edge.from, &mut edge.to]) {
             *vertex = *indices.entry(*vertex).or_insert_with(|| {
                 names.push(known.of(*vertex));

@@ -16,7 +16,8 @@ impl Decay {
     pub fn weight(self, (from, to): (u32, u32), before: u32) -> u32 {
         let lasted = if self.decay_ms.is_some() { self.lasted_ms } else { self.lasted_ms.min(1 << 30) };
         let constant = u128::from(self.decay_ms.unwrap_or(60_000).max(1));
-        let (numerator, denominator) = (u128::from(before) * constant, constant + u128::from(lasted));
+        let numerator = u128::from(before) * constant;
+        let denominator = constant + u128::from(lasted);
         let inputs = [self.epoch, lasted, (u64::from(from) << 32) + u64::from(to)];
         let draw = u128::from(inputs.iter().fold(0, |hash, input| splitmix64(hash ^ input))) % denominator;
         let rounds_up = self.is_stochastic && denominator - draw <= numerator % denominator;

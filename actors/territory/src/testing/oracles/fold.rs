@@ -129,7 +129,8 @@ impl Logs {
             Fact::Left { subgraph, epoch, .. } => {
                 let line = self.lines.get_mut(&subgraph).filter(|line| line.owner == Some(territory));
                 if let Some(line) = line.filter(|line| line.moved < epoch) {
-                    (line.owner, line.moved) = (None, epoch);
+                    line.owner = None;
+                    line.moved = epoch;
                 }
             }
             Fact::Joined { subgraph, epoch, .. } => self.join(at, subgraph, epoch)?,

@@ -13,11 +13,18 @@ use std::collections::BTreeMap;
 /// The judge.
 #[derive(Clone, Debug, Default)]
 pub struct Growths {
-    /// What was decided, by subgraph and version: the growth, whether it holds a synapse, and how many synapses there are.
-    decided: BTreeMap<(u32, u64), (u64, bool, u64)>,
+    /// The first decision seen, by subgraph and version.
+    decided: BTreeMap<(u32, u64), Decision>,
     sagas: BTreeMap<u64, Saga>,
     /// How many synapses each subgraph must have.
     synapses: BTreeMap<u32, u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Decision {
+    growth: u64,
+    held: bool,
+    synapses: u64,
 }
 
 /// A growth, as both sides have told.
@@ -33,7 +40,7 @@ struct Saga {
 }
 
 impl Growths {
-    fn step(&mut self, (subgraph, growth): (u32, u64), step: &str, epoch: u64, held: bool) -> Result<(), Violation> {
+    fn step(&mut self, subgraph: u32, growth: u64, step: &str, epoch: u64, held: bool) -> Result<(), Violation> {
         let saga = self.sagas.entry(growth).or_default();
         let synapses = self.synapses.entry(subgraph).or_default();
         let broken = |shape: &str| Err(Self::broken("SA1", shape, format!("growth {growth:016x}")));
@@ -79,7 +86,7 @@ impl Judge for Growths {
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         let Fact::Step { subgraph, version, growth, step, epoch, held, synapses } = fact else { return Ok(()) };
-        let decision = (growth, held, synapses);
+        let decision = Decision { growth, held, synapses };
         if let Some(before) = self.decided.insert((subgraph, version), decision) {
             if before == decision {
                 return Ok(());
@@ -87,7 +94,7 @@ impl Judge for Growths {
             let facts = format!("growth {growth:016x}, version {version} of subgraph {subgraph}: {step}");
             return Err(Self::broken("PE2", "a host that reads the log decides anew", facts));
         }
-        self.step((subgraph, growth), &step, epoch, held)?;
+        self.step(subgraph, growth, &step, epoch, held)?;
         let expected = self.synapses.get(&subgraph).copied().unwrap_or(0);
         if synapses != expected {
             let facts = format!("subgraph {subgraph}, version {version}: {synapses} synapses, and not {expected}");

@@ -30,8 +30,10 @@ impl Hubs {
     /// A proxy tells the edges of a vertex.
     fn show(
         &mut self,
-        (subgraph, hub): (u32, u32),
-        (version, digest): (u64, u64),
+        subgraph: u32,
+        hub: u32,
+        version: u64,
+        digest: u64,
         bound: Duration,
         seen: &Observed,
     ) -> Result<(), Violation> {
@@ -58,7 +60,8 @@ impl Hubs {
     /// A proxy reads from the stream.
     fn stream(
         &mut self,
-        (territory, subgraph): (u32, u32),
+        territory: u32,
+        subgraph: u32,
         version: u64,
         stands: bool,
         seen: &Observed,
@@ -98,10 +101,10 @@ impl Judge for Hubs {
                 told.insert(seen.at, version.unwrap_or(0).max(known));
             }
             Fact::Terminals { subgraph, hub, version, digest, bound_ms, .. } => {
-                self.show((subgraph, hub), (version, digest), Duration::from_millis(bound_ms), seen)?;
+                self.show(subgraph, hub, version, digest, Duration::from_millis(bound_ms), seen)?;
             }
             Fact::Streamed { territory, subgraph, version, stands } => {
-                self.stream((territory, subgraph), version, stands, seen)?;
+                self.stream(territory, subgraph, version, stands, seen)?;
             }
             Fact::Missed {} => self.read.retain(|(reader, ..), _| *reader != seen.process),
             Fact::Published { territory, lsn } => {

@@ -57,7 +57,8 @@ impl Judge for Managers {
                 self.writes.insert(revision, token);
             }
             Fact::Moving { subgraph, epoch, state, revision, .. } => {
-                let (it, key) = ((epoch, state), (subgraph, revision));
+                let it = (epoch, state);
+                let key = (subgraph, revision);
                 let before = self.moves.range((subgraph, 0)..key).next_back();
                 let after = self.moves.range((subgraph, revision + 1)..=(subgraph, u64::MAX)).next();
                 let wrong = before.filter(|(_, before)| !may_follow(before, &it));

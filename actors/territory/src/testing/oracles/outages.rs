@@ -61,7 +61,8 @@ impl Outages {
             return Ok(());
         }
         territory.logged = epoch;
-        let (least, most) = (territory.least.remove(&epoch).unwrap_or_default(), now.since(territory.served));
+        let least = territory.least.remove(&epoch).unwrap_or_default();
+        let most = now.since(territory.served);
         let facts = || format!("territory {number}, epoch {epoch}: {lasted:?} for an outage of {least:?} to {most:?}");
         if lasted > most + most / 2 + SLACK {
             return Err(Self::broken("R5", "an outage is logged as longer than it was", facts()));
@@ -83,7 +84,8 @@ impl Judge for Outages {
         match fact {
             OutageFact::Leads { token } if token >= self.token => {
                 if token > self.token {
-                    (self.token, self.stated) = (token, seen.at);
+                    self.token = token;
+                    self.stated = seen.at;
                 }
                 self.was_interrupted = true;
                 for territory in self.territories.values_mut() {

@@ -108,7 +108,8 @@ impl Judge for Topology {
             *last = lsn.max(*last);
             let host = self.hosts.entry(territory).or_insert((seen.process, 0));
             if host.0 == seen.process {
-                (host.1, self.changed) = (lsn, seen.at);
+                host.1 = lsn;
+                self.changed = seen.at;
             }
         }
         match fact {

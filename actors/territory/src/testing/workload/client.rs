@@ -120,8 +120,13 @@ impl<S: Source> Service for Client<S> {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Routing::with_backoff(Arc::clone(&config.service), ctx);
-        let (config, view, versions) = (Arc::clone(config), View::default(), BTreeMap::new());
-        let (imports, unread, changes, done) = (None, None, 0, 0);
+        let config = Arc::clone(config);
+        let view = View::default();
+        let versions = BTreeMap::new();
+        let imports = None;
+        let unread = None;
+        let changes = 0;
+        let done = 0;
         let client = Client {
             config,
             service,
@@ -203,7 +208,8 @@ impl<S: Source> Client<S> {
             return;
         }
         let edits = (0..1 + ctx.random_below(edits)).map(|_| {
-            let (to, weight) = (hub(ctx.random(), vertices as u32), 1 + ctx.random_below(1_000) as u32);
+            let to = hub(ctx.random(), vertices as u32);
+            let weight = 1 + ctx.random_below(1_000) as u32;
             let is_pruned = ctx.random_below(100) < prunes;
             Edit { from, to, weight: if is_pruned { Weight::Set(0) } else { Weight::Add(weight) } }
         });

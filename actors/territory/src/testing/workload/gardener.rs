@@ -84,9 +84,11 @@ impl Service for Gardener {
                         _ => Outcome::Failed,
                     };
                     ctx.complete(Done { id: question.id, outcome, output: Value::from("grown") });
-                    (self.wants, self.done) = (None, self.done + 1);
+                    self.wants = None;
+                    self.done += 1;
                     if ctx.random_below(100) < self.config.ordains {
-                        let (synapses, weight) = (ctx.random_below(6), 1 + ctx.random_below(1_000));
+                        let synapses = ctx.random_below(6);
+                        let weight = 1 + ctx.random_below(1_000);
                         self.ordain(
                             Ordain {
                                 id: question.id,
