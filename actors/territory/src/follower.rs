@@ -1,5 +1,8 @@
 //! A territory for those who do not serve it: they read its newest snapshot, and then its log.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::entry;
 use crate::entry::Entry;
 use crate::event::Event;
 use crate::loading::{Loaded, Loading};
@@ -169,12 +172,4 @@ pub(crate) fn apply_early(state: &mut State, lsn: u64, entry: &Entry) {
     let before = state.lsn;
     state.apply_entry(lsn, entry.clone(), Planted::default());
     state.lsn = before;
-}
-
-/// Decodes an entry of a territory's log, and drops its version. To apply it to a state, use [`Entry::decode`].
-///
-/// # Errors
-/// If it is another one's.
-pub fn entry(lsn: u64, payload: &[u8]) -> Result<Event, Halt> {
-    Entry::decode(lsn, payload).map(|entry| entry.event)
 }
