@@ -2,26 +2,31 @@
 
 use client::AskError;
 use rls::message::Reply;
-use std::fmt;
 
 /// Why a request to a log did not succeed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing was changed: no process could serve the log until the deadline. Try again later.
+    #[error("the log is not available: {0}")]
     Unavailable(String),
     /// The record was sent, but it is unknown whether it is in the log. It may also be appended later, until this owner's
     /// next record is. Read the end of the log before you decide what to do.
+    #[error("it is unknown whether the record is in the log: {0}")]
     Unknown(String),
     /// Another program has opened the log, and this owner can append nothing more. Records that were not acknowledged may
     /// be in the log. Open it again and read on from the last record that you know.
     ///
     /// Owners and readers also get this after a backup was restored.
+    #[error("another program has opened the log, or a backup was restored")]
     Replaced,
     /// The record was not appended: it has more than so many bytes (the setting `record_bytes`). Split it.
+    #[error("a record may have {0} bytes, and this one has more")]
     TooLong(usize),
     /// The log begins with this LSN: older records were removed.
+    #[error("the log begins with LSN {0}: older records were removed")]
     Trimmed(u64),
     /// The request is malformed, or there is no such log. Change it.
+    #[error("the request is refused: {0}")]
     Invalid(String),
 }
 
@@ -50,18 +55,3 @@ impl From<AskError> for Error {
         }
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Unavailable(why) => write!(f, "the log is not available: {why}"),
-            Error::Unknown(why) => write!(f, "it is unknown whether the record is in the log: {why}"),
-            Error::Replaced => f.write_str("another program has opened the log, or a backup was restored"),
-            Error::TooLong(most) => write!(f, "a record may have {most} bytes, and this one has more"),
-            Error::Trimmed(start) => write!(f, "the log begins with LSN {start}: older records were removed"),
-            Error::Invalid(why) => write!(f, "the request is refused: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

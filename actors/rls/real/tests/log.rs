@@ -239,7 +239,8 @@ fn trimming_beyond_the_end_spares_later_records() {
 fn reads_fail_after_a_restore_until_the_program_starts_over() {
     in_system(async {
         let roles = [consensus::roles(), rls::roles()].concat();
-        let dir = std::env::temp_dir().join(format!("stormproof-restored-log-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("cluster");
         let mut rig = Rig::plan(&roles, &[("rcs", 1), ("bookie", 3), ("rls", 1)], &[], dir.clone());
         for node in 0..=SERVERS[0] {
             rig.start_node(node);

@@ -1,7 +1,6 @@
 //! Keeps commands from changing the logs of a graph.
 
 use crate::message::Holder;
-use std::fmt;
 
 /// Decides which logs a command may change.
 #[derive(Clone, Copy, Debug)]
@@ -11,7 +10,8 @@ pub struct Guard {
 }
 
 /// A command was refused because it would damage a graph.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("log {log} belongs to territory {log} of the graph: {harm}")]
 pub struct Protected {
     log: u32,
     territories: u32,
@@ -57,12 +57,3 @@ impl Protected {
         self.territories
     }
 }
-
-impl fmt::Display for Protected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Protected { log, harm, .. } = self;
-        write!(f, "log {log} belongs to territory {log} of the graph: {harm}")
-    }
-}
-
-impl std::error::Error for Protected {}

@@ -1,16 +1,18 @@
 //! What went wrong, by what the caller can do next.
 
 use client::AskError;
-use std::fmt;
 
 /// Why a request did not succeed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing was changed: no host could serve the request until the deadline. Try again later.
+    #[error("the graph is not available: {0}")]
     Unavailable(String),
     /// A change was sent, but it is unknown whether it was made. Read the edges before you decide what to do.
+    #[error("it is unknown whether the change was made: {0}")]
     Unknown(String),
     /// The request has to be changed.
+    #[error("the request is refused: {0}")]
     Invalid(String),
 }
 
@@ -28,15 +30,3 @@ impl From<rcs::Error> for Error {
         Error::Unavailable(format!("the routing service: {error}"))
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Unavailable(why) => write!(f, "the graph is not available: {why}"),
-            Error::Unknown(why) => write!(f, "it is unknown whether the change was made: {why}"),
-            Error::Invalid(why) => write!(f, "the request is refused: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

@@ -275,12 +275,7 @@ impl Graph {
     /// # Errors
     /// If the routing service does not answer.
     pub async fn status(&self) -> Result<(View, Vec<(Node, Result<Status, String>)>), Error> {
-        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
-        let mut hosts = Vec::new();
-        for (node, host) in &self.hosts {
-            let status = host.ask(Inspect, retry).await;
-            hosts.push((node.clone(), status.map_err(|error| error.of_one_node())));
-        }
+        let hosts = ask_each(&self.hosts, Inspect).await;
         let mut view = View::clone(&*self.refresh().await?);
         view.learn(&self.service.list(keys::migrations()).await?.rows);
         Ok((view, hosts))
@@ -288,13 +283,7 @@ impl Graph {
 
     /// What each shadow says of the other log that it tries; a text says why one did not answer.
     pub async fn appraise(&self) -> Vec<(Node, Result<Appraisal, String>)> {
-        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
-        let mut all = Vec::new();
-        for (node, shadow) in &self.shadows {
-            let appraisal = shadow.ask(Appraise, retry).await;
-            all.push((node.clone(), appraisal.map_err(|error| error.of_one_node())));
-        }
-        all
+        ask_each(&self.shadows, Appraise).await
     }
 
     /// The whole graph as the observer sees it: its connected parts, and the weight between subgraphs.
@@ -309,12 +298,7 @@ impl Graph {
 
     /// The vertices that each proxy keeps; a text says why one did not answer.
     pub async fn kept(&self) -> Vec<(Node, Result<Vec<Kept>, String>)> {
-        let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
-        let mut all = Vec::new();
-        for (node, proxy) in &self.each_proxy {
-            all.push((node.clone(), proxy.ask(Peek, retry).await.map_err(|error| error.of_one_node())));
-        }
-        all
+        ask_each(&self.each_proxy, Peek).await
     }
 
     /// How many subgraphs there are. A new cluster gets them a moment after its start.
@@ -430,4 +414,14 @@ impl Graph {
             view = self.refresh().await?;
         }
     }
+}
+
+/// Each node's reply to a request, or the reason why it gave none.
+async fn ask_each<Q: Question>(nodes: &[(Node, client::Client)], request: Q) -> Vec<(Node, Result<Q::Answer, String>)> {
+    let mut replies = Vec::new();
+    for (node, client) in nodes {
+        let reply = client.ask(request.clone(), Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN }).await;
+        replies.push((node.clone(), reply.map_err(|error| error.of_one_node())));
+    }
+    replies
 }

@@ -28,7 +28,11 @@ pub fn plan(overview: &Overview, territories: u32) -> Result<Plan, String> {
         return Err("the observer has not seen all subgraphs yet".to_owned());
     }
     let now = overview.crossing(|subgraph| places.get(subgraph as usize).copied());
-    let parts = if territories < 2 { vec![0; count] } else { partition(overview, territories)? };
+    let parts = if territories < 2 {
+        vec![0; count]
+    } else {
+        partition(overview, territories).map_err(|error| format!("METIS failed: {error:#}"))?
+    };
     let names = name(&parts, overview, territories);
     let place = |subgraph: u32| names[parts[subgraph as usize] as usize];
     let after = overview.crossing(|subgraph| Some(place(subgraph)));
@@ -41,7 +45,7 @@ pub fn plan(overview: &Overview, territories: u32) -> Result<Plan, String> {
 }
 
 /// Gives each subgraph a part.
-fn partition(overview: &Overview, parts: u32) -> Result<Vec<i32>, String> {
+fn partition(overview: &Overview, parts: u32) -> anyhow::Result<Vec<i32>> {
     let mut weights = vec![BTreeMap::<i32, u64>::new(); overview.subgraphs.len()];
     for &(from, to, weight) in overview.weights.iter().filter(|(from, to, _)| from != to) {
         for (one, other) in [(from, to), (to, from)] {
@@ -54,18 +58,16 @@ fn partition(overview: &Overview, parts: u32) -> Result<Vec<i32>, String> {
     let edges = overview.subgraphs.values().map(|(_, edges)| *edges);
     let link = scale(links.sum());
     let edge = scale(edges.clone().sum());
-    let starts: Vec<i32> = std::iter::once(0)
-        .chain(weights.iter().scan(0, |end, it| {
-            *end += it.len() as i32;
-            Some(*end)
-        }))
-        .collect();
+    let mut starts = vec![0];
+    for (index, neighbours) in weights.iter().enumerate() {
+        starts.push(starts[index] + neighbours.len() as i32);
+    }
     let ends: Vec<i32> = weights.iter().flat_map(BTreeMap::keys).copied().collect();
     let links: Vec<i32> = weights.iter().flat_map(BTreeMap::values).map(|it| (it / link).max(1) as i32).collect();
     let edges: Vec<i32> = edges.map(|it| (it / edge).max(1) as i32).collect();
     let mut found = vec![0; weights.len()];
-    let graph = metis::Graph::new(1, parts as i32, &starts, &ends).map_err(|why| why.to_string())?;
-    graph.set_vwgt(&edges).set_adjwgt(&links).part_recursive(&mut found).map_err(|why| why.to_string())?;
+    let graph = metis::Graph::new(1, parts as i32, &starts, &ends)?;
+    graph.set_vwgt(&edges).set_adjwgt(&links).part_recursive(&mut found)?;
     Ok(found)
 }
 

@@ -91,16 +91,14 @@ async fn picture(graph: &Graph, hubs: &mut BTreeMap<u32, String>) -> Result<Stri
         text += "\nsupernodes: name (edges), and how old the copy may be\n";
     }
     for (node, vertices) in kept {
-        let line = vertices.map_or_else(
-            |why| why,
-            |vertices| {
-                let one = |it: &crate::Kept| {
-                    let age = it.age_ms.map_or("fetched".to_owned(), |age| format!("{age} ms"));
-                    format!("{} ({}) {age}", hubs[&it.hub], it.edges)
-                };
-                vertices.iter().map(one).collect::<Vec<_>>().join(", ")
-            },
-        );
+        let describe = |kept: &crate::Kept| {
+            let age = kept.age_ms.map_or("fetched".to_owned(), |age| format!("{age} ms"));
+            format!("{} ({}) {age}", hubs[&kept.hub], kept.edges)
+        };
+        let line = match vertices {
+            Ok(vertices) => vertices.iter().map(describe).collect::<Vec<_>>().join(", "),
+            Err(why) => why,
+        };
         let _ = writeln!(text, "{:<9} {line}", node.name);
     }
     for (node, appraisal) in graph.appraise().await {

@@ -46,7 +46,7 @@ impl<'a> Collector<'a> {
         } else if self.header.is_repeated_by(row) {
             self.counts.headers += usize::from(row.line > self.header.line);
         } else {
-            let edge = self.edge(row).map_err(|why| ReadError::at(row.line, why))?;
+            let edge = self.edge(row).map_err(|error| error.on_line(row.line))?;
             if self.edges.len() == self.edges.capacity() {
                 self.merge()?;
                 self.edges.try_reserve_exact(self.edges.len().max(1024)).map_err(|_| ReadError::new(NO_MEMORY))?;
@@ -57,7 +57,7 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    fn edge(&mut self, row: &Row) -> Result<Edge, String> {
+    fn edge(&mut self, row: &Row) -> Result<Edge, ReadError> {
         let found = row.cells.len();
         let expected = self.header.names.len();
         if found != expected {
@@ -68,7 +68,9 @@ impl<'a> Collector<'a> {
                 format!("separate its cells with {separator:?}, or remove it if it is a footer")
             };
             let start = quoted(&row.cells[0]);
-            return Err(format!("the table has {expected} columns, but the row at {start} has {found}; {remedy}"));
+            return Err(ReadError::new(format!(
+                "the table has {expected} columns, but the row at {start} has {found}; {remedy}"
+            )));
         }
         let from = self.vertex(row, self.header.from)?;
         let to = self.vertex(row, self.header.to)?;
@@ -76,7 +78,7 @@ impl<'a> Collector<'a> {
         Ok(Edge { from, to, weight: self.header.weight.map_or(Ok(1), parse)? })
     }
 
-    fn vertex(&mut self, row: &Row, column: usize) -> Result<u32, String> {
+    fn vertex(&mut self, row: &Row, column: usize) -> Result<u32, ReadError> {
         let cell = &row.cells[column];
         let escaped = name::unescape(cell).filter(|_| !self.options.verbatim);
         let name = escaped.unwrap_or_else(|| trim(cell));
@@ -84,20 +86,29 @@ impl<'a> Collector<'a> {
             return Ok(known.index);
         }
         if name.is_empty() {
-            return Err(format!(
+            return Err(ReadError::new(format!(
                 "an edge needs two vertices, but column {} is empty; fill it, or remove the row if it has totals or units",
                 quoted(&self.header.label(column))
-            ));
+            )));
         }
         if name.len() > NAME_BYTES_MAX {
-            return Err(format!("the name {} is longer than {NAME_BYTES_MAX} bytes; shorten it", quoted(name)));
+            return Err(ReadError::new(format!(
+                "the name {} is longer than {NAME_BYTES_MAX} bytes; shorten it",
+                quoted(name)
+            )));
         }
         if escaped.is_none() && !self.options.verbatim && name::has_exponent(name) {
-            return Err(format!("the name {} looks rounded by a spreadsheet; {KEEP_TEXT}", quoted(name)));
+            return Err(ReadError::new(format!(
+                "the name {} looks rounded by a spreadsheet; {KEEP_TEXT}",
+                quoted(name)
+            )));
         }
-        let index = u32::try_from(self.vertices.len()).map_err(|_| NO_MEMORY)?;
+        let index = u32::try_from(self.vertices.len()).map_err(|_| ReadError::new(NO_MEMORY))?;
         let mut owned = String::new();
-        self.vertices.try_reserve(1).and_then(|()| owned.try_reserve_exact(name.len())).map_err(|_| NO_MEMORY)?;
+        self.vertices
+            .try_reserve(1)
+            .and_then(|()| owned.try_reserve_exact(name.len()))
+            .map_err(|_| ReadError::new(NO_MEMORY))?;
         owned.push_str(name);
         self.vertices.insert(owned.into(), Vertex { index, line: row.line, is_escaped: escaped.is_some() });
         Ok(index)

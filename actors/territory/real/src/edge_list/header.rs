@@ -62,7 +62,7 @@ impl Header {
             [first, second, ..] if first.line == second.line => {
                 Err(ReadError::at(first.line, "the separator is ambiguous; name it with --separator"))
             }
-            [first, ..] => first.resolve().map_err(|why| ReadError::at(first.line, why)),
+            [first, ..] => first.resolve().map_err(|error| error.on_line(first.line)),
         }
     }
 
@@ -185,34 +185,37 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    fn only(&self, columns: &[usize], role: &str) -> Result<usize, String> {
+    fn only(&self, columns: &[usize], role: &str) -> Result<usize, ReadError> {
         let show = |column: usize| format!("{} ({})", column + 1, quoted(&self.names[column]));
         match *columns {
             [column] => Ok(column),
-            [] => Err(format!("--{role}-column names none of the columns {}", quoted(&self.names.join(", ")))),
-            [first, second, ..] => Err(format!(
+            [] => Err(ReadError::new(format!(
+                "--{role}-column names none of the columns {}",
+                quoted(&self.names.join(", "))
+            ))),
+            [first, second, ..] => Err(ReadError::new(format!(
                 "columns {} and {} could both be `{role}`; choose one with --{role}-column",
                 show(first),
                 show(second)
-            )),
+            ))),
         }
     }
 
-    fn resolve(&self) -> Result<Header, String> {
+    fn resolve(&self) -> Result<Header, ReadError> {
         if self.names.len() > COLUMNS_MAX {
-            return Err(format!("it has more than {COLUMNS_MAX} columns; write one edge in each row"));
+            return Err(ReadError::new(format!("it has more than {COLUMNS_MAX} columns; write one edge in each row")));
         }
         let [from, to] = self.ends().unwrap_or_default();
         let from = self.only(&from, "from")?;
         let to = self.only(&to, "to")?;
         // Columns that are given by number would make a header of any first row.
         if self.names[from].parse::<f64>().is_ok() && self.options.from_column.as_ref() != Some(&self.names[from]) {
-            return Err("the header looks like an edge; if it is one, use --no-header".to_owned());
+            return Err(ReadError::new("the header looks like an edge; if it is one, use --no-header"));
         }
         let weight = self.weights().map(|columns| self.only(&columns, "weight")).transpose()?;
         if from == to || weight == Some(from) || weight == Some(to) {
             let flags = "--from-column, --to-column, and --weight-column or --unweighted";
-            return Err(format!("one column would be used twice; set {flags}"));
+            return Err(ReadError::new(format!("one column would be used twice; set {flags}")));
         }
         Ok(Header { separator: self.separator, line: self.line, names: self.names.clone(), from, to, weight })
     }

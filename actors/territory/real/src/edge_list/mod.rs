@@ -55,7 +55,11 @@ impl ReadError {
     }
 
     fn at(line: u64, message: impl Display) -> ReadError {
-        ReadError { line: Some(line), ..ReadError::new(message) }
+        ReadError::new(message).on_line(line)
+    }
+
+    fn on_line(self, line: u64) -> ReadError {
+        ReadError { line: Some(line), ..self }
     }
 
     /// Recovers the error that a layer of readers has wrapped.

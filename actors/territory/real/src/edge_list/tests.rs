@@ -165,14 +165,13 @@ fn endless_input_meets_a_limit() {
 
 #[test]
 fn an_oversized_file_is_refused_unread() {
-    let path = std::env::temp_dir().join(format!("stormproof-edge-list-{}", std::process::id()));
+    let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
     // Reading either would fail with another cause.
     for bytes in [vec![0; 2 << 20], [&[0x1f, 0x8b][..], &[0xff; 2000]].concat()] {
         std::fs::write(&path, bytes).unwrap();
         let error = read_file(&path, &options(|it| it.size_max = Some(1)), drop).unwrap_err();
         assert!(error.message.contains("larger than 1 MiB"), "{error}");
     }
-    std::fs::remove_file(path).unwrap();
 }
 
 #[test]

@@ -1,19 +1,19 @@
 //! Whole numbers in the notations of spreadsheets: `3.0`, `3,0`, `1.25E+03`, `1 250`.
 
 use super::name::is_digits;
-use super::{Decimal, quoted};
+use super::{Decimal, ReadError, quoted};
 
-pub(super) fn parse(text: &str, decimal: Option<Decimal>) -> Result<u32, String> {
+pub(super) fn parse(text: &str, decimal: Option<Decimal>) -> Result<u32, ReadError> {
     if let Ok(weight @ 1..) = text.parse::<u32>() {
         return Ok(weight);
     }
     let with = |mark| number(text, mark).filter(|_| decimal.is_none_or(|it| it == mark));
     let value = match (with(Decimal::Point), with(Decimal::Comma)) {
         (Some(point), Some(comma)) if point != comma => {
-            return Err(format!(
+            return Err(ReadError::new(format!(
                 "the weight {} is ambiguous: {point} with --decimal point, and {comma} with --decimal comma",
                 quoted(text)
-            ));
+            )));
         }
         (point, comma) => point.or(comma),
     };
@@ -23,7 +23,7 @@ pub(super) fn parse(text: &str, decimal: Option<Decimal>) -> Result<u32, String>
         Some(value) => return Ok(value as u32),
         None => "write it with the digits 0 to 9",
     };
-    Err(format!("the weight {} is not a whole number from 1 to {}; {remedy}", quoted(text), u32::MAX))
+    Err(ReadError::new(format!("the weight {} is not a whole number from 1 to {}; {remedy}", quoted(text), u32::MAX)))
 }
 
 /// The value of `text`, if it is well-formed with this decimal mark.
