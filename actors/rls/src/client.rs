@@ -22,7 +22,7 @@ use contract::{Blob, Duration, Time};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// What a node gets to open a log after others have failed, unless a deadline is longer.
+/// The most time that a node gets to open a log after others have failed, unless a deadline is longer.
 const LONGEST: Duration = Duration::from_secs(15);
 
 component::config! {
@@ -36,7 +36,7 @@ component::config! {
     }
 }
 
-/// A service that receives the answers of logs.
+/// A service that receives the replies of logs.
 pub trait Owner: Service<Heard: From<Answer<Request>>> {}
 impl<S: Service<Heard: From<Answer<Request>>>> Owner for S {}
 
@@ -45,7 +45,7 @@ impl<S: Service<Heard: From<Answer<Request>>>> Owner for S {}
 pub struct Client {
     config: Arc<Config>,
     log: u32,
-    /// By which the log knows this actor, as its owner and as a producer.
+    /// The id by which the log knows this actor, as its owner and as a producer.
     id: u64,
     node: usize,
     /// How often in a row no node has opened the log in time. Each gets longer than the last one: asking another node stops
@@ -56,7 +56,7 @@ pub struct Client {
     /// When a node last did what it was asked.
     heard: Time,
     state: State,
-    /// The open question.
+    /// The id of the open request.
     request: u64,
     /// The last epoch in which this actor had the log.
     last_epoch: Option<u64>,
@@ -66,7 +66,7 @@ pub struct Client {
     is_told: bool,
     /// The LSN of the next record that is returned; 0 until the actor has said where to begin.
     next: u64,
-    /// What was appended and did not come back yet.
+    /// The appended records that have not been returned as committed.
     queue: VecDeque<Blob>,
     /// The number of the first record in `queue`.
     number: u64,
@@ -90,7 +90,7 @@ enum State {
     Ended,
 }
 
-/// What an actor is told.
+/// An event of the log, for its actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The log was taken over, and its next record gets this LSN.
@@ -177,7 +177,7 @@ impl Client {
         }
     }
 
-    /// Whether the question with this id is this one's.
+    /// Whether the request with this id is this one's.
     pub fn asked(&self, id: u64) -> bool {
         self.request == id
     }
@@ -196,7 +196,7 @@ impl Client {
         }
     }
 
-    /// Handles an answer, and returns what the actor must know, in order.
+    /// Handles a reply, and returns what the actor must know, in order.
     pub fn hear<S: Owner>(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, S>) -> Vec<Event> {
         let mut events = Vec::new();
         if !matches!(answer.answer, None | Some(Reply::NotOpen)) {
@@ -348,7 +348,7 @@ impl Client {
         self.request = ctx.ask(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
     }
 
-    /// A question that is not sent, and so ends with the pause.
+    /// A request that is not sent, and so ends with the pause.
     fn pause<S: Owner>(&mut self, pause: Duration, ctx: &mut Ctx<'_, S>) {
         self.request = ctx.random();
         let status = Request { log: self.log, action: Action::Status };

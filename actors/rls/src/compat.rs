@@ -37,7 +37,7 @@ pub enum Swap {
 }
 
 impl Swap {
-    /// Reads the answer; `None` if the transaction was refused or the list cannot be read.
+    /// Reads the reply; `None` if the transaction was refused or the list cannot be read.
     pub fn read(answer: &Answer) -> Option<Swap> {
         let Answer::Done { revision, done: Done::Transacted { held, steps } } = answer else { return None };
         match &steps[..] {

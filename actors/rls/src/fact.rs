@@ -6,7 +6,7 @@ use component::facts::Field;
 use contract::Value;
 
 component::facts! {
-    /// What is reported about copies.
+    /// The marks about copies.
     pub enum Fact {
         /// A bookie starts on this disk, which has these records.
         Found { disk: u64, has: Vec<Stretch> } = "rls.found",

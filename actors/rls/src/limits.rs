@@ -1,8 +1,8 @@
 //! How much fits into one message. `message_bytes` is the host's limit, `ctx.message_bytes_max()`.
 
-/// What a message takes besides its records, its producers or its list of ledgers, at most.
+/// The size of a message without its records, its producers or its list of ledgers, at most.
 pub(crate) const ENVELOPE: usize = 256;
-/// What a record takes besides its payload, in a message or a journal.
+/// The size of a record without its payload, in a message or a journal.
 pub(crate) const OVERHEAD: usize = 64;
 
 /// The longest record that a log accepts, whatever `record_bytes` says. The other half of a message is left for the

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A record of a territory's log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Who appends it.
+    /// The id of its producer.
     pub producer: u64,
     /// Rises with each record of the producer. A record that is sent again has the same number.
     pub number: u64,
@@ -20,12 +20,12 @@ pub struct Record {
 pub struct Request {
     /// The territory.
     pub log: u32,
-    /// What to do.
+    /// The operation.
     pub action: Action,
 }
 component::question!(Request => Reply = "rls.log/1");
 
-/// What a log is asked to do.
+/// An operation on a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     /// Take the log over from the process that has it.
@@ -37,7 +37,7 @@ pub enum Action {
         /// The records.
         batch: Batch,
     },
-    /// Read records. If there are none yet, the answer comes when there are, or after a while.
+    /// Read records. If there are none yet, the reply comes when there are, or after a while.
     Read {
         /// The first log sequence number (LSN); the log begins with 1.
         from: u64,
@@ -46,14 +46,14 @@ pub enum Action {
     },
     /// The log may be trimmed once each [`Holder`] has released its records.
     Release {
-        /// Who needs them no longer.
+        /// The holder that releases them.
         holder: Holder,
         /// The first LSN that it still needs.
         below: u64,
         /// The epoch, if it is known: a process that was replaced may not know it yet, and would forget the release.
         epoch: Option<u64>,
     },
-    /// Tell how the log is.
+    /// Return the log's status.
     Status,
 }
 
@@ -86,7 +86,7 @@ impl Claim {
     pub fn grant(self, (owner, since): (u64, u64), next: u64) -> Option<(u64, u64)> {
         match self {
             Claim::Reader => Some((owner, since)),
-            // Its answer was lost.
+            // Its reply was lost.
             Claim::New { owner: new, .. } if new == owner => Some((owner, since)),
             Claim::New { .. } if self.must_yield_to(owner) => None,
             Claim::New { owner: new, after } => (after >= since).then_some((new, next)),
@@ -98,7 +98,7 @@ impl Claim {
 /// Records of one producer that are appended together. They get consecutive LSNs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
-    /// Who appends them.
+    /// The id of their producer.
     pub producer: u64,
     /// The number of the first one; the others count up from it. A producer's numbers begin with 1 and have no gaps. A
     /// record that is sent again has the same number.
@@ -129,7 +129,7 @@ impl Batch {
     }
 }
 
-/// Who reads a log after a failure and must therefore release its records.
+/// A party that reads a log after a failure and must therefore release its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Holder {
     /// The territory, which restarts from its last committed snapshot.
@@ -145,10 +145,10 @@ impl Holder {
     pub const ALL: [Holder; 3] = [Holder::Snapshot, Holder::Egress, Holder::Proxies];
 }
 
-/// Answers to [`Request`].
+/// Replies to [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// The log is open for the asker.
+    /// The log is open for the caller.
     Opened {
         /// Its fencing epoch.
         epoch: u64,
@@ -191,7 +191,7 @@ pub enum Reply {
         /// The most bytes that are accepted.
         most: usize,
     },
-    /// How the log is.
+    /// The log's status.
     Status(Status),
     /// There is no such log.
     NoLog {
@@ -200,7 +200,7 @@ pub enum Reply {
     },
 }
 
-/// How a log is, as far as a process knows.
+/// The status of a log, as far as a process knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// How many logs the cluster has.
@@ -221,7 +221,7 @@ pub struct Status {
     pub bookies: Vec<u32>,
     /// How many of them are silent.
     pub silent: u32,
-    /// What each holder has released, if it has told this process.
+    /// The first LSN that each holder still needs, if it has told this process.
     pub released: Vec<(Holder, u64)>,
 }
 
@@ -249,11 +249,11 @@ impl LedgerId {
 /// Requests to a bookie. `disk` says which disk is meant: a bookie that lost its data has a new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BookieRequest {
-    /// Are you there?
+    /// A health check.
     Hello {
         /// The oldest ledger in the log's list. Those before it are no longer needed.
         start: LedgerId,
-        /// The ledger that the asker writes. If a later owner has sealed it, the asker must know.
+        /// The ledger that the caller writes. If a later owner has sealed it, the caller must know.
         writes: Option<LedgerId>,
     },
     /// Keep records.
@@ -307,7 +307,7 @@ pub enum BookieRequest {
 }
 component::question!(BookieRequest => BookieReply = "rls.bookie/1");
 
-/// Answers of a bookie.
+/// Replies of a bookie.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BookieReply {
     /// It can keep records, on this disk.
@@ -329,7 +329,7 @@ pub enum BookieReply {
     Lacks(Option<u64>),
 }
 
-/// What a bookie knows of a ledger that it has sealed.
+/// A bookie's report on a ledger that it has sealed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     /// All records before this LSN are committed.

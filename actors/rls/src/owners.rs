@@ -7,7 +7,7 @@ use crate::message::Claim;
 /// The low bits of an id, which are random.
 const RANDOM_BITS: u32 = 40;
 
-/// What kind of program owns a log.
+/// The kind of program that owns a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {

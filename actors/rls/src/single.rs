@@ -18,7 +18,7 @@ use std::sync::Arc;
 const LOG: &str = "single.log";
 /// The journal is cut once it has so many entries that nobody needs.
 const CUT_AFTER: u64 = 1_000;
-/// Readers who have everything get an answer after so long.
+/// Readers who have everything get a reply after so long.
 const LONG_POLL: Duration = Duration::from_secs(1);
 
 component::config! {
@@ -29,12 +29,12 @@ component::config! {
     }
 }
 
-/// What the log waits for.
+/// The log's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The oldest commit is due.
     Commit,
-    /// Readers get an answer.
+    /// Readers get a reply.
     Idle,
 }
 
@@ -220,7 +220,7 @@ impl Single {
             let Kept { head, .. } = self.logs.entry(log).or_default();
             let last = head.producers.last(batch.producer);
             let known = last.map_or(0, |last| last.number);
-            // The same records may have come with two questions. The second one is asked again.
+            // The same records may have come with two requests. The second one is asked again.
             if !producers.insert((log, batch.producer)) {
                 continue;
             }
@@ -237,7 +237,7 @@ impl Single {
                 entries.push(Entry::Added(log, first, batch.records().collect()));
             }
         }
-        // If the disk refuses, the answers would be wrong. Whoever asked asks again.
+        // If the disk refuses, the replies would be wrong. Whoever asked asks again.
         if entries.is_empty() || self.add(entries, ctx)? {
             for (call, reply) in answers {
                 call.answer(reply, ctx);

@@ -9,7 +9,7 @@ use contract::calls::Retry;
 use contract::{Blob, Duration, Time};
 use std::sync::Arc;
 
-/// The most records of an answer.
+/// The most records of a reply.
 const LIMIT: u64 = 256;
 /// How far the timeout grows: its length with default knobs.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
@@ -22,9 +22,9 @@ pub struct Tail {
     node: usize,
     /// How often in a row no process had the log.
     refusals: usize,
-    /// The open question.
+    /// The id of the open request.
     question: u64,
-    /// The read that got no answer in time, while its process is asked whether it still has the log.
+    /// The read that got no reply in time, while its process is asked whether it still has the log.
     overdue: Option<u64>,
     /// The LSN of the next record.
     next: u64,
@@ -61,12 +61,12 @@ impl Tail {
         self.node
     }
 
-    /// Whether the question with this id is this one's.
+    /// Whether the request with this id is this one's.
     pub fn asked(&self, id: u64) -> bool {
         self.question == id
     }
 
-    /// Handles an answer. Returns the next records with their LSNs.
+    /// Handles a reply. Returns the next records with their LSNs.
     ///
     /// # Errors
     /// The first LSN that the log still has, if the next record was trimmed. The tail has ended then.
@@ -87,7 +87,7 @@ impl Tail {
                 self.overdue = Some(answer.id);
                 self.ask(Action::Status, ctx);
             }
-            // Under its old id, so that the answer to the read that still waits there counts.
+            // Under its old id, so that the reply to the read that still waits there counts.
             (Action::Status, Some(Reply::Status(status))) if status.open => {
                 self.question = overdue.unwrap_or(answer.id);
                 let request = Request { log: self.log, action: Action::Read { from: self.next, limit: LIMIT } };

@@ -28,7 +28,7 @@ const FRAGMENT_BYTES: usize = RECORD_BYTES_MIN - 32;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Entry {
-    /// What happened.
+    /// The event.
     pub event: Event,
     /// How the outages in it round.
     pub rounding: Rounding,

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 /// The most edits of a change, so that it fits into an entry.
 pub const EDITS_MAX: usize = 1_000;
 
-/// What an [entry](crate::entry::Entry) says.
+/// The content of an [entry](crate::entry::Entry).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
     /// A new, empty subgraph.
@@ -33,7 +33,7 @@ pub enum Event {
         /// The part.
         part: Part,
     },
-    /// What has happened to a subgraph at its source since it was copied.
+    /// The changes and outages of a subgraph at its source since it was copied.
     Followed {
         /// The subgraph.
         subgraph: u32,
@@ -50,7 +50,7 @@ pub enum Event {
     Joined(u32, u64),
     /// This policy is in force from here on.
     Ruled(u64, Rules),
-    /// Somebody wants to know where the log ends, by this question. It changes nothing.
+    /// A barrier, with its request's id: it marks the end of the log. It changes nothing.
     Passed(u64),
 }
 
@@ -65,7 +65,7 @@ impl Event {
 /// A change of a subgraph: all its edits are made, or none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// By which it is recognised when it comes again.
+    /// The id by which a retry is recognised.
     pub id: u64,
     /// The version of the subgraph that the client knew when it first sent this. If so many changes have followed that the id
     /// may be forgotten, the change is not made.
@@ -103,7 +103,7 @@ pub fn by_subgraph(edits: impl IntoIterator<Item = Edit>, subgraphs: u32) -> BTr
     all
 }
 
-/// What becomes of an edge's weight. An edge without weight does not exist.
+/// The operation on an edge's weight. An edge without weight does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Weight {
     /// It grows by so much.
@@ -134,7 +134,7 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// What is left of a weight: half of it after a minute, a third after two. Rounds down, as entries of version 1 do;
+    /// The decayed weight: half of it after a minute, a third after two. Rounds down, as entries of version 1 do;
     /// [`Rounding::decayed`](crate::decay::Rounding::decayed) covers all versions.
     pub fn decayed(&self, weight: u32) -> u32 {
         let lasted = u64::try_from(self.back_ms.saturating_sub(self.lost_ms)).unwrap_or(0).min(1 << 30);
@@ -142,7 +142,7 @@ impl Outage {
     }
 }
 
-/// What happens to a subgraph in its territory.
+/// An event at a migration's source, which the destination repeats.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum News {
     /// A change.
@@ -162,7 +162,7 @@ pub struct Part {
     pub lsn: u64,
     /// The last outage that the source had had then, by its epoch.
     pub outage: u64,
-    /// What is known of the subgraph apart from its edges, or the next slice of that.
+    /// The subgraph's head, or its next slice.
     pub head: Option<Head>,
     /// Some edges.
     pub edges: Vec<Edge>,

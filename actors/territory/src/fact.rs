@@ -1,4 +1,4 @@
-//! What hosts and managers state, for the judges.
+//! The marks that hosts and managers emit for the oracles.
 
 use crate::event::{Change, Edit, Event, Outage, Weight};
 use component::facts::Field;

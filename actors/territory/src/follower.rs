@@ -74,7 +74,7 @@ impl Follower {
         self.phase = Phase::Loading(loading);
     }
 
-    /// Handles an answer of the routing service: see [`Follower::hear_objects`].
+    /// Handles a reply of the routing service: see [`Follower::hear_objects`].
     pub fn hear_service<S: Follows>(
         &mut self,
         answer: Answer<Ask>,
@@ -84,7 +84,7 @@ impl Follower {
         self.on_reply(reply, ctx)
     }
 
-    /// Handles an answer of the object store. Returns how the reading of the snapshot ended, if it did. Then the log comes, or
+    /// Handles a reply of the object store. Returns how the reading of the snapshot ended, if it did. Then the log comes, or
     /// it needs another [`Follower::start`].
     pub fn hear_objects<S: Follows>(
         &mut self,
@@ -111,7 +111,7 @@ impl Follower {
         Ok(loaded)
     }
 
-    /// Handles an answer of the log, and returns the next entries. Begins anew if they were trimmed.
+    /// Handles a reply of the log, and returns the next entries. Begins anew if they were trimmed.
     ///
     /// # Errors
     /// If an entry is not one of a territory.

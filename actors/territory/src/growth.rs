@@ -31,7 +31,7 @@ pub struct Growth {
     pub peer: u32,
     /// The policy by which both sides decide.
     pub epoch: u64,
-    /// How it has ended, if it has.
+    /// The outcome, once it is decided.
     pub ended: Option<Result<(), Reason>>,
 }
 
@@ -57,7 +57,7 @@ impl Reason {
     }
 }
 
-/// What a change does for the growth of an edge.
+/// A step of a saga, which a change carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// The source has been told to grow an edge.
@@ -74,7 +74,7 @@ pub enum Step {
         vertex: u32,
         /// The source's policy.
         epoch: u64,
-        /// What that policy says. A later one decides nothing again.
+        /// That policy's limit. It is logged, so that a replay under a later policy decides the same.
         most: u32,
     },
     /// The synapse stays.
@@ -112,7 +112,7 @@ impl Step {
     }
 }
 
-/// What a subgraph knows of edges that grow from or to its vertices.
+/// A subgraph's state of the edges that grow from or to its vertices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Growing {
     /// Edges that grow from here, by the growth's id.

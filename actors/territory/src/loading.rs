@@ -16,7 +16,7 @@ pub struct Loading {
     is_read: bool,
 }
 
-/// How it ended.
+/// The outcome of loading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loaded {
     /// The state is that after this entry of the log; 0 if there is no snapshot.
@@ -31,7 +31,7 @@ impl Loading {
         Loading { recovery: Recovery::begin(transfer, &name(territory), access, ctx), is_read: false }
     }
 
-    /// Handles the answer to its last request. Returns how it ended, if it did.
+    /// Handles the reply to its last request. Returns how it ended, if it did.
     ///
     /// # Errors
     /// If the snapshot is complete, and another version has written it.

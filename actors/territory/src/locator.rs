@@ -23,7 +23,7 @@ impl Default for Locator {
 }
 
 impl Locator {
-    /// Asks about a subgraph, once. Unless [`Locator::found`] is told that this was the right host, the next question goes to
+    /// Asks about a subgraph, once. Unless [`Locator::found`] is told that this was the right host, the next request goes to
     /// another one.
     pub fn ask<Q: Question, S: Service<Heard: From<Answer<Q>>>>(
         &mut self,
@@ -41,7 +41,7 @@ impl Locator {
         }
         // The right host may have replied too late.
         self.backoff.timed_out(ctx.now());
-        // A question that is not sent, and so ends with the pause.
+        // A request that is not sent, and so ends with the pause.
         let (pause, wait): (u64, Duration) = (ctx.random(), retry.first);
         ctx.wait_on(pause, hosts[0], question, wait);
         pause

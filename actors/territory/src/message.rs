@@ -1,4 +1,4 @@
-//! The questions between clients, hosts, managers and operators.
+//! The requests between clients, hosts, managers and operators.
 
 use crate::event::{Change, Outage, Part};
 use crate::graph::Edge;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Request {
     /// The subgraph.
     pub subgraph: u32,
-    /// What to change; without it, only the version is returned.
+    /// The change; without it, only the version is returned.
     pub change: Option<Change>,
 }
 component::question!(Request => Reply = "territory.request/1");
@@ -40,7 +40,7 @@ impl Feed {
     }
 }
 
-/// Answers to a [`Request`].
+/// Replies to a [`Request`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     /// The change is in the log. The subgraph has this version.
@@ -55,10 +55,10 @@ pub enum Reply {
     Elsewhere,
 }
 
-/// Wants an edge to grow between two vertices, which may be in different territories. The answer comes when it has, or will not.
+/// Wants an edge to grow between two vertices, which may be in different territories. The reply comes when it has, or will not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mandate {
-    /// By which it is recognised when it comes again.
+    /// The id by which a retry is recognised.
     pub id: u64,
     /// The subgraph where the edge begins.
     pub subgraph: u32,
@@ -71,7 +71,7 @@ pub struct Mandate {
 }
 component::question!(Mandate => Mandated = "territory.mandate/1");
 
-/// Answers to [`Mandate`].
+/// Replies to [`Mandate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mandated {
     /// The edge has grown.
@@ -105,7 +105,7 @@ pub struct Read {
 // `None`: this host does not have the subgraph.
 component::question!(Read => Option<Page> = "territory.read/1");
 
-/// The answer to [`Read`].
+/// The reply to [`Read`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// The subgraph's version. If it is not that of the page before, they do not fit together: read from the start.
@@ -121,12 +121,12 @@ pub struct Page {
 pub struct Inspect;
 component::question!(Inspect => Status = "territory.inspect/1");
 
-/// The answer to [`Inspect`].
+/// The reply to [`Inspect`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// What the host has told the manager last.
+    /// The host's current report for the manager.
     pub report: Report,
-    /// What it does.
+    /// The host's phase.
     pub phase: Phase,
     /// How many milliseconds it took to take the log over, to read the snapshot, and to read the log after it.
     pub steps_ms: Vec<u64>,
@@ -136,7 +136,7 @@ pub struct Status {
     pub subgraphs: Vec<(u32, u64, u64)>,
 }
 
-/// What a host does.
+/// The phase of a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     /// It has no territory.
@@ -153,7 +153,7 @@ pub enum Phase {
 }
 
 /// A host asks for a part of a subgraph that moves to it. If the other host does not answer, it asks a manager to pass the
-/// question on: the managers can often reach both.
+/// request on: the managers can often reach both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fetch {
     /// The host that has the subgraph.
@@ -183,12 +183,12 @@ pub struct Order {
 }
 component::question!(Order => Report = "territory.order/1");
 
-/// What the host of a territory has to do.
+/// The assignment of a territory to a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Duty {
     /// The territory.
     pub territory: u32,
-    /// Counts its hosts.
+    /// Rises each time that the territory gets a host.
     pub epoch: u64,
     /// The incarnation of the host that is meant. After a restart, it no longer has the territory.
     pub incarnation: u64,
@@ -196,7 +196,7 @@ pub struct Duty {
     pub outage: Option<Outage>,
     /// How many subgraphs there are.
     pub subgraphs: u32,
-    /// Those that begin here.
+    /// The subgraphs that this territory creates.
     pub founds: Vec<u32>,
     /// Migrations from and to this territory.
     pub moves: Vec<Move>,
@@ -223,7 +223,7 @@ pub struct Move {
     pub acknowledged: u64,
 }
 
-/// How far a host is.
+/// A host's reply to an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// The election of the last manager that it has heard.
@@ -270,7 +270,7 @@ pub enum Stage {
     Joined,
 }
 
-/// An operator wants a subgraph to be in a territory. The answer comes when it is there.
+/// An operator wants a subgraph to be in a territory. The reply comes when it is there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relocate {
     /// The subgraph.
@@ -280,7 +280,7 @@ pub struct Relocate {
 }
 component::question!(Relocate => Relocated = "territory.relocate/1");
 
-/// Answers to [`Relocate`].
+/// Replies to [`Relocate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Relocated {
     /// It is there.
@@ -291,11 +291,11 @@ pub enum Relocated {
     NotElected,
 }
 
-/// An operator wants a policy to be in force: see [`crate::policy`]. The answer comes when all
+/// An operator wants a policy to be in force: see [`crate::policy`]. The reply comes when all
 /// territories follow it, and says which number it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ordain {
-    /// By which it is recognised when it comes again.
+    /// The id by which a retry is recognised.
     pub id: u64,
     /// Its text.
     pub rules: String,

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// Policies that a territory remembers, because the other side of a growth may be a little behind.
 const KEPT: usize = 16;
 
-/// What a policy allows. In its text, as JSON: `{"synapses": 20, "weight": 1000}`.
+/// The limits of a policy. In its text, as JSON: `{"synapses": 20, "weight": 1000}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rules {
@@ -51,7 +51,7 @@ impl Policies {
         self.0.last_key_value().map_or(0, |(epoch, _)| *epoch)
     }
 
-    /// What that policy says; `None` if it is not known, or not any more.
+    /// The rules of that policy; `None` if it is not known, or not any more.
     pub fn rules(&self, epoch: u64) -> Option<Rules> {
         if epoch == 0 { Some(Rules::default()) } else { self.0.get(&epoch).copied() }
     }

@@ -1,4 +1,4 @@
-//! What lets releases run side by side.
+//! Lets releases run side by side.
 //!
 //! The manager asks every node that reads a territory's log for its [`Format`]. Releases up to 6e590f6 do not reply. Once all
 //! have replied, the manager records that and sends [`FullOrder`]s. Only those let a host write the current format.

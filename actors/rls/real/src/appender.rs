@@ -32,7 +32,7 @@ pub(crate) struct Job {
 
 pub(crate) struct Appender {
     log: Log,
-    /// By which the log knows this owner.
+    /// The id by which the log knows this owner.
     owner: u64,
     /// 0 if the log must be opened first.
     epoch: u64,

@@ -1,4 +1,4 @@
-//! The same without `async`: each call waits on the calling thread.
+//! The log's client without `async`: each call waits on the calling thread.
 //!
 //! Connections are served by a thread of their own. Do not use this module in async code: it panics there.
 

@@ -1,4 +1,4 @@
-//! What went wrong, by what the caller can do next.
+//! Errors, grouped by the caller's next step.
 
 use client::AskError;
 use rls::message::Reply;
@@ -31,7 +31,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// What a reply means that is not the hoped-for one.
+    /// The error for a refusal or an unexpected reply.
     pub(crate) fn of(reply: Reply) -> Error {
         match reply {
             Reply::NotOpen => Error::Unavailable("no process has the log open".to_owned()),

@@ -46,7 +46,7 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
     cell::blueprint::<Gateway>(config)
 }
 
-/// What the thread passes to the process.
+/// The results that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// A request was served.

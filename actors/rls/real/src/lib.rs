@@ -187,13 +187,13 @@ impl Log {
         }
     }
 
-    /// What the process says that has the log, if there is one. One that was replaced takes up to a second to notice.
+    /// The status from the process that has the log, if there is one. One that was replaced takes up to a second to notice.
     async fn newest(&self) -> Option<Status> {
         let known = self.nodes().await.into_iter().filter_map(|(_, status)| status.ok());
         known.filter(|status| status.open).max_by_key(|status| status.epoch)
     }
 
-    /// What each node knows of the log, all asked at once; a text says why one did not answer. Changes nothing, so perhaps
+    /// Each node's status of the log, all asked at once; a text says why one did not answer. Changes nothing, so perhaps
     /// no node has the log.
     pub async fn nodes(&self) -> Vec<(Node, Result<Status, String>)> {
         let log = self.territory;
@@ -219,7 +219,7 @@ impl Log {
                 Reply::NotOpen | Reply::Status(Status { open: false, .. }) => {
                     refusals += 1;
                     if refusals % (2 * nodes.len()) == 0 {
-                        // It prefers the node that has the log now, for this question too.
+                        // It prefers the node that has the log now, for this request too.
                         self.ask(Action::Open(Claim::Reader), NODE_TIMEOUT, Some(NODE_TIMEOUT))
                             .await?
                             .next()

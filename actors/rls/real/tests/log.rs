@@ -14,7 +14,7 @@ use logbook::{Entry, Error, Holder, Log, Owner, blocking};
 use rls::message::{Action, Claim, Reply, Request};
 use std::sync::Arc;
 
-/// How a question is repeated that goes past the library.
+/// How a request is repeated that goes past the library.
 const RETRY: Retry = Retry { first: Duration::from_secs(1), longest: Duration::from_secs(1), deadline: None };
 /// The places of the two nodes that serve logs, after the member of the routing service and three bookies.
 const SERVERS: [usize; 2] = [4, 5];

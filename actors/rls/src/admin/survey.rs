@@ -97,7 +97,7 @@ impl std::fmt::Display for Shortfall {
     }
 }
 
-/// What the caller of [`Survey::step`] does next.
+/// The next action for the caller of [`Survey::step`].
 #[derive(Clone, Debug)]
 pub enum Step {
     /// Ask a bookie with [`Survey::RETRY`], and pass the result to [`Survey::hear`].

@@ -1,4 +1,4 @@
-//! What the log's planted defects do. Nothing here is correct.
+//! The log's planted defects. Nothing here is correct.
 
 use super::recovery::Recovered;
 use crate::chain::{Ledger, Member};

@@ -1,4 +1,4 @@
-//! What went wrong, by what the caller can do next.
+//! Errors, grouped by the caller's next step.
 
 use client::AskError;
 

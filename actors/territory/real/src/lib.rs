@@ -83,10 +83,10 @@ pub struct Graph {
     hosts: Vec<(Node, client::Client)>,
     each_proxy: Vec<(Node, client::Client)>,
     observer: Option<client::Client>,
-    /// Those who try another log, if there are any.
+    /// The shadows, if there are any.
     shadows: Vec<(Node, client::Client)>,
     managers: client::Client,
-    /// Those who tell busy vertices, if there are any.
+    /// A client for any of the proxies, if there are any.
     proxies: Option<client::Client>,
     /// The versions of subgraphs that proxies have told.
     seen: Arc<Mutex<BTreeMap<u32, u64>>>,
@@ -163,7 +163,7 @@ impl Graph {
         self.edges(subgraph, (vertex, 0), (vertex, u32::MAX)).await
     }
 
-    /// The same from a proxy, which leaves the host alone: at most as old as `stale_after` of the role `proxy`, and never older
+    /// [`Graph::edges_from`] through a proxy: at most as old as `stale_after` of the role `proxy`, and never older
     /// than what this graph has told before. If no proxy can promise that, or the vertex changes while its pages are read, the host
     /// is asked.
     ///
@@ -255,7 +255,7 @@ impl Graph {
             )));
         }
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
-        // The answer comes when the subgraph is there.
+        // The reply comes when the subgraph is there.
         let mut asking = self.managers.open(Relocate { subgraph, to: territory }, retry).await?.patient(NODE_TIMEOUT);
         loop {
             match asking.next().await? {
@@ -270,7 +270,7 @@ impl Graph {
         }
     }
 
-    /// What the routing service says, and what each host says; a text says why one did not answer.
+    /// The routing service's records, and each host's status; a text says why one did not answer.
     ///
     /// # Errors
     /// If the routing service does not answer.
@@ -281,7 +281,7 @@ impl Graph {
         Ok((view, hosts))
     }
 
-    /// What each shadow says of the other log that it tries; a text says why one did not answer.
+    /// Each shadow's verdict on the candidate log; a text says why one did not answer.
     pub async fn appraise(&self) -> Vec<(Node, Result<Appraisal, String>)> {
         ask_each(&self.shadows, Appraise).await
     }

@@ -5,7 +5,7 @@
 use crate::Overview;
 use std::collections::BTreeMap;
 
-/// What a plan must gain at least: one part in so many of the weight between territories.
+/// The smallest gain that is worth a plan: one part in so many of the weight between territories.
 const GAIN: u64 = 20;
 
 /// A plan.

@@ -36,7 +36,7 @@ pub struct Table {
 pub struct TableError {
     /// The line, from 1.
     pub line: u64,
-    /// What is wrong, and what to do.
+    /// Cause and remedy.
     pub message: String,
 }
 

@@ -1,4 +1,4 @@
-//! What the host's planted defects do. Nothing here is correct.
+//! The host's planted defects. Nothing here is correct.
 
 use super::migration::SourceCopy;
 use super::{Host, Phase, Seat};

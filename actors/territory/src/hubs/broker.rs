@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// The name of its log.
 const LOG: &str = "stream.log";
-/// The most records of an answer.
+/// The most records of a reply.
 const LIMIT: usize = 100;
 
 component::config! {
@@ -107,7 +107,7 @@ impl Service for Broker {
                 }
             }
             Heard::Consume(Ask { call, question }) => {
-                // A repeated question replaces the one before.
+                // A repeated request replaces the one before.
                 self.waiting.retain(|ask| (ask.call.from, ask.call.id) != (call.from, call.id));
                 self.serve(call, question, ctx);
             }

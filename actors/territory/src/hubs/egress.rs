@@ -79,9 +79,9 @@ pub struct Egress {
     queue: VecDeque<QueuedRecord>,
     /// The number of the next record in the stream.
     next: u64,
-    /// Batches on their way, by question: the last entry of each.
+    /// Batches on their way, by request: the last entry of each.
     sending: BTreeMap<u64, u64>,
-    /// Who is asked for the end of the log: the hosts in turn, then the managers, who may reach a host that it does not.
+    /// The process to ask for a barrier: the hosts in turn, then the managers, who may reach a host that it does not.
     host: usize,
     /// The pulses that arrived after the open barrier was requested. They need the next one.
     new: Vec<Ask<Pulse>>,

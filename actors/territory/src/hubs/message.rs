@@ -1,11 +1,11 @@
-//! What is published about territories, and the questions about it.
+//! The records of the stream, and the requests of egresses, proxies and their readers.
 
 use crate::event::Outage;
 use crate::graph::Edge;
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
-/// What an entry of a territory's log has changed: a record of the stream.
+/// The effects of an entry of a territory's log: a record of the stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// The entry.
@@ -14,7 +14,7 @@ pub struct Record {
     pub news: Vec<(u32, u64, What)>,
 }
 
-/// What has happened to a subgraph. Its versions have no gaps: a reader that lacks one has missed something.
+/// An event of a subgraph. Its versions have no gaps: a reader that lacks one has missed something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum What {
     /// These edges have new weights; 0 if there is no edge any more.
@@ -39,7 +39,7 @@ pub struct Publish {
 // Whether these records are there; `false` if others have their numbers.
 component::question!(Publish => bool = "territory.publish/1");
 
-/// Reads a partition. If there is nothing new, the answer comes when there is.
+/// Reads a partition. If there is nothing new, the reply comes when there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Consume {
     /// The partition.
@@ -65,7 +65,7 @@ impl Batch {
     }
 }
 
-/// Asks a host for the end of its territory's log: the answer is an entry that was written after the question had come.
+/// Asks a host for the end of its territory's log: the reply is an entry that was written after the request had come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Barrier {
     /// The territory.
@@ -74,7 +74,7 @@ pub struct Barrier {
 // `None`: the host does not serve it.
 component::question!(Barrier => Option<u64> = "territory.barrier/1");
 
-/// Asks an egress which versions contain everything that clients were told before the question.
+/// Asks an egress which versions contain everything that clients were told before the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pulse {
     /// Of these subgraphs.
@@ -90,12 +90,12 @@ pub struct Terminals {
     pub subgraph: u32,
     /// The vertex.
     pub hub: u32,
-    /// The version that the reader already knows: the answer is not older, whichever proxy gives it.
+    /// The version that the reader already knows: the reply is not older, whichever proxy gives it.
     pub known: u64,
     /// The end of the first edge.
     pub first: u32,
 }
-// An answer is at most as old as the proxy promises. If it cannot promise it, it does not answer: ask the host.
+// A reply is at most as old as the proxy promises. If it cannot promise it, it does not answer: ask the host.
 component::question!(Terminals => crate::message::Page = "territory.terminals/1");
 
 /// Asks a proxy which vertices it keeps, for operators.
@@ -104,7 +104,7 @@ pub struct Peek;
 // Those that were asked for last come first. At most [`PEEKED`] are told.
 component::question!(Peek => Vec<Kept> = "territory.peek/1");
 
-/// The most vertices in an answer to [`Peek`].
+/// The most vertices in a reply to [`Peek`].
 pub const PEEKED: usize = 10;
 
 /// A vertex that a proxy keeps.

@@ -8,7 +8,7 @@
 //!
 //! A change is acknowledged when it is in the log. Everything after that goes on beside the host: the [`egress`] reads the log
 //! and publishes what each entry has changed, and [`proxies`](proxy) keep the vertices that they are asked for up to date. A
-//! proxy promises that its answer is at most `stale_after` old, or does not answer. No clock is compared with another one: the
+//! proxy promises that its reply is at most `stale_after` old, or does not answer. No clock is compared with another one: the
 //! egress has the host write an entry, and whatever a client was told before that is in the log before it.
 
 pub mod broker;

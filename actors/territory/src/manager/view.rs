@@ -77,7 +77,7 @@ pub struct View {
     pub policies: BTreeMap<u64, Found<Policy>>,
     /// Policies that operators want to be in force, by their ids.
     pub ordained: BTreeMap<u64, String>,
-    /// Where operators want subgraphs to be.
+    /// The territory that an operator has requested, by subgraph.
     pub wanted: BTreeMap<u32, u32>,
 }
 

@@ -1,4 +1,4 @@
-//! What an observer asks hosts, and what others ask the observer.
+//! The requests from and to the observer.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// Asks a host for sketches of subgraphs that have changed. What is lost on the way comes with a later answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
-    /// What the observer knows of each subgraph: its territory and its version.
+    /// The observer's knowledge of each subgraph: its territory and its version.
     pub known: BTreeMap<u32, (u32, u64)>,
     /// The last subgraph that this host has sketched: the others have their turn.
     pub after: u32,
@@ -14,20 +14,20 @@ pub struct Survey {
 // `None`: the host serves no territory.
 component::question!(Survey => Option<Seen> = "territory.survey/1");
 
-/// The answer to [`Survey`].
+/// The reply to [`Survey`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
-    /// The host's territory, and how many hosts that has had. The answers of earlier ones are out of date.
+    /// The host's territory, and how many hosts that has had. The replies of earlier ones are out of date.
     pub host: (u32, u64),
     /// How many subgraphs there are.
     pub subgraphs: u32,
     /// The host's subgraphs that are still as the observer knows them.
     pub current: Vec<u32>,
-    /// Those that have changed, as far as there is room.
+    /// The subgraphs that have changed, as far as there is room.
     pub sketches: Vec<Sketch>,
 }
 
-/// What a subgraph contributes to the picture of the whole graph. It replaces the one before, so it does not matter how many were
+/// A subgraph's contribution to the picture of the whole graph. It replaces the one before, so it does not matter how many were
 /// lost, and those of all subgraphs together show which vertices are connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sketch {
@@ -57,7 +57,7 @@ impl Sketch {
 /// Vertices that are connected by the edges of a subgraph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// Those where its edges begin.
+    /// The vertices where its edges begin.
     pub sources: Vec<u32>,
     /// The others.
     pub others: Vec<u32>,

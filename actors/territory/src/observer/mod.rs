@@ -58,7 +58,7 @@ component::hears! {
 pub struct Observer {
     config: Arc<Config>,
     model: Model,
-    /// When each open question was sent, and the subgraph that each host has sketched last.
+    /// When each open request was sent, and the subgraph that each host has sketched last.
     asked: BTreeMap<u64, Time>,
     turns: Vec<u32>,
     /// Since when the graph is in several parts.

@@ -20,7 +20,7 @@ pub struct Model {
 pub struct Component {
     /// How many vertices it has.
     pub size: u64,
-    /// Those where edges begin, each with its subgraph.
+    /// The vertices where edges begin, each with its subgraph.
     pub sources: Vec<(u32, u32)>,
 }
 
@@ -44,7 +44,7 @@ impl Model {
         *known == epoch
     }
 
-    /// What the observer need not be told again.
+    /// The subgraph versions that hosts need not send again.
     pub fn known(&self) -> BTreeMap<u32, (u32, u64)> {
         self.sketches.iter().map(|(subgraph, (sketch, _))| (*subgraph, (sketch.territory, sketch.version))).collect()
     }

@@ -1,4 +1,4 @@
-//! What a shadow measures, and what follows from that.
+//! A shadow's measurements, and its verdict.
 
 use crate::shadow::message::{Flaw, Spread};
 use contract::Duration;
@@ -19,7 +19,7 @@ pub struct Figures {
     pub crowd: (Sample, Sample),
 }
 
-/// What another log may cost, in percent of what is there now.
+/// The latency limits for a candidate log, in percent.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The time in which 99 of 100 writes are done.

@@ -1,9 +1,9 @@
-//! What a shadow asks a host, and what others ask the shadow.
+//! The requests from and to a shadow.
 
 use crate::event::Change;
 use serde::{Deserialize, Serialize};
 
-/// A shadow asks the host of a territory for the requests that it has got since the last time. The answer comes with the next one.
+/// A shadow asks the host of a territory for the requests that it has got since the last time. The reply comes with the next one.
 /// What is lost on the way is not sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reflect {
@@ -13,7 +13,7 @@ pub struct Reflect {
 // `None`: this host does not have the territory.
 component::question!(Reflect => Option<Vec<Reflected>> = "territory.reflect/1");
 
-/// What a host was asked, or has done.
+/// A request or reply at a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reflected {
     /// A client wants to change this subgraph.
@@ -29,7 +29,7 @@ pub enum Reflected {
 pub struct Appraise;
 component::question!(Appraise => Appraisal = "territory.appraise/1");
 
-/// What a shadow has measured.
+/// A shadow's measurements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appraisal {
     /// The territory.

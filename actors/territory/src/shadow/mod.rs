@@ -91,7 +91,7 @@ pub struct Shadow {
 struct Lane {
     number: u32,
     log: Client,
-    /// What has been appended, and is not durable yet.
+    /// The writes that are appended, and not durable yet.
     trials: VecDeque<Trial>,
     last_lsn: u64,
     /// The first entry that has not been released.
@@ -127,7 +127,7 @@ enum Kind {
     Crowd,
 }
 
-/// What a shadow waits for.
+/// The shadow's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The snapshot could not be read.

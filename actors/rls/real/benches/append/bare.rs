@@ -1,7 +1,7 @@
 //! The bare program: records go to three files, each kept by a program of its own, and two answers acknowledge a record.
 //!
 //! A frame is the length of the payload, 24 bytes for what a log also sends (producer, number, ledger), and the payload.
-//! An answer is the number of all records that the file has.
+//! A reply is the number of all records that the file has.
 
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -60,7 +60,7 @@ pub struct Sender {
 struct State {
     /// How many records each file has.
     has: [u64; 3],
-    /// Who waits for the records after the acknowledged ones, in order.
+    /// The writers that wait for the records after the acknowledged ones, in order.
     waiting: std::collections::VecDeque<oneshot::Sender<()>>,
     acknowledged: u64,
 }

@@ -31,7 +31,7 @@ const WRITERS: [usize; 3] = [1, 16, 256];
 /// Records of the first moments are not counted.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-/// What is measured for one contestant, size and number of writers.
+/// The measurements for one contestant, size and number of writers.
 #[derive(Clone, Copy, Debug)]
 struct Measured {
     per_second: f64,

@@ -72,7 +72,7 @@ fn not_opened(error: Error) -> Failure {
     }
 }
 
-/// What was appended so far. Shows it on a terminal.
+/// Counts the appended records, and shows the progress on a terminal.
 struct Appended {
     count: u64,
     last: u64,

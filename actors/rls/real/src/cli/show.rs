@@ -41,7 +41,7 @@ pub(super) async fn tail(args: &TailArgs) -> Result<ExitCode, Failure> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// What an error means for a reader.
+/// Explains an error to a reader.
 fn failure(error: Error) -> Failure {
     if error != Error::Replaced {
         return error.into();

@@ -18,7 +18,7 @@ use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge; see the module.
+/// The oracle; see the module.
 #[derive(Clone, Debug, Default)]
 pub struct Copies {
     bookies: BTreeMap<ProcessId, Bookie>,

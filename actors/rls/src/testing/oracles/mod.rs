@@ -1,4 +1,4 @@
-//! Judges of what the replicated log promises.
+//! Oracles for what the replicated log promises.
 
 use component::judge;
 use component::oracle::OracleKind;
@@ -10,7 +10,7 @@ pub mod territory_log;
 #[cfg(test)]
 mod tests;
 
-/// The judges that scenario files can name.
+/// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![judge::<Operated<territory_log::TerritoryLog>>(), judge::<Operated<copies::Copies>>()]
 }

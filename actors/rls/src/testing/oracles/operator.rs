@@ -5,7 +5,7 @@ use component::{Facts, Judge, Unreadable};
 use contract::{Mark, Observed, ProcessId};
 
 component::facts! {
-    /// What an oracle needs to know besides its own facts.
+    /// The events that an oracle needs besides its own facts.
     pub enum Event {
         /// The node of this process was backed up.
         BackedUp {} = "operator.backed_up",

@@ -21,7 +21,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What clients are told.
+    /// The replies that clients receive.
     pub enum Fact {
         /// The log is open for its owner. The next record gets the LSN `next`. `again` says that nobody else has owned it
         /// since this owner had it last.
@@ -41,7 +41,7 @@ component::facts! {
     }
 }
 
-/// The judge; see the module.
+/// The oracle; see the module.
 #[derive(Clone, Debug, Default)]
 pub struct TerritoryLog {
     logs: BTreeMap<u32, Log>,
@@ -71,7 +71,7 @@ struct Log {
     epochs: BTreeMap<u64, Epoch>,
 }
 
-/// What the first client was told that opened the log in an epoch.
+/// The reply to the first client that opened the log in an epoch.
 #[derive(Clone, Copy, Debug)]
 struct Epoch {
     /// The next LSN.

@@ -26,7 +26,7 @@ component::config! {
     }
 }
 
-/// What the real commands learn about a graph from the cluster file.
+/// The settings of a graph that the real commands read from the cluster file.
 #[derive(Clone, Copy, Debug)]
 pub struct Graph {
     logs: u32,
@@ -41,7 +41,7 @@ impl Given for Graph {
     }
 }
 
-/// What remains to be done. `None` stands for what the log has not told yet.
+/// The remaining work. `None` stands for a value that the log has not told yet.
 #[derive(Clone, Debug)]
 enum Command {
     Append { batch: Batch, after: u64, epoch: Option<u64> },

@@ -53,7 +53,7 @@ pub enum Timer {
 pub struct Host {
     config: Arc<Config>,
     log: u32,
-    /// By which the log knows this owner.
+    /// The id by which the log knows this owner.
     id: u64,
     /// Counts on to the next one when a server is silent or has lost the log.
     server: usize,
@@ -244,7 +244,7 @@ impl Host {
     }
 
     /// Sends what a former process of the log had not committed, as another producer: other lanes may have appended in
-    /// between, and each batch must be in one piece for its answer to say where it is.
+    /// between, and each batch must be in one piece for its reply to say where it is.
     fn append_rest(&mut self, lane: usize, ctx: &mut Ctx<'_, Self>) {
         if !self.lanes[lane].records.is_empty() {
             ctx.mark(mark!("rls.batch_torn"));
@@ -257,7 +257,7 @@ impl Host {
         let is_it = |lane: &Lane| (lane.producer, lane.number) == (batch.producer, batch.first);
         let lane = self.lanes.iter().position(is_it).filter(|lane| !self.lanes[*lane].records.is_empty());
         match (answer, lane) {
-            // An answer to a question that was sent again later.
+            // A reply to a request that was sent again later.
             (Some(Reply::Appended { number, .. }), _) if Some(number) > batch.last() => {}
             (Some(Reply::Appended { number, lsn }), lane) => {
                 for record in batch.records().take_while(|record| record.number <= number) {
@@ -274,13 +274,13 @@ impl Host {
                     self.go_on(ctx);
                 }
             }
-            // An answer to an earlier question about records that are now acknowledged.
+            // A reply to an earlier request about records that are now acknowledged.
             (_, None) => {}
             // They were sent again since, perhaps to a process with a higher limit.
             (Some(Reply::TooLong { .. }), _) if self.sent_in != Some(epoch) => {}
             (Some(Reply::TooLong { .. }), Some(lane)) => {
                 let refused = std::mem::take(&mut self.lanes[lane].records);
-                // Their numbers may come back in an answer to an earlier question.
+                // Their numbers may come back in a reply to an earlier request.
                 (self.lanes[lane].producer, self.lanes[lane].number) = (ctx.random(), 1);
                 for (id, _) in refused {
                     ctx.state(Fact::Refused { log: self.log, record: id });

@@ -30,7 +30,7 @@ pub struct Reader {
     log: u32,
     /// The server that is asked, by index.
     server: usize,
-    /// How often it was turned away since it last got an answer.
+    /// How often it was turned away since it last got a reply.
     refusals: usize,
     /// The next LSN.
     next: u64,
@@ -46,7 +46,7 @@ pub struct Reader {
 impl Service for Reader {
     type Config = Config;
     type Heard = Answer<Request>;
-    /// Time for the next question.
+    /// Time for the next request.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {

@@ -35,7 +35,7 @@ pub struct EdgeList {
     pub graph: NamedEdges,
     /// The columns that were used and ignored.
     pub columns: Columns,
-    /// What was skipped, merged or assumed, for the user.
+    /// Notes on what was skipped, merged or assumed, for the user.
     pub notes: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What the user says about an edge list. These are also the flags of `territory import`.
+//! The options for reading an edge list. These are also the flags of `territory import`.
 
 /// How to read an edge list. By default, everything is detected.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +34,7 @@ pub struct Options {
     pub size_max: Option<u32>,
 }
 
-/// What separates columns.
+/// The character between columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
 #[non_exhaustive]

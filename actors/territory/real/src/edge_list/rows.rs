@@ -74,7 +74,7 @@ struct Feeder<R> {
     fed: Fed,
 }
 
-/// What the parser has got since the last row.
+/// The parser's input since the last row.
 #[derive(Default)]
 struct Fed {
     first_line: Option<u64>,

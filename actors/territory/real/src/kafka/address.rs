@@ -8,7 +8,7 @@ use host::gateway::access::{Access, redacted};
 pub struct Servers {
     /// Each `HOST:PORT`.
     pub addresses: Vec<String>,
-    /// What the names of the topics begin with.
+    /// The prefix of the topics' names.
     pub name: String,
 }
 

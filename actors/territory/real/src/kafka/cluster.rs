@@ -1,4 +1,4 @@
-//! What all topics share: the known brokers, one connection for metadata, and one to the controller.
+//! The state that all topics share: the known brokers, one connection for metadata, and one to the controller.
 
 use super::Engine;
 use super::connection::{Connection, Error, broken, check, retried};
@@ -193,7 +193,7 @@ impl Cluster {
 }
 
 impl Directory {
-    /// Those of the URL and those that the cluster has named. Each call starts with another one.
+    /// The brokers of the URL, and those that the cluster has named. Each call starts with another one.
     fn next_addresses(&mut self, engine: &Engine) -> Vec<String> {
         let mut addresses = engine.servers.addresses.clone();
         for broker in self.brokers.values() {

@@ -70,7 +70,7 @@ pub struct Config {
     mailbox: Door,
 }
 
-/// What the thread passes to the process.
+/// The results that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// Records were published.

@@ -17,7 +17,7 @@ use kafka_protocol::records::Record;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Bytes of an answer, about.
+/// Bytes of a reply, about.
 const FETCH_BYTES: i32 = 200_000;
 /// How long a broker may wait for records, in milliseconds. They are fetched only when they are there, but some brokers
 /// look at nothing without a wait.

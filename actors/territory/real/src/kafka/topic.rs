@@ -28,7 +28,7 @@ pub(super) struct Topic {
 
 struct Reader {
     partition: Partition,
-    /// What was fetched last. Most readers want the same.
+    /// The records that were fetched last. Most readers want the same.
     fetched: Option<Batch>,
     has_advised: bool,
 }

@@ -16,7 +16,7 @@ const REFUSED_MAX: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 }
 
 pub(super) struct Writer {
     partition: Partition,
-    /// Who appends at the end of the topic, as far as that is known.
+    /// The producer that appends at the end of the topic, as far as that is known.
     next: Option<Next>,
 }
 
@@ -63,7 +63,7 @@ impl Writer {
             Some(next) => next,
             None => self.succeed(end).await?,
         };
-        // If the answer is lost, the batch may still be stored.
+        // If the reply is lost, the batch may still be stored.
         self.next = Some(Next { is_alone: false, ..next });
         let offset = match self.partition.produce(next.producer, records).await {
             Ok(offset) => u64::try_from(offset).map_err(|_| broken("Kafka names no offset for the batch"))?,

@@ -6,7 +6,7 @@ use rcs::{Row, Transaction};
 use std::collections::BTreeSet;
 use territory::directory::{Directory, End, NAME_BYTES_MAX};
 
-/// What naming needs of a cluster.
+/// The operations that naming needs of a cluster.
 pub(crate) trait Backend {
     /// The rows of [`Directory::keys`].
     async fn rows(&self) -> Result<Vec<Row>, Error>;

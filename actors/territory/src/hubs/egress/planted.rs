@@ -1,4 +1,4 @@
-//! What the planted defects of an egress do. Nothing here is correct.
+//! The planted defects of an egress. Nothing here is correct.
 
 use super::{Config, Egress};
 use crate::hubs::message::Publish;

@@ -6,7 +6,7 @@ use crate::fact::Fact;
 use contract::{Observed, Value};
 use std::collections::BTreeMap;
 
-/// What the logs say that hosts have stated.
+/// The fold of the log entries that hosts have marked.
 #[derive(Clone, Debug, Default)]
 pub struct Logs {
     /// The last entry of each territory's log that some host has stated, and the last outage in it.

@@ -3,7 +3,7 @@
 //! - **X1** A proxy tells the edges of a vertex as they were in some version, and never goes back to an older one.
 //! - **X2** The stream has every version of every subgraph, and no other one. In the end it has the last ones.
 //! - **X3** A log forgets only what the stream has.
-//! - **X4** An answer contains everything that clients were told longer ago than the proxy's bound.
+//! - **X4** A reply contains everything that clients were told longer ago than the proxy's bound.
 
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
@@ -12,7 +12,7 @@ use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};
 use std::collections::BTreeMap;
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Hubs {
     logs: Logs,
@@ -91,7 +91,7 @@ impl Judge for Hubs {
     }
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        // The judge `territories` says what is wrong with the logs themselves.
+        // The oracle `territories` says what is wrong with the logs themselves.
         _ = self.logs.observe(&fact, seen);
         match fact {
             Fact::Told { subgraph, id } => {

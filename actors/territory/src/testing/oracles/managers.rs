@@ -10,7 +10,7 @@ use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Managers {
     /// Elections by revision.

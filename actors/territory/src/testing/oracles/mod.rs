@@ -1,4 +1,4 @@
-//! The judges of what territories and their managers promise.
+//! The oracles of what territories and their managers promise.
 
 use component::oracle::OracleKind;
 use rewind::rewinding;
@@ -18,7 +18,7 @@ pub mod territories;
 mod tests;
 pub mod topology;
 
-/// The judges that scenario files can name.
+/// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
         rewinding::<territories::Territories>(),

@@ -9,7 +9,7 @@ use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Policies {
     /// The policy in force from each entry of a territory's log on.

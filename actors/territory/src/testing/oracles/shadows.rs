@@ -9,7 +9,7 @@ use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Shadows(Logs);
 
@@ -24,7 +24,7 @@ impl Judge for Shadows {
     }
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        // The judge `territories` says what is wrong with the logs themselves.
+        // The oracle `territories` says what is wrong with the logs themselves.
         _ = self.0.observe(&fact, seen);
         match fact {
             Fact::Shadowed { territory, lsn, subgraph, version, digest } => {

@@ -12,7 +12,7 @@ use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Territories {
     logs: Logs,

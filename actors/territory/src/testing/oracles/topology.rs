@@ -21,7 +21,7 @@ const UNNOTICED: Duration = Duration::from_secs(45);
 /// An observer that was silent for longer has been away, and may have forgotten everything.
 const AWAY: Duration = Duration::from_secs(3);
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Topology {
     logs: Logs,
@@ -101,7 +101,7 @@ impl Judge for Topology {
     }
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        // The judge `territories` says what is wrong with the logs themselves.
+        // The oracle `territories` says what is wrong with the logs themselves.
         _ = self.logs.observe(&fact, seen);
         if let Some((territory, lsn)) = fact.entry() {
             let last = self.lasts.entry(territory).or_default();

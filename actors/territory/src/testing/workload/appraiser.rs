@@ -29,7 +29,7 @@ pub struct Appraiser {
 impl Service for Appraiser {
     type Config = Config;
     type Heard = Answer<Appraise>;
-    /// Time for the next question.
+    /// Time for the next request.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {

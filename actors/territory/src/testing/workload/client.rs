@@ -71,13 +71,13 @@ component::hears! {
 pub struct Client<S = Random> {
     config: Arc<Config>,
     service: Routing,
-    /// What the routing service says: posts and routes.
+    /// The routing service's records: posts and routes.
     view: View,
     /// The records that are being read, by that ticket.
     listing: Option<(u64, Listing)>,
     /// The versions of subgraphs as last heard.
     versions: BTreeMap<u32, u64>,
-    /// What is to be imported, by subgraph; `None` until their number is known.
+    /// The edits to import, by subgraph; `None` until their number is known.
     imports: Option<VecDeque<(u32, Vec<Edit>)>>,
     /// The subgraphs that are to be read as a whole in the end.
     unread: Option<VecDeque<u32>>,
@@ -89,7 +89,7 @@ pub struct Client<S = Random> {
     source: PhantomData<S>,
 }
 
-/// What a client wants from a host.
+/// A client's request to a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Open {
     /// To change a subgraph, or to know its version.

@@ -1,4 +1,4 @@
-//! A gardener: wants edges to grow between random vertices, and new policies now and then. Some of those are nonsense.
+//! A gardener: wants edges to grow between random vertices, and new policies now and then. Some of those are invalid.
 
 use crate::graph::{Edge, hub, subgraph_of};
 use crate::locator::Locator;
@@ -125,7 +125,7 @@ impl Service for Gardener {
 impl Gardener {
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(wants) = self.wants else { return };
-        // A growth may take longer than a question.
+        // A growth may take longer than a request.
         self.locator.ask(wants.subgraph, &self.config.hosts, wants, &self.config.retry, ctx);
     }
 

@@ -33,7 +33,7 @@ pub struct Operator {
 impl Service for Operator {
     type Config = Config;
     type Heard = Answer<Relocate>;
-    /// Time for the next question.
+    /// Time for the next request.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {

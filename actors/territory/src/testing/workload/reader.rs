@@ -1,4 +1,4 @@
-//! Reads busy vertices through any proxy, and never wants to see an older state than before.
+//! Reads supernodes through any proxy, and never wants to see an older state than before.
 
 use crate::graph::{hub, subgraph_of};
 use crate::hubs::message::Terminals;
@@ -36,7 +36,7 @@ pub struct Reader {
 impl Service for Reader {
     type Config = Config;
     type Heard = Answer<Terminals>;
-    /// Time for the next question.
+    /// Time for the next request.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {

@@ -1,4 +1,4 @@
-//! What each judge must reject and accept, and what it waits for.
+//! Histories that each oracle must reject, accept or wait on.
 
 mod copies;
 mod territory_log;
