@@ -32,7 +32,7 @@ component::config! {
         log: u32 = index(),
         retry: Retry = part(),
         pause: Duration = millis(200, 10..=10_000, "wait before another node is asked to serve the log"),
-        look_every: Duration = millis(1_000, 100..=600_000, "time between two looks whether an idle log is still open"),
+        look_every: Duration = millis(1_000, 100..=600_000, "time between two checks that an idle log is still open"),
     }
 }
 

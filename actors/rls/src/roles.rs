@@ -20,7 +20,7 @@ component::roles! {
     {
         "log"[logs = count(1, 1..=64, "territories whose logs each node can serve")] => LogNode,
     }
-    system "candidate": "another log, for a shadow to try: on one disk, as slow and as busy as you say" only 1 node, {
+    system "candidate": "a single-node log with configurable latency and concurrency, for a shadow to measure" only 1 node, {
         "log-0" => Single,
     }
     client "rls_client": "clients of the replicated log: hosts of territories, which append, and readers" {

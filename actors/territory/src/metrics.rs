@@ -15,7 +15,7 @@ pub const METRICS: &[Role] = &[
                 "milliseconds that the host took to read the log after the snapshot, when it got its territory",
                 &[("territory.recovery", "replay_ms")],
             ),
-            count("territory_gone", "times that it has lost one to another host", &["territory.gone"]),
+            count("territory_gone", "times that this host has lost its territory", &["territory.gone"]),
             count(
                 "territory_snapshots_lost",
                 "audits that found a snapshot missing or damaged",
@@ -51,7 +51,7 @@ pub const METRICS: &[Role] = &[
     Role {
         role: "proxy",
         metrics: &[
-            count("proxy_answers", "vertices that it has told", &["territory.terminals"]),
+            count("proxy_answers", "reads that the proxy has served", &["territory.terminals"]),
             last(
                 "proxy_age_ms",
                 "how old the last answer may have been, in milliseconds",
@@ -64,7 +64,7 @@ pub const METRICS: &[Role] = &[
         role: "manager",
         metrics: &[
             count("manager_elections", "times that this manager was elected", &["territory.manager"]),
-            count("manager_writes", "records that it has changed", &["territory.managed"]),
+            count("manager_writes", "records that this manager has written", &["territory.managed"]),
             last(
                 "manager_awaited_upgrades",
                 "hosts, egresses and shadows that are down or old, and delay the end of an upgrade",

@@ -35,7 +35,9 @@ impl Rules {
     pub fn read(text: &str) -> Result<Rules, String> {
         let rules: Rules = serde_json::from_str(text).map_err(|why| why.to_string())?;
         match rules {
-            Rules { synapses: 0, .. } | Rules { weight: 0, .. } => Err("a policy under which nothing grows".to_owned()),
+            Rules { synapses: 0, .. } | Rules { weight: 0, .. } => {
+                Err("`synapses` and `weight` must be at least 1, or nothing grows".to_owned())
+            }
             rules => Ok(rules),
         }
     }

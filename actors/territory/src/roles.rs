@@ -26,28 +26,28 @@ component::roles! {
     {
         "manager" => ManagerRole,
     }
-    system "egress": "publishes what happens in a territory: a node for each of them" {
+    system "egress": "publishes a territory's changes to the stream; one node for each territory" {
         "egress" => Versioned<Egress>,
     }
-    system "stream": "partitions of records that many read, where there is no Kafka" only 1 node, { "broker" => Broker }
-    system "proxy": "keeps the edges of busy vertices, and tells them instead of their hosts"
+    system "stream": "a partitioned stream of records, for clusters without Kafka" only 1 node, { "broker" => Broker }
+    system "proxy": "caches the edges of supernodes, and serves reads in place of their hosts"
         core contract::plan::Core::AtLeast(1),
     {
         "proxy" => Proxy,
     }
     system "observer": "watches the whole graph, and proposes edges between parts of it" { "observer" => Observer }
-    system "shadow": "tries another log beside a territory's host: a node for each of them" {
+    system "shadow": "repeats a territory's writes on a candidate log to measure it; one node for each territory" {
         "shadow" => Versioned<Shadow>,
     }
-    client "appraiser": "asks shadows whether the other log is good enough, and knows the right answer" {
+    client "appraiser": "compares the shadows' verdicts on the candidate log with the expected one" {
         "appraiser" => Appraiser,
     }
-    client "hub_reader": "readers of busy vertices, who ask any proxy" {
+    client "hub_reader": "clients that read supernodes through any proxy" {
         "reader"[readers = count(2, 0..=64, "readers")] => Reader,
     }
     client "territory_client": "clients who change subgraphs, and operators who move them" {
         "client"[clients = count(2, 0..=64, "clients")] => Client<Random>,
-        "gardener"[gardeners = count(0, 0..=16, "gardeners, who want edges to grow between subgraphs")] => Gardener,
+        "gardener"[gardeners = count(0, 0..=16, "clients that start sagas and set policies")] => Gardener,
         "operator"[operators = count(1, 0..=16, "operators")] => Operator,
     }
     client "territory_check": "a command that waits until every territory is up, and reads the whole graph" only 1 node, {

@@ -35,8 +35,8 @@ component::config! {
     /// Configuration of a bookie.
     pub struct Config {
         group_wait: Duration = millis(0, 0..=50, "how long a record waits for others to share its sync; 0 for those that are already here"),
-        seal_after: Duration = millis(10, 1..=10_000, "the journal's end is protected after so long without a write"),
-        page_bytes: usize = bytes(262_144, 1_024..=262_144, "payload in an answer; one record is always given"),
+        seal_after: Duration = millis(10, 1..=10_000, "idle time after which the bookie records that its last write was complete"),
+        page_bytes: usize = bytes(262_144, 1_024..=262_144, "most payload in a reply to a read; a single record may exceed it"),
         file_bytes: u64 = bytes(16 << 20, 4_096..=1 << 30, "size from which the journal begins another file"),
         planted: Planted = planted(),
     }

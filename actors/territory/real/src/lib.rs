@@ -206,7 +206,9 @@ impl Graph {
         let mandate = Mandate { id: self.managers.random(), subgraph, peer, edge, since };
         match self.at_host(subgraph, mandate, |answer| *answer != Mandated::Elsewhere).await? {
             Mandated::Failed(reason) => Ok(Err(reason)),
-            Mandated::TooLate(_) => Err(Error::Unknown("many other changes were faster".to_owned())),
+            Mandated::TooLate(_) => Err(Error::Unknown(
+                "too many other changes overtook it; if this recurs, raise `window` of the role `territory`".to_owned(),
+            )),
             _ => Ok(Ok(())),
         }
     }
@@ -216,7 +218,7 @@ impl Graph {
     /// # Errors
     /// See [`Error`].
     pub async fn ordain(&self, rules: &str) -> Result<u64, Error> {
-        Rules::read(rules).map_err(|why| Error::Invalid(format!("this is no policy: {why}")))?;
+        Rules::read(rules).map_err(|why| Error::Invalid(format!("the policy is invalid: {why}")))?;
         let ordain = Ordain { id: self.managers.random(), rules: rules.to_owned() };
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
         let mut asking = self.managers.open(ordain, retry).await?.patient(NODE_TIMEOUT);
@@ -261,8 +263,7 @@ impl Graph {
             match asking.next().await? {
                 Relocated::Done => return Ok(()),
                 Relocated::Taken => {
-                    let why =
-                        "it is on its way to another territory: wait for that; or `territories` excludes this one";
+                    let why = "the subgraph is already migrating elsewhere (wait for that), or the setting `territories` excludes the destination";
                     return Err(Error::Invalid(why.to_owned()));
                 }
                 Relocated::NotElected => asking.elsewhere(None),
@@ -310,7 +311,7 @@ impl Graph {
                 return Ok(subgraphs);
             }
             if Instant::now() >= expires {
-                return Err(Error::Unavailable("no manager has made the graph".to_owned()));
+                return Err(Error::Unavailable("no manager has created the graph yet".to_owned()));
             }
             view = self.refresh().await?;
             sleep(AGAIN.first).await;
@@ -349,7 +350,9 @@ impl Graph {
         match self.at_host(subgraph, request, |reply| *reply != Reply::Elsewhere).await {
             Ok(Reply::Done(version)) => Ok(Some(version)),
             Ok(Reply::TooLong) => Ok(None),
-            Ok(Reply::TooLate(_)) => Err(Error::Unknown("many other changes were faster".to_owned())),
+            Ok(Reply::TooLate(_)) => Err(Error::Unknown(
+                "too many other changes overtook it; if this recurs, raise `window` of the role `territory`".to_owned(),
+            )),
             Ok(reply) => Err(Error::Invalid(format!("a host refuses the change: {reply:?}"))),
             Err(Error::Unavailable(why)) => Err(Error::Unknown(why)),
             Err(error) => Err(error),

@@ -53,12 +53,12 @@ component::config! {
         others: Vec<To<Request>> = at("territory", "host"),
         passers: Vec<To<Request>> = at("manager", "manager"),
         grow_within: Duration =
-            millis(10_000, 100..=600_000, "how long a growth waits for its other side, before it fails"),
-        window: u32 = count(1_000, 4..=5_000, "changes of a subgraph by which repeated ones are recognised"),
+            millis(10_000, 100..=600_000, "how long a saga waits for its destination before it aborts"),
+        window: u32 = count(1_000, 4..=5_000, "recent changes whose ids a subgraph remembers, to recognise retries"),
         snapshot_entries: u64 = count(1_000, 4..=1_000_000, "log entries between two snapshots; more beyond 2 million edges"),
         part_pieces: usize = count(16, 1..=64, "pages of a graph in a part of a snapshot"),
-        page_edges: usize = count(2_000, 1..=20_000, "edges in an answer to a reader"),
-        published: bool = flag(false, "an egress publishes the territories, and says what it still needs of their logs"),
+        page_edges: usize = count(2_000, 1..=20_000, "most edges in a reply to a reader"),
+        published: bool = flag(false, "keeps log entries until an egress has published them"),
         again_after: Duration =
             millis(200, 10..=60_000, "time until a failed upload or recovery is started over, on average"),
         planted: Planted = planted(),

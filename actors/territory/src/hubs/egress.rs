@@ -43,7 +43,7 @@ component::config! {
         hosts: Vec<To<Barrier>> = at("territory", "host"),
         managers: Vec<To<Barrier>> = at("manager", "manager"),
         retry: Retry = part(),
-        again_after: Duration = millis(200, 10..=60_000, "time until something that failed is begun again, on average"),
+        again_after: Duration = millis(200, 10..=60_000, "average wait before a failed snapshot load is retried"),
         planted: Planted = planted(),
     }
 }

@@ -48,14 +48,14 @@ component::config! {
         writers: Vec<To<Barrier>> = at("territory", "host"),
         service: Arc<client::Config> = part(),
         territories: u32 = count(2, 1..=64, "territories; each needs a log (`logs` of the role `rls`)"),
-        subgraphs: u32 = count(4, 1..=10_000, "subgraphs; counts only for a new graph"),
-        ttl: Duration = millis(2_000, 500..=600_000, "how long a manager that is gone delays the next one"),
+        subgraphs: u32 = count(4, 1..=10_000, "subgraphs of a new graph; an existing graph keeps its number"),
+        ttl: Duration = millis(2_000, 500..=600_000, "the leader's lease: how long a crashed manager delays its successor"),
         tell_every: Duration = millis(100, 10..=10_000, "time between two orders to each host"),
         lost_after: Duration = millis(1_500, 100..=600_000, "silence after which a host's territory goes to another one"),
         rise_within: Duration =
             millis(60_000, 1_000..=3_600_000, "how long a host may take to read its territory before another one gets it"),
         resign_after: Duration =
-            millis(5_000, 1_000..=600_000, "how long a manager that does not reach most hosts keeps another one from trying"),
+            millis(5_000, 1_000..=600_000, "time after which a leader resigns if it cannot reach most hosts"),
         steady_after: Duration = millis(500, 0..=600_000, "how long a host must have answered before it gets a territory"),
         planted: Planted = planted(),
     }

@@ -35,7 +35,7 @@ component::config! {
         hosts: Vec<To<Survey>> = at("territory", "host"),
         growers: Vec<To<Mandate>> = at("territory", "host"),
         retry: Retry = part(),
-        look_every: Duration = millis(1_000, 50..=60_000, "time between two questions to each host, on average"),
+        look_every: Duration = millis(1_000, 50..=60_000, "time between two requests to each host, on average"),
         lasts: Duration = millis(3_000, 100..=600_000, "how long the graph is in several parts before edges are proposed"),
         repairs: bool = flag(false, "lets the proposed edges grow"),
     }

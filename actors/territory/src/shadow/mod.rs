@@ -43,11 +43,11 @@ component::config! {
         hosts: Vec<To<Reflect>> = at("territory", "host"),
         other: Vec<To<Request>> = at("candidate", "log-0"),
         retry: Retry = part(),
-        again_after: Duration = millis(200, 10..=60_000, "time until something that failed is begun again, on average"),
-        writes: usize = count(1_000, 50..=100_000, "writes after which it says what it thinks, and the last ones that count"),
+        again_after: Duration = millis(200, 10..=60_000, "average wait before a failed snapshot load is retried"),
+        writes: usize = count(1_000, 50..=100_000, "number of recent writes on which the verdict is based"),
         crowd: u32 = count(16, 2..=32, "logs that are written at once, to see whether writes wait for each other"),
-        slower: u64 = count(150, 100..=1_000, "how long 99 of 100 writes may take on the other log, in percent of what they take now"),
-        crowded: u64 = count(250, 110..=10_000, "how long writes may take there if many come at once, in percent of one that is alone"),
+        slower: u64 = count(150, 100..=1_000, "limit for the candidate log's p99 write latency, in percent of the current log's"),
+        crowded: u64 = count(250, 110..=10_000, "limit for the candidate log's latency under concurrent writes, in percent of a single write's"),
         planted: Planted = planted(),
     }
 }

@@ -43,7 +43,7 @@ Each line is an LSN, a tab and the record.")]
     /// Prints records as they are appended.
     #[command(after_help = "Examples:\n  stormproof log tail\n  stormproof log tail --from 1 --json\n")]
     Tail(TailArgs),
-    /// Says that the records before an LSN are no longer needed, so that their space can be freed.
+    /// Releases the records before an LSN, so that their space can be freed.
     #[command(after_help = "Examples:
   stormproof log trim 5000
   stormproof log trim 5000 --holder egress
@@ -121,7 +121,7 @@ struct TrimArgs {
     /// The first record that is still needed.
     #[arg(value_name = "LSN")]
     below: u64,
-    /// Who no longer needs the others; by default nobody does.
+    /// Releases the records for this holder only; by default for all holders.
     #[arg(long)]
     holder: Option<Reads>,
     /// Also trims the log of a graph's territory, which can destroy the territory.
@@ -203,7 +203,7 @@ impl From<Error> for Failure {
             ),
             Error::Replaced => (5, "one program at a time appends to a log: let the others send their records to it"),
             Error::TooLong(_) => (5, "split it, or raise `record_bytes` under [settings.rls]"),
-            Error::Trimmed(_) => (5, "read from there on"),
+            Error::Trimmed(_) => (5, "read from that LSN on, with --from"),
             Error::Invalid(_) => (5, ""),
         };
         Failure { code, error: error.to_string(), remedy: remedy.to_owned() }

@@ -19,7 +19,7 @@ component::config! {
         servers: Servers = at("rls", "log"),
         retry: Retry = part(),
         page: u64 = count(16, 1..=1_024, "records that a reader asks for at a time"),
-        slow: Duration = millis(100, 0..=60_000, "longest pause of a reader between two questions"),
+        slow: Duration = millis(100, 0..=60_000, "longest pause of a reader between two requests"),
     }
 }
 

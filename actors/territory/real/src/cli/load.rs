@@ -59,7 +59,9 @@ fn show(progress: &mut Progress, Loaded { edges, of }: Loaded) {
 fn interrupted(error: Error) -> Failure {
     match Failure::from(error) {
         refused @ Failure { code: 5, .. } => refused,
-        failure => Failure { remedy: "import it again: what is there already stays the same".to_owned(), ..failure },
+        failure => {
+            Failure { remedy: "import it again: edges that were already imported stay the same".to_owned(), ..failure }
+        }
     }
 }
 

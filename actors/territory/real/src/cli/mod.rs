@@ -25,7 +25,7 @@ const EXIT_CODES: &str = "Exit codes:
 
 #[derive(Subcommand)]
 enum Command {
-    /// Gives edges the weights that a CSV file says.
+    /// Imports edges and their weights from a CSV file.
     #[command(after_help = "Examples:
   stormproof territory import connectome.csv
   stormproof territory import cells.tsv.gz --from-column axon --to-column dendrite --dry-run
@@ -47,7 +47,7 @@ A gzip file may expand 100 times.")]
   stormproof territory grow AVAL DB1
 Exits with 1 if the edge may not grow, and says why.")]
     Grow(GrowArgs),
-    /// Puts a policy into force in all territories: what may grow.
+    /// Sets the policy that limits the growth of edges, in all territories.
     #[command(after_help = "Examples:
   stormproof territory policy '{\"synapses\": 20, \"weight\": 1000}'
 `synapses` says how many edges may grow to a vertex, and `weight` how heavy they may be.")]
@@ -61,10 +61,10 @@ Exits with 1 if the edge may not grow, and says why.")]
   stormproof territory migrate 3 --to 1 --deadline 600
 If the time is up, the migration goes on: see `stormproof territory status`.")]
     Migrate(MigrateArgs),
-    /// Shows for each territory its host and what that does, and the migrations that have not ended.
+    /// Shows each territory's host and state, and the unfinished migrations.
     #[command(after_help = "Examples:\n  stormproof territory status\n  stormproof territory status --json")]
     Status(Common),
-    /// Shows how the territories would do on another log: what their shadows have measured, and whether they may move there.
+    /// Shows the shadows' measurements of a candidate log, and whether each territory may move to it.
     #[command(after_help = "Examples:
   stormproof territory shadow
 Needs a node `candidate-0`, and `shadow-0`, `shadow-1` and so on for the territories. Exits with 1 if a shadow refuses the other log,
@@ -80,14 +80,14 @@ and with 3 while one has no verdict.")]
   stormproof territory plan --apply
 Needs a node `observer-0`.")]
     Plan(PlanArgs),
-    /// Shows all of this, and supernodes, live.
+    /// Shows territories, migrations, connectivity, supernodes and shadows, live.
     #[command(after_help = "Examples:\n  stormproof territory watch")]
     Watch(Common),
 }
 
 #[derive(Args)]
 struct PlanArgs {
-    /// Moves the subgraphs there.
+    /// Runs the proposed migrations.
     #[arg(long)]
     apply: bool,
     #[command(flatten)]
@@ -99,7 +99,7 @@ struct ImportArgs {
     /// The file.
     #[arg(required_unless_present = "random")]
     file: Option<PathBuf>,
-    /// Draws so many different edges instead; few vertices have most of them.
+    /// Imports this many random edges instead of a file; few vertices have most of them.
     #[arg(long, value_name = "EDGES", conflicts_with_all = ["file", "Options"])]
     random: Option<usize>,
     /// Between how many vertices edges are drawn. At most 2^31 are used, since higher numbers belong to names.
@@ -137,7 +137,7 @@ struct GrowArgs {
     from: String,
     /// The one where it ends.
     to: String,
-    /// How much heavier it gets.
+    /// The weight to add to the edge.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     weight: u32,
     #[command(flatten)]

@@ -83,7 +83,7 @@ impl Judge for Hubs {
     type Fact = Fact;
     const NAME: &'static str = "hubs";
     const ABOUT: &'static str =
-        "proxies tell what the logs say, no older than promised (X1, X4), and the stream is complete (X2, X3)";
+        "proxies serve data that matches the logs and is fresh enough (X1, X4), and the stream is complete (X2, X3)";
     const INVARIANTS: &'static [&'static str] = &["X1", "X2", "X3", "X4", Violation::MARKS];
 
     fn counts(&self, fact: &Fact) -> bool {

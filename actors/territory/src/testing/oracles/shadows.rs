@@ -16,7 +16,7 @@ pub struct Shadows(Logs);
 impl Judge for Shadows {
     type Fact = Fact;
     const NAME: &'static str = "shadows";
-    const ABOUT: &'static str = "what a shadow tries leaves no trace (W1), and its verdict is right (W2)";
+    const ABOUT: &'static str = "a shadow's trial writes leave no trace (W1), and its verdict is right (W2)";
     const INVARIANTS: &'static [&'static str] = &["W1", "W2", Violation::MARKS];
 
     fn counts(&self, fact: &Fact) -> bool {

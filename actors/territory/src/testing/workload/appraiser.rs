@@ -12,7 +12,7 @@ component::config! {
     pub struct Config {
         shadows: Vec<To<Appraise>> = at("shadow", "shadow"),
         retry: Retry = part(),
-        ask_every: Duration = millis(1_000, 10..=60_000, "time between two questions, on average"),
+        ask_every: Duration = millis(1_000, 10..=60_000, "time between two requests, on average"),
         is_slow: bool = flag(false, "the other log is too slow, and must be refused for that"),
         is_contended: bool = flag(false, "writes wait for each other on the other log, which must be refused for that"),
     }

@@ -45,7 +45,7 @@ component::config! {
         service: Arc<client::Config> = part(),
         requests: u64 = share(),
         imports: u64 = count(0, 0..=10_000_000, "edges that the first client imports before it begins"),
-        supernode: u64 = count(0, 0..=1_000_000, "edges from vertex 0 that it imports besides, to vertices that have no other one"),
+        supernode: u64 = count(0, 0..=1_000_000, "additional imported edges, from vertex 0 to otherwise unconnected vertices"),
         rate: Duration = rate(10, 1..=10_000, "changes a second that each client makes"),
         vertices: u64 = count(50, 2..=1_000_000, "vertices between which there may be edges"),
         edits: u64 = count(3, 1..=1_000, "most edges that a change edits"),

@@ -17,7 +17,7 @@ component::config! {
         managers: Vec<To<Ordain>> = at("manager", "manager"),
         retry: Retry = part(),
         growths: u64 = count(50, 0..=1_000_000, "edges that each gardener wants to grow"),
-        grow_every: Duration = millis(300, 10..=600_000, "time between two of them, on average"),
+        grow_every: Duration = millis(300, 10..=600_000, "time between two sagas, on average"),
         ordains: u64 = count(20, 0..=100, "percentage of edges after which there is a new policy"),
         vertices: u64 = count(50, 2..=1_000_000, "vertices between which there may be edges"),
         subgraphs: u32 = count(4, 1..=10_000, "subgraphs, as the role `manager` has"),

@@ -14,7 +14,7 @@ component::config! {
         managers: Vec<To<Relocate>> = at("manager", "manager"),
         retry: Retry = part(),
         moves: u64 = count(3, 0..=1_000, "migrations that an operator wants"),
-        move_every: Duration = millis(3_000, 10..=600_000, "time between two of them, on average"),
+        move_every: Duration = millis(3_000, 10..=600_000, "time between two migrations, on average"),
         territories: u32 = count(2, 1..=64, "territories, as the role `manager` has"),
         subgraphs: u32 = count(4, 1..=10_000, "subgraphs, as the role `manager` has"),
     }
