@@ -263,7 +263,8 @@ impl Graph {
             match asking.next().await? {
                 Relocated::Done => return Ok(()),
                 Relocated::Taken => {
-                    let why = "the subgraph is already migrating elsewhere (wait for that), or the setting `territories` excludes the destination";
+                    let why = "the subgraph is already migrating elsewhere (wait for that), \
+                               or the setting `territories` excludes the destination";
                     return Err(Error::Invalid(why.to_owned()));
                 }
                 Relocated::NotElected => asking.elsewhere(None),

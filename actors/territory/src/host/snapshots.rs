@@ -98,7 +98,6 @@ impl Seat {
         if matches!(self.recovery.phase, Phase::Loading(Some(_))) {
             return self.on_loading(reply, retained, ctx);
         }
-        // This comes first, because the upload goes on to commit once its last part is stored.
         if matches!(reply, Reply::Objects(Answer::Stored | Answer::Exists)) {
             self.write_spare(ctx);
         }
