@@ -25,8 +25,8 @@ pub fn registry() -> Registry {
         oracles: [
             edge::judges(),
             consensus::judges(),
-            rls::judges(),
-            territory::judges(),
+            rls::oracles(),
+            territory::oracles(),
             intake::judges(),
             workspace::judges(),
             dss::judges(),

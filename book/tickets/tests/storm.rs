@@ -7,7 +7,7 @@ use tickets::{Defect, Seats};
 
 fn registry() -> Registry {
     let roles = [tickets::roles(), rls::roles(), consensus::roles()].concat();
-    let oracles = [vec![oracle::<Seats>()], rls::judges()].concat();
+    let oracles = [vec![oracle::<Seats>()], rls::oracles()].concat();
     Registry::of(roles, oracles).with_defect(Defect::EarlyAnswer, Seats::NAME, "scenarios/answered_early.toml")
 }
 

@@ -11,7 +11,7 @@ use territories::{Edge, table};
 use territory::decay::Rounding;
 use territory::entry::Entry;
 use territory::event::{Event, Outage};
-use territory::workload::client::{Client, Source};
+use territory::testing::workload::client::{Client, Source};
 
 /// Nothing takes longer unless it hangs.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -268,7 +268,7 @@ impl Source for Larva {
 
 mod larva {
     use super::{Client, Larva};
-    use territory::workload::operator::Operator;
+    use territory::testing::workload::operator::Operator;
 
     component::roles! {
         client "territory_client": "clients who import the connectome of a larva" {
@@ -339,7 +339,7 @@ fn commands_say_what_is_wrong_and_what_to_do() {
     let policy = |rules, code| setup.check(&["territory", "policy", rules], code);
     assert_eq!(policy(r#"{"synapses": 1, "weight": 10}"#, 0), "policy 1 is in force\n");
     let error = policy(r#"{"synapses": 1}"#, 5);
-    assert!(error.contains("this is no policy: missing field `weight`"), "{error}");
+    assert!(error.contains("the policy is invalid: missing field `weight`"), "{error}");
     let grow = |from, weight, code| setup.check(&["territory", "grow", from, "9", "--weight", weight], code);
     assert_eq!(grow("7", "3", 0), "the edge has grown\n");
     assert_eq!(grow("8", "3", 1), "the edge may not grow: max_degree_policy_exceeded (PEER_REJECTION)\n");
