@@ -1,8 +1,7 @@
 //! Raft, its append process, and the Routing Coordination Service built on them.
 
-pub mod exam;
-pub mod files;
-pub mod judges;
+mod compat;
+mod fact;
 pub mod member;
 pub mod metrics;
 pub mod planted;
@@ -11,9 +10,11 @@ pub mod rcs;
 pub mod resource;
 mod restore;
 pub mod roles;
+pub mod testing;
 pub mod wal;
-pub mod workload;
 
-pub use judges::judges;
+#[doc(hidden)]
+pub use compat::{exam, files, judges, workload};
 pub use metrics::METRICS;
 pub use roles::roles;
+pub use testing::oracles::oracles;

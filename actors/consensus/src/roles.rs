@@ -1,15 +1,15 @@
 //! The roles that scenario files can name.
 
-use crate::exam::Examiner;
 use crate::member::Deployed;
 use crate::resource::Resource;
+use crate::testing::conformance::Examiner;
+use crate::testing::workload::bulk::Bulk;
+use crate::testing::workload::client::Client;
+use crate::testing::workload::holder::Holder;
+use crate::testing::workload::operator::Ticketed;
+use crate::testing::workload::watcher::Watcher;
+use crate::testing::workload::writer::{Reader, Writer};
 use crate::wal::Log;
-use crate::workload::bulk::Bulk;
-use crate::workload::client::Client;
-use crate::workload::holder::Holder;
-use crate::workload::operator::Ticketed;
-use crate::workload::watcher::Watcher;
-use crate::workload::writer::{Reader, Writer};
 
 component::roles! {
     system "rcs": "a member of the Routing Coordination Service: Raft, its append process, and the store on it"

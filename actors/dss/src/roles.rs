@@ -1,13 +1,13 @@
 //! The roles that scenario files can name.
 
 use crate::controller::Controller;
-use crate::model::calm::Calm;
-use crate::model::client::Client;
-use crate::model::host::Host;
-use crate::model::log::Log;
-use crate::model::migrant::Migrant;
 use crate::store::Store;
-use crate::verify::Verify;
+use crate::testing::workload::calm::Calm;
+use crate::testing::workload::client::Client;
+use crate::testing::workload::host::Host;
+use crate::testing::workload::log::Log;
+use crate::testing::workload::migrant::Migrant;
+use crate::testing::workload::verify::Verify;
 use component::client::Driver;
 
 component::roles! {

@@ -11,12 +11,16 @@
 //! | N1 | an incarnation commits nothing once a later one has claimed the name | each commit compares the claim's revision |
 //! | N2 | no answer is taken back by a move, a failure or a sleep | answers leave after their state is durable |
 
-pub mod judge;
+mod compat;
+pub mod fact;
 mod keys;
 pub mod registry;
-pub mod team;
+pub mod testing;
 
+#[doc(hidden)]
+pub use compat::{judge, judges, team};
 pub use registry::Registry;
+pub use testing::oracles::oracles;
 
 use component::{Answered, Ask, Call, Ctx, Driver, Question, Service};
 use contract::{Addr, Blob, Message};
@@ -89,12 +93,7 @@ component::defects! { P76 UnfencedCommit = "a named actor trusts its lease and c
 
 component::roles! {
     system "team": "a node for named teams, each a supervised tree of actors" core contract::plan::Core::AtLeast(1), {
-        "registry" => Registry<team::Team>,
+        "registry" => Registry<testing::workload::Team>,
     }
-    client "team_client": "clients that order work from teams by name" { "client" => Driver<team::Customer> }
-}
-
-/// The judges of this component.
-pub fn judges() -> Vec<component::oracle::OracleKind> {
-    vec![component::judge::<judge::Names>()]
+    client "team_client": "clients that order work from teams by name" { "client" => Driver<testing::workload::Customer> }
 }

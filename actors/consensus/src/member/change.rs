@@ -7,7 +7,7 @@
 use super::admin::{Answer, Ask, Status};
 use super::serving::Serving;
 use super::{MemberV2, Phase};
-use crate::judges::membership::Fact;
+use crate::fact::Fact;
 use crate::planted::storage::Defect;
 use component::{Call, Ctx};
 use contract::{Duration, Halt, Time, mark};

@@ -30,6 +30,9 @@ mod transfers;
 mod versions;
 mod waiting;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::member::{Heard, Member};
 use crate::planted::Planted;
 use crate::raft::{Envelope, Tuning};
 use crate::rcs::limits::ITEM_BYTES;
@@ -101,24 +104,6 @@ fn payload_max(ctx: &Ctx<'_, MemberV2>) -> usize {
 
 component::hears! {
     /// Messages that a member receives.
-    pub enum Heard {
-        /// From other members.
-        Peer(Envelope),
-        /// From replicas that look for their cluster.
-        Hello(Hello),
-        /// From the append process.
-        Log(component::Answer<Request>),
-        /// From clients.
-        Client(component::Ask<Ask>),
-        /// The leader's answers to forwarded client requests.
-        Relayed(component::Answer<Ask>),
-        /// From operators.
-        Admin(component::Ask<admin::Ask>),
-    }
-}
-
-component::hears! {
-    /// Messages that a [`MemberV2`] receives: those of [`Heard`], and more.
     #[non_exhaustive]
     pub enum Input {
         /// From other members.
@@ -144,10 +129,6 @@ component::hears! {
         /// From another member, after a restore.
         Restored(Restored),
     }
-}
-
-component::forward! {
-    Member => MemberV2, Heard => Input { Peer, Hello, Log, Client, Relayed, Admin }
 }
 
 /// The member's timers.

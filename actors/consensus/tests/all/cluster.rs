@@ -17,7 +17,7 @@ fn rig(members: usize) -> Rig {
         counts: vec![("rcs", members), ("rcs_resource", 1), ("rcs_client", 1)],
         struck: (0..members as u32).map(NodeId).collect(),
         requests: 120,
-        judges: [consensus::judges(), oracles::all()].concat(),
+        judges: [consensus::oracles(), oracles::all()].concat(),
         pid_max: 4_096,
         survives: |kind| !kind.damages(),
         choices: vec![

@@ -10,7 +10,7 @@ fn rig() -> Rig {
         counts: vec![("rcs", 3), ("dss_store", 1), ("dss_controller", 1), ("dss_host", 3), ("dss_client", 1)],
         struck: (0..8).map(NodeId).collect(),
         requests: 30,
-        judges: [dss::judges(), oracles::all().into_iter().filter(general).collect()].concat(),
+        judges: [dss::oracles(), oracles::all().into_iter().filter(general).collect()].concat(),
         pid_max: 4_096,
         // There is one object store, and its disk has the only copy.
         survives: |kind| !kind.damages(),

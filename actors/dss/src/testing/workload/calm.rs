@@ -1,7 +1,7 @@
 //! Promises the oracle `renewals` that the scenario gives no reader a reason to lose its lease.
 
 use super::host::Take;
-use crate::judges::renewals::Fact;
+use crate::testing::oracles::renewals::Fact;
 use component::{Answer, Ctx, Service};
 use contract::Halt;
 use std::sync::Arc;

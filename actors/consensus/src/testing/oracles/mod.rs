@@ -11,7 +11,7 @@ mod tests;
 pub mod watch;
 
 /// The judges that scenario files can name.
-pub fn judges() -> Vec<OracleKind> {
+pub fn oracles() -> Vec<OracleKind> {
     vec![
         judge::<watch::Watch>(),
         judge::<leases::Leases>(),

@@ -2,11 +2,11 @@
 //! deletes and watches more keys at once than an ordinary transaction may. It ends by reading every value.
 
 use super::writer::{bytes_of, read_fact};
-use crate::judges::revisions::Fact;
 use crate::rcs::bulk::{self, Progress, Reply, Request, Transfer};
 use crate::rcs::limits::{NO_SPACE, NOT_UPGRADED};
 use crate::rcs::message::{Answer, Ask, Change, Done, Keys, Operation, OperationId, Read, Refusal};
 use crate::rcs::message::{Step, StepDone, Transaction, Watch};
+use crate::testing::oracles::revisions::Fact;
 use component::{Ctx, Service, To, once};
 use contract::history::{self, Op};
 use contract::{Blob, Duration, Halt, Value, mark};

@@ -15,3 +15,4 @@ pub mod host;
 pub mod log;
 pub mod migrant;
 pub mod territory;
+pub(crate) mod verify;

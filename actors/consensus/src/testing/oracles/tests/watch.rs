@@ -1,6 +1,6 @@
 //! The watch contract (C3): what the judge must reject and accept, and what it waits for.
 
-use crate::judges::watch::Watch;
+use crate::testing::oracles::watch::Watch;
 use component::judge;
 use component::trial::{Step, Teller, check, check_generated, find, set};
 use contract::{Mark, Observed};

@@ -6,7 +6,7 @@
 //!          +-- member-2                     and some are slow to stop. Five teams are 50 actors.
 //! ```
 
-use crate::judge::Fact;
+use crate::fact::Fact;
 use crate::{Activation, Addressed, Named};
 use component::{
     Answer, Ask, Beyond, Call, Client, Ctx, Driver, Ended, Handle, Restart, Service, Stopping, Supervision, To, once,

@@ -1,6 +1,6 @@
 //! Changes of membership (C5): what the oracle must reject and accept.
 
-use crate::judges::membership::Membership;
+use crate::testing::oracles::membership::Membership;
 use component::judge;
 use component::trial::check;
 

@@ -1,22 +1,10 @@
 //! Changes of membership and leadership (C5): each takes effect at most once, and not after its operator has looked again.
 
+use crate::fact::Fact;
 use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
-
-component::facts! {
-    /// Facts about operators and members.
-    #[non_exhaustive]
-    pub enum Fact {
-        /// An operator asks the member in this slot for a change.
-        Requested { ticket: u64, slot: u64 } = "change.requested",
-        /// It has a newer status of that member.
-        Looked { slot: u64 } = "change.looked",
-        /// A leader has started the change.
-        Accepted { ticket: u64 } = "change.accepted",
-    }
-}
 
 /// Checks C5; see the module.
 #[derive(Clone, Debug, Default)]

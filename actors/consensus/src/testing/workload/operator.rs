@@ -10,7 +10,10 @@
 //! It does not remember what it has started: whatever was lost on the way shows in the next status. Repairs come before
 //! new actions. It is done when it has used up its actions and every member votes.
 
-use crate::judges::membership::Fact;
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::operator::{Heard, Operator};
+use crate::fact::Fact;
 use crate::member::{admin, change};
 use crate::raft::{Configuration, MemberId};
 use crate::rcs::client::{self, Client, Outcome};
@@ -41,16 +44,6 @@ component::config! {
 
 component::hears! {
     /// Messages that an operator receives.
-    pub enum Heard {
-        /// Answers to admin requests.
-        Admin(component::Answer<admin::Ask>),
-        /// Answers to client requests.
-        Service(component::Answer<Ask>),
-    }
-}
-
-component::hears! {
-    /// Those of [`Heard`], and more.
     pub(crate) enum Input {
         Admin(component::Answer<admin::Ask>),
         Service(component::Answer<Ask>),
@@ -60,32 +53,6 @@ component::hears! {
 
 /// How long to wait for an answer to an admin request.
 const PATIENCE: Duration = Duration::from_millis(100);
-
-/// An operator that uses the protocol without tickets.
-#[derive(Clone, Debug)]
-pub struct Operator(Workload<false>);
-
-impl Service for Operator {
-    type Config = Config;
-    type Heard = Heard;
-    type Timer = ();
-
-    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Workload::boot(config, &mut ctx.lend()).map(Operator)
-    }
-
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let input = match heard {
-            Heard::Admin(answer) => Input::Admin(answer),
-            Heard::Service(answer) => Input::Service(answer),
-        };
-        self.0.hear(input, &mut ctx.lend())
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake((), &mut ctx.lend())
-    }
-}
 
 /// An operator that uses [`change`].
 pub(crate) type Ticketed = Workload<true>;

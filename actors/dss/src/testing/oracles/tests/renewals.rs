@@ -1,6 +1,6 @@
 //! Histories for the oracle `renewals`.
 
-use crate::judges::renewals::Renewals;
+use crate::testing::oracles::renewals::Renewals;
 use component::judge;
 use component::trial::check;
 

@@ -1,6 +1,6 @@
 //! Revisions (C4): what the oracle must reject and accept.
 
-use crate::judges::revisions::Revisions;
+use crate::testing::oracles::revisions::Revisions;
 use component::judge;
 use component::trial::check;
 

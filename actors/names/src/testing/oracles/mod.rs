@@ -3,21 +3,15 @@
 //! N1 goes by the revisions of the routing service, not by when a fact is stated: the answer to a commit that was in
 //! time may arrive long after the next claim. N2 rests on the word of clients alone.
 
+use crate::fact::Fact;
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{OracleKind, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
-component::facts! {
-    /// Facts about named actors.
-    pub enum Fact {
-        /// A name was claimed at the revision `token`.
-        Claimed { name: String, token: u64 } = "names.claimed",
-        /// The incarnation with that token wrote its state at `revision`.
-        Committed { name: String, token: u64, revision: u64 } = "names.committed",
-        /// A client was told the number of its order.
-        Numbered { name: String, order: u64, number: u64 } = "names.numbered",
-    }
+/// The oracles that scenario files can name.
+pub fn oracles() -> Vec<OracleKind> {
+    vec![component::judge::<Names>()]
 }
 
 /// The judge.

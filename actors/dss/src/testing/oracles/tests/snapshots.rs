@@ -1,7 +1,7 @@
 //! Histories of snapshots: short ones written out, long ones generated.
 
 use crate::fact::Fact;
-use crate::judges::snapshots::Snapshots;
+use crate::testing::oracles::snapshots::Snapshots;
 use component::trial::{Mutation, Step, Teller, check, check_generated, find, same, set};
 use component::{Facts, judge};
 use consensus::rcs::schema::snapshot::State;

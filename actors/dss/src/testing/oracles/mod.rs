@@ -10,6 +10,6 @@ pub mod snapshots;
 mod tests;
 
 /// The judges that scenario files can name.
-pub fn judges() -> Vec<OracleKind> {
+pub fn oracles() -> Vec<OracleKind> {
     vec![judge::<snapshots::Snapshots>(), judge::<renewals::Renewals>()]
 }

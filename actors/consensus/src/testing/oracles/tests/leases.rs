@@ -1,6 +1,6 @@
 //! Leases (C2): what the judge must reject and accept. A line's number is its time in milliseconds.
 
-use crate::judges::leases::Leases;
+use crate::testing::oracles::leases::Leases;
 use component::judge;
 use component::trial::check;
 

@@ -1,9 +1,9 @@
 //! Writes values up to and beyond the size limits, takes leases and reads, one request at a time. It ends by reading
 //! every key; a [`Reader`] does only that.
 
-use crate::judges::revisions::Fact;
 use crate::rcs::client::{self, Client, Outcome};
 use crate::rcs::message::{Answer, Ask, Done, Keys, Operation, Range, Read, Refusal, Step, Transaction};
+use crate::testing::oracles::revisions::Fact;
 use component::{Ctx, Service};
 use contract::history::{self, Op};
 use contract::{Duration, Halt, Value, mark};
