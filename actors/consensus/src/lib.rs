@@ -8,7 +8,6 @@ pub mod planted;
 pub mod raft;
 pub mod rcs;
 pub mod resource;
-mod restore;
 pub mod roles;
 pub mod testing;
 pub mod wal;

@@ -1,22 +1,97 @@
 //! Applies committed entries to the store, and passes the results to waiting clients, watchers and oracles.
 
-use super::backlog::{Unfinished, slice};
-use super::logged::Logged;
+use super::MemberV2;
+use super::backlog::{Loading, Unfinished, slice};
+use super::logged::{Logged, Reader};
+use super::marks::{point, summary, text};
 use super::refusals::explained;
-use super::serving::{Serving, Width};
-use super::{MemberV2, Timer};
-use crate::raft::{Entry, Payload, Position};
+use super::serving::Serving;
+use crate::raft::restore::is_jump;
+use crate::raft::{Entry, Payload, Position, Snapshot};
 use crate::rcs::message::Answer;
-use crate::rcs::store::{Applied, LeaseEvent, SLICE, digest};
-use crate::rcs::{Command, Limits, Store};
-use crate::restore::is_jump;
+use crate::rcs::store::{Applied, LeaseEvent, Loader, SLICE};
+use crate::rcs::{Command, Limits};
 use component::Ctx;
-use contract::{Halt, Mark, mark};
+use contract::{Duration, Halt, mark};
 use std::fmt::{Display, Write};
 
+/// The time between two slices, in which waiting messages are handled.
+const PAUSE: Duration = Duration::from_micros(200);
+
 impl Serving {
+    pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        let was_behind = self.backlog.is_behind();
+        self.backlog.entries.extend(entries);
+        if was_behind { Ok(()) } else { self.catch_up(ctx) }
+    }
+
+    /// Starts to replace the store with the snapshot's state.
+    pub(super) fn install(&mut self, snapshot: Snapshot, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        let loader = Loader::new(self.config.planted, &snapshot.pages).map_err(unreadable)?;
+        self.backlog.loading = Some(Loading { snapshot, loader });
+        self.backlog.unfinished = None;
+        self.backlog.entries.clear();
+        self.snapshots.abandon();
+        self.proposals.clear();
+        self.catch_up(ctx)
+    }
+
+    /// Does the next slice if it is due.
+    pub(super) fn resume(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        if self.backlog.resume_at.take_if(|at| *at <= ctx.now()).is_none() {
+            return Ok(());
+        }
+        ctx.mark(mark!("member.slice"));
+        self.store.sweep(SLICE);
+        self.backlog.replaced.take_if(|store| store.discard(SLICE));
+        self.catch_up(ctx)
+    }
+
+    pub(super) fn schedule_slice(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+        let has_work = self.backlog.is_behind() || self.backlog.replaced.is_some() || self.store.needs_sweep();
+        if has_work && self.backlog.resume_at.is_none() {
+            self.backlog.resume_at = Some(ctx.now() + PAUSE);
+            self.schedule_waits(ctx);
+        }
+    }
+
+    fn catch_up(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        if let Some(mut loading) = self.backlog.loading.take() {
+            if !loading.loader.load(slice(ctx)).map_err(unreadable)? {
+                self.backlog.loading = Some(loading);
+                return Ok(());
+            }
+            self.on_loaded(loading, ctx);
+        }
+        if let Some(Unfinished { at, command }) = self.backlog.unfinished.take() {
+            let applied = self.store.resume(&command, slice(ctx));
+            self.on_applied(at, command, applied, ctx);
+        }
+        let mut work = 0;
+        while work < SLICE && self.backlog.unfinished.is_none() {
+            let Some(entry) = self.backlog.entries.pop_front() else { break };
+            work += 1 + self.apply_one(&entry, ctx)?;
+        }
+        self.serve_waits(ctx);
+        self.take_snapshot(ctx);
+        Ok(())
+    }
+
+    fn on_loaded(&mut self, Loading { snapshot, loader }: Loading, ctx: &mut Ctx<'_, MemberV2>) {
+        assert!(loader.store.revision() >= self.store.revision(), "a snapshot does not lead back");
+        let mut replaced = std::mem::replace(&mut self.store, loader.store);
+        self.backlog.replaced = (!replaced.discard(SLICE)).then_some(replaced);
+        self.reader = Reader::default();
+        self.note_installed(&snapshot.pages);
+        self.applied = snapshot.meta.at.index;
+        self.applied_term = snapshot.meta.at.term;
+        if self.core.leads() {
+            self.begin_leases(ctx);
+        }
+    }
+
     /// Applies an entry or its first slice, and returns how many keys that changed.
-    pub(super) fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<usize, Halt> {
+    fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<usize, Halt> {
         let at = entry.at;
         let logged = self.reader.read(&entry.payload);
         let logged = logged
@@ -47,7 +122,7 @@ impl Serving {
     }
 
     /// Handles the result of one slice of a command.
-    pub(super) fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, MemberV2>) {
+    fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, MemberV2>) {
         self.state(&command, &applied, ctx);
         if self.store.is_unfinished() {
             self.backlog.unfinished = Some(Unfinished { at, command });
@@ -128,68 +203,8 @@ impl Serving {
             ctx.mark(mark!("rcs.expiry_overtaken"));
         }
     }
-
-    /// Gives every lease its full time, since a new leader does not know when it was last renewed.
-    pub(super) fn begin_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
-        let now = ctx.now();
-        let config = &self.config;
-        self.leases =
-            self.store.leases().map(|(number, lease)| (number, now + config.patience(lease.ttl_ms))).collect();
-        self.schedule_leases(ctx);
-    }
-
-    fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
-        match applied.lease {
-            Some(LeaseEvent::Runs { lease, ttl_ms, .. }) if self.core.leads() => {
-                self.leases.insert(lease, ctx.now() + self.config.patience(ttl_ms));
-                self.schedule_leases(ctx);
-            }
-            Some(LeaseEvent::Ended { lease }) => drop(self.leases.remove(&lease)),
-            _ => {}
-        }
-    }
-
-    fn schedule_leases(&self, ctx: &mut Ctx<'_, MemberV2>) {
-        ctx.wake_at(Timer::Lease, self.leases.values().min().copied());
-    }
-
-    /// Proposes to end the leases whose time has passed. They end when that entry is applied.
-    pub(super) fn end_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
-        let now = ctx.now();
-        let over: Vec<u64> = self.leases.iter().filter(|(_, at)| **at <= now).map(|(lease, _)| *lease).collect();
-        for lease in over {
-            let known = self.store.lease(lease).map(|lease| lease.renewals);
-            let Some(renewals) = known else {
-                self.leases.remove(&lease);
-                continue;
-            };
-            self.propose(&Command::Expire { lease, renewals }, Width::Plain, ctx)?;
-            // Proposes it again later in case this entry is lost.
-            if let Some(at) = self.leases.get_mut(&lease) {
-                *at = now + self.config.tuning.longest_election();
-            }
-        }
-        self.schedule_leases(ctx);
-        Ok(())
-    }
 }
 
-/// A digest of an entry, for comparing replicas.
-fn summary(entry: &Entry) -> u64 {
-    match &entry.payload {
-        Payload::Noop => digest(entry.at.term, &[]),
-        Payload::Command(bytes) => digest(entry.at.term, bytes),
-        Payload::Configure(configuration) => digest(entry.at.term, format!("{configuration:?}").as_bytes()),
-    }
-}
-
-/// An operation's linearization point. A compaction forgets which revision deleted a key, so the oracle looks that up.
-pub(super) fn point(op: u64, key: &[u8], version: u64, store: &Store) -> Mark {
-    let mark = mark!("apply", op = op, key = text(key), version = version);
-    if version == 0 && store.compacted() > 0 { mark.with("absent_at", store.revision()) } else { mark }
-}
-
-/// A key as text, for oracles and people.
-pub(super) fn text(key: &[u8]) -> String {
-    String::from_utf8_lossy(key).into_owned()
+fn unreadable(error: impl std::fmt::Display) -> Halt {
+    Halt::new(format!("a snapshot cannot be read: {error}"))
 }

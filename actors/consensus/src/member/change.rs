@@ -5,12 +5,12 @@
 //! So once an operator has the next ticket, its status shows the final outcome of every earlier request.
 
 use super::admin::{Answer, Ask, Status};
-use super::serving::Serving;
+use super::serving::{Serving, Ticket};
 use super::{MemberV2, Phase};
 use crate::fact::Fact;
 use crate::planted::storage::Defect;
 use component::{Call, Ctx};
-use contract::{Duration, Halt, Time, mark};
+use contract::{Duration, Halt, mark};
 use serde::{Deserialize, Serialize};
 
 const VALID_FOR: Duration = Duration::from_secs(60);
@@ -46,14 +46,6 @@ pub enum Reply {
     Answered(Answer),
     /// The ticket has ended, perhaps through another copy of this request. Prepare again to see the outcome.
     Outdated,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Ticket {
-    number: u64,
-    /// The id of the request that got it. A retry gets the same ticket.
-    call: u64,
-    until: Time,
 }
 
 impl MemberV2 {

@@ -12,8 +12,9 @@
 //! to a cluster.
 
 use super::disk::Disk;
+use super::serving::Serving;
 use super::{MemberV2, Phase, Timer};
-use crate::raft::{Configuration, MemberId};
+use crate::raft::{Change, Configuration, MemberId};
 use crate::wal::message::Founding;
 use component::Ctx;
 use contract::plan::Directory;
@@ -212,6 +213,48 @@ impl MemberV2 {
             founders.chosen = Some(founding.clone());
             self.disk.found(founding, ctx);
         }
+    }
+}
+
+impl Serving {
+    /// A hello that repeats the listener's nonce, `answers`.
+    pub(super) fn hello(&self, answers: u64) -> Hello {
+        let (from, founding) = (self.core.me(), Some(self.founding.clone()));
+        Hello { from, nonce: 0, answers, knows: Default::default(), founding }
+    }
+
+    /// Remembers a replica that said hello and is not in the configuration.
+    pub(super) fn on_newcomer(&mut self, hello: &Hello) {
+        let ours = hello.founding.as_ref().is_none_or(|founding| founding.cluster == self.founding.cluster);
+        if ours && !self.core.configuration().has(hello.from) {
+            self.newcomers.insert(hello.from.slot, hello.from);
+        }
+    }
+
+    /// A leader adds the new disks of known machines, and promotes learners that have caught up.
+    pub(super) fn tend_configuration(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        if !self.core.leads() {
+            self.newcomers.clear();
+            return Ok(());
+        }
+        let configuration = self.core.configuration();
+        // A late hello from a lost disk must not evict its successor. A disk that is really new says hello again.
+        self.newcomers.retain(|slot, member| !configuration.has(*member) && !self.core.hears_slot(*slot, ctx.now()));
+        let replaced = self.newcomers.values().find_map(|new| {
+            let old = configuration.all().find(|old| old.slot == new.slot)?;
+            // Keeps at least a majority of the founding voters.
+            let spare =
+                !configuration.voters.contains(&old) || configuration.voters.len() > self.founding.genesis.majority();
+            spare.then_some(Change::Replace { old, new: *new })
+        });
+        let learner = configuration.learners.first().map(|learner| Change::Promote(*learner));
+        let Some(change) = replaced.or(learner) else { return Ok(()) };
+        if self.io(ctx, |core, io| core.change(change, io))?.is_ok() {
+            self.ticket = None;
+            let promoted = matches!(change, Change::Promote(_));
+            ctx.mark(if promoted { mark!("member.promoted") } else { mark!("member.replaced") });
+        }
+        Ok(())
     }
 }
 

@@ -1,15 +1,13 @@
 //! The member's side of [`crate::rcs::bulk`], and how an answer reaches a caller of either protocol.
 
 use super::outgoing::Outgoing;
-use super::serving::Serving;
 use super::{MemberV2, payload_max};
 use crate::rcs::Store;
-use crate::rcs::bulk::{Part, Progress, Reply, Request, Step, TOO_LARGE};
-use crate::rcs::limits::WIDE_REQUEST_BYTES;
+use crate::rcs::bulk::{Part, Progress, Reply, Step, TOO_LARGE};
 use crate::rcs::members::HEADER_BYTES;
 use crate::rcs::message::{Answer, Ask, Done, Refusal, StepDone, Watch};
 use component::{Call, Ctx};
-use contract::{Duration, Halt, ProcessId, Time, codec, mark};
+use contract::{Duration, ProcessId, Time, codec, mark};
 use std::collections::BTreeMap;
 
 /// A transfer is forgotten after so long without a step.
@@ -118,7 +116,7 @@ impl Transfers {
         Progress::Reply { reply, part }
     }
 
-    fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+    pub(super) fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
         // Replies grow after they were admitted. Only the largest may go beyond the limit; the others start over.
         if is_full(&self.replies) {
             let largest = self.replies.iter().max_by_key(|(_, kept)| kept.total).map(|(number, _)| *number);
@@ -140,7 +138,12 @@ impl Transfers {
 
     /// Returns the request once it is whole, and otherwise the answer to this part. A whole request is kept until it is
     /// answered, so that a client whose write is slow repeats only the last part.
-    fn receive(&mut self, request: u64, part: &Part, ctx: &mut Ctx<'_, MemberV2>) -> Result<&[u8], Progress> {
+    pub(super) fn receive(
+        &mut self,
+        request: u64,
+        part: &Part,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<&[u8], Progress> {
         if !self.requests.contains_key(&request) && is_full(&self.requests) {
             ctx.mark(mark!("member.transfers_full"));
             return Err(Progress::Retry { leader: None });
@@ -150,34 +153,6 @@ impl Transfers {
         kept.until = until;
         part.add_to(&mut kept.bytes);
         if kept.bytes.len() < total { Err(Progress::Received(kept.bytes.len() as u64)) } else { Ok(&kept.bytes) }
-    }
-}
-
-impl Serving {
-    pub(super) fn on_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
-        let (request, part) = match step {
-            Step::Send { request, part } => (request, part),
-            Step::Fetch { reply, offset } => {
-                call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
-                return Ok(());
-            }
-        };
-        let whole = match part {
-            Part { total, .. } if total > 2 * WIDE_REQUEST_BYTES as u64 => Ok(&[][..]),
-            Part { offset: 0, .. } if part.is_last() => Ok(&*part.bytes),
-            _ if self.core.leads() => self.transfers.receive(request, &part, ctx),
-            _ => Err(Progress::Retry { leader: self.other_leader() }),
-        };
-        let caller = Caller::Bulk { call, request };
-        match whole.map(codec::decode_large::<Request>) {
-            Ok(Ok(request)) => return self.on_client(caller, request, ctx),
-            Ok(Err(_)) => {
-                let why = format!("a request of {} bytes is too large, or not of this version", part.total);
-                self.transfers.answer(caller, Answer::Refused(Refusal::Invalid(why)), ctx);
-            }
-            Err(progress) => call.answer(progress, ctx),
-        }
-        Ok(())
     }
 }
 

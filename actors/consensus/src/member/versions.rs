@@ -3,13 +3,13 @@
 //! Only newer members answer [`crate::rcs::bulk`], so one of its steps serves as a probe. A log that already has such an
 //! entry needs none. A file keeps the result, so that a member that is down after a restart holds nothing back.
 //!
-//! An old member would also apply a restored log without [the jump](crate::restore), and so disagree on all revisions.
+//! An old member would also apply a restored log without [the jump](crate::raft::restore), and so disagree on all revisions.
 //! It is therefore left out of Raft after a restore. Its disk stays as it is, and it catches up once it is upgraded.
 
 use super::MemberV2;
 use super::serving::Serving;
+use crate::raft::restore::is_jump;
 use crate::rcs::bulk::Step;
-use crate::restore::is_jump;
 use component::{Asked, Ctx};
 use contract::plan::Directory;
 use contract::{Open, mark};

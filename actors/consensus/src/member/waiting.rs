@@ -3,7 +3,7 @@
 //! A watch that has waited long enough is told up to which revision nothing has changed. That is confirmed like a read,
 //! so a replica that is cut off rejects the watch instead of reporting that nothing has changed.
 
-use super::applying::point;
+use super::marks::point;
 use super::serving::Serving;
 use super::transfers::Caller;
 use super::{MemberV2, Timer};

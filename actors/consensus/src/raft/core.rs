@@ -2,9 +2,9 @@
 
 use super::durable::Durable;
 use super::effect::{Effect, Io, Tuning};
-use super::leading::Leadership;
 use super::log::Log;
 use super::planted::OldAnswers;
+use super::progress::Leadership;
 use super::survey::Survey;
 use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
 use crate::planted::Planted;

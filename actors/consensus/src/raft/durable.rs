@@ -6,9 +6,8 @@
 
 use super::core::{Raft, Role};
 use super::effect::{Effect, Io};
-use super::types::{Appended, Body, Hard, MemberId, Snapshot};
+use super::types::{Appended, Body, Hard, MemberId, Snapshot, Write};
 use crate::planted::Defect;
-use crate::wal::message::Write;
 use std::collections::VecDeque;
 
 /// How many messages may wait for a write. Beyond that the oldest are dropped, as if the network had lost them.

@@ -2,7 +2,7 @@
 
 use super::core::{Campaign, Raft, Role};
 use super::effect::{Effect, Io};
-use super::leading::Leadership;
+use super::progress::Leadership;
 use super::types::{Body, Hard, MemberId, Payload, Position};
 use contract::mark;
 use std::collections::BTreeSet;

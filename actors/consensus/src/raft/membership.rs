@@ -2,7 +2,7 @@
 
 use super::core::{NotTaken, Raft, Role};
 use super::effect::Io;
-use super::leading::Transfer;
+use super::progress::Transfer;
 use super::types::{Body, Configuration, MemberId, Payload, Position};
 use contract::mark;
 use serde::{Deserialize, Serialize};

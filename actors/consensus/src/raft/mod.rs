@@ -16,12 +16,14 @@ mod core;
 mod durable;
 mod effect;
 mod election;
-mod following;
-mod leading;
+mod follower;
+mod leader;
 mod log;
 mod membership;
 mod planted;
+mod progress;
 mod reads;
+pub(crate) mod restore;
 mod survey;
 mod tail;
 mod types;
@@ -32,5 +34,5 @@ pub use membership::Change;
 pub use survey::Outline;
 pub(crate) use tail::{Tail, fitting};
 pub use types::{
-    Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot, SnapshotMeta,
+    Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot, SnapshotMeta, Write,
 };

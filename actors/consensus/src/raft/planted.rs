@@ -2,7 +2,7 @@
 
 use super::core::Raft;
 use super::effect::{Effect, Io};
-use super::leading::Leadership;
+use super::progress::Leadership;
 use super::types::MemberId;
 use std::collections::BTreeMap;
 

@@ -3,21 +3,11 @@
 use super::core::{Raft, Role};
 use super::effect::{Effect, Io};
 use super::planted;
+use super::progress::PendingRead;
 use super::types::{Body, MemberId};
 use crate::planted::Defect;
 use contract::time::nanos;
 use contract::{Duration, Time, mark};
-
-/// A read that waits for a majority to confirm the leader.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct PendingRead {
-    context: u64,
-    /// The follower that asked; `None` for this member itself.
-    asker: Option<MemberId>,
-    index: u64,
-    /// The round that confirms it; `None` until one begins.
-    pub(super) round: Option<u64>,
-}
 
 impl Raft {
     /// Finds out from which index on the state machine can answer a read. `context` must never be reused, not even

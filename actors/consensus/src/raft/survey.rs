@@ -10,8 +10,8 @@
 
 use super::core::Raft;
 use super::effect::Io;
+use super::restore::is_jump;
 use super::types::{Entry, MemberId, Payload, Position};
-use crate::restore::is_jump;
 use contract::{Duration, Time, mark};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -86,6 +86,19 @@ pub struct Snapshot {
     pub pages: Arc<[Blob]>,
 }
 
+/// One atomic write: everything in it becomes durable together.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Write {
+    /// The term, vote and claim from now on.
+    pub hard: Hard,
+    /// Entries to append. If the log already has the first one's index, that entry and all after it are removed first.
+    pub entries: Vec<Entry>,
+    /// A new snapshot and its number of pages. Kept entries that do not follow from it are removed.
+    pub snapshot: Option<(SnapshotMeta, u32)>,
+    /// Entries below this index are no longer needed; never above the snapshot's end plus one.
+    pub keep_from: u64,
+}
+
 /// A message between members.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Envelope {

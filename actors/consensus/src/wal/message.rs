@@ -4,6 +4,7 @@
 //! the order of their numbers, even if they arrive in another order or more than once. A restart of either side ends
 //! the session: the member is told so, and starts over from the disk.
 
+pub use crate::raft::Write;
 use crate::raft::{Configuration, Entry, Hard, SnapshotMeta};
 use contract::Blob;
 use serde::{Deserialize, Serialize};
@@ -63,19 +64,6 @@ pub enum Task {
     Found(Founding),
     /// Do a write.
     Write(Write),
-}
-
-/// One atomic write: everything in it becomes durable together.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Write {
-    /// The term, vote and claim from now on.
-    pub hard: Hard,
-    /// Entries to append. If the log already has the first one's index, that entry and all after it are removed first.
-    pub entries: Vec<Entry>,
-    /// A new snapshot and its number of pages. Kept entries that do not follow from it are removed.
-    pub snapshot: Option<(SnapshotMeta, u32)>,
-    /// Entries below this index are no longer needed; never above the snapshot's end plus one.
-    pub keep_from: u64,
 }
 
 /// The cluster that a disk belongs to, and its first members.

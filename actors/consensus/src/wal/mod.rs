@@ -29,7 +29,7 @@ mod session;
 mod spare;
 
 use crate::raft::fitting;
-use crate::restore::raise_term;
+use crate::raft::restore::raise_term;
 use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};

@@ -1,4 +1,4 @@
-//! The store's part of a restore; see [`crate::restore`].
+//! The store's part of a restore; see [`crate::raft::restore`].
 
 use super::sessions::Sessions;
 use super::{Applied, Store};

@@ -7,7 +7,7 @@
 //! The next leader's first entry then has a far higher term than the entry before it. At that jump, every replica raises
 //! its store's counters to the term. Until a member has applied the jump, it serves no reads or watches.
 
-use crate::raft::Hard;
+use super::types::Hard;
 use contract::Wall;
 
 /// Beyond any counter of a cluster that was never restored, so the first restore works with any clock.

@@ -1,0 +1,195 @@
+//! Client requests: their dispatch, and the way of a write into the log.
+
+use super::refusals::Reason;
+use super::serving::{Proposal, Serving, Width};
+use super::space::growth;
+use super::transfers::Caller;
+use super::{MemberV2, logged};
+use crate::raft::{NotTaken, Position};
+use crate::rcs::bulk::{Part, Progress, Reply, Request, Step};
+use crate::rcs::limits::WIDE_REQUEST_BYTES;
+use crate::rcs::message::{Answer, Ask, Operation, OperationId, Refusal};
+use crate::rcs::{Command, Limits};
+use component::{Call, Ctx, once};
+use contract::plan::Directory;
+use contract::{Halt, codec, mark};
+
+impl Serving {
+    pub(super) fn on_client(
+        &mut self,
+        caller: Caller,
+        request: Request,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<(), Halt> {
+        match request {
+            Request::Plain(Ask::Do { id, operation }) => {
+                return self.on_write(caller, id, operation, Width::Plain, ctx);
+            }
+            Request::Wide { id, transaction } => {
+                return self.on_write(caller, id, Operation::Transact(transaction), Width::Wide, ctx);
+            }
+            Request::Roles => self.transfers.reply(caller, Reply::Roles(self.extras.roles.to_vec()), ctx),
+            Request::GuardedRoles => {
+                let roles = if self.extras.is_guarded { self.extras.roles.to_vec() } else { Vec::new() };
+                self.transfers.reply(caller, Reply::Roles(roles), ctx);
+            }
+            _ if !self.is_readable() => {
+                self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
+            }
+            Request::Plain(Ask::Watch(watch)) => self.on_watch(caller, watch, ctx),
+            read => return self.on_read(caller, read, ctx),
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        let (request, part) = match step {
+            Step::Send { request, part } => (request, part),
+            Step::Fetch { reply, offset } => {
+                call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
+                return Ok(());
+            }
+        };
+        let whole = match part {
+            Part { total, .. } if total > 2 * WIDE_REQUEST_BYTES as u64 => Ok(&[][..]),
+            Part { offset: 0, .. } if part.is_last() => Ok(&*part.bytes),
+            _ if self.core.leads() => self.transfers.receive(request, &part, ctx),
+            _ => Err(Progress::Retry { leader: self.other_leader() }),
+        };
+        let caller = Caller::Bulk { call, request };
+        match whole.map(codec::decode_large::<Request>) {
+            Ok(Ok(request)) => return self.on_client(caller, request, ctx),
+            Ok(Err(_)) => {
+                let why = format!("a request of {} bytes is too large, or not of this version", part.total);
+                self.transfers.answer(caller, Answer::Refused(Refusal::Invalid(why)), ctx);
+            }
+            Err(progress) => call.answer(progress, ctx),
+        }
+        Ok(())
+    }
+
+    fn on_write(
+        &mut self,
+        caller: Caller,
+        id: OperationId,
+        operation: Operation,
+        width: Width,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<(), Halt> {
+        let limits = if width == Width::Wide { self.limits.wide() } else { self.limits };
+        // This may be a retry of a write that succeeded under a higher `answer_bytes`. Only the store knows, so only what
+        // no setting allows is refused here.
+        let widest = if width == Width::Wide { limits } else { Limits { value_bytes: usize::MAX, ..limits } };
+        if let Err(refusal) = widest.check(&operation).or_else(|_| limits.check(&operation)) {
+            self.transfers.answer(caller, Answer::Refused(refusal), ctx);
+            return Ok(());
+        }
+        // A repeated request waits for the entry that is already in the log. If it came by another route, both calls
+        // wait, since the answer may get through on only one of them.
+        let same = |known: &OperationId| (known.session, known.number) == (id.session, id.number);
+        if let Some(known) = self.proposals.values_mut().find(|proposal| same(&proposal.id)) {
+            known.callers.retain(|other| other.from() != caller.from());
+            known.callers.push(caller);
+            return Ok(());
+        }
+        if !self.core.leads() {
+            match caller {
+                Caller::Plain(call) => self.pass_on(call, Ask::Do { id, operation }, ctx),
+                Caller::Bulk { .. } => {
+                    self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
+                }
+            }
+            return Ok(());
+        }
+        self.admit(caller, id, operation, width, ctx)
+    }
+
+    /// Logs a write or its refusal. If the reason for a refusal is about to pass, the client retries instead.
+    fn admit(
+        &mut self,
+        caller: Caller,
+        id: OperationId,
+        operation: Operation,
+        width: Width,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<(), Halt> {
+        let is_unreadable = width == Width::Wide && !self.versions.are_new;
+        let lacks_room = !self.has_room_for(&operation, ctx);
+        if (is_unreadable && self.versions.are_awaited()) || (lacks_room && self.can_compact()) {
+            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+            return Ok(());
+        }
+        let (operation, width) = if is_unreadable {
+            (Reason::NotUpgraded.substitute(), Width::Plain)
+        } else if lacks_room {
+            ctx.mark(mark!("rcs.full"));
+            (Reason::NoSpace.substitute(), Width::Plain)
+        } else {
+            (operation, width)
+        };
+        let growth = growth(&operation);
+        match self.propose(&Command::Client { id, operation }, width, ctx)? {
+            Some(at) => {
+                self.proposals.insert(at.index, Proposal { id, term: at.term, growth, callers: vec![caller] });
+            }
+            None => self.transfers.answer(caller, Answer::Retry { leader: None }, ctx),
+        }
+        Ok(())
+    }
+
+    /// Proposes a command and returns the position of its last entry; `None` if it is not accepted now.
+    pub(super) fn propose(
+        &mut self,
+        command: &Command,
+        width: Width,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<Option<Position>, Halt> {
+        let limits = self.limits;
+        let is_first = self.store.applied() == 0 && !self.core.has_commands();
+        // A new cluster must start with common limits, so only a member that is running can hold those back.
+        let may_attach = if is_first { !self.hears_old_member(ctx) } else { self.versions.are_new };
+        if self.backlog.is_loading() || (is_first && !may_attach && self.versions.are_awaited()) {
+            return Ok(None);
+        }
+        let attached = (may_attach && (is_first || limits != *self.store.limits())).then_some(limits);
+        let entries = match width {
+            Width::Plain => logged::encode(attached, command).map(|entry| (entry, Vec::new())),
+            Width::Wide => {
+                logged::encode_wide(attached, command, limits.request_bytes).map(|mut all| (all.remove(0), all))
+            }
+        };
+        let (first, rest) = entries.map_err(|error| Halt::new(format!("a command that passed its limits: {error}")))?;
+        let taken = self.io(ctx, |core, io| core.propose_all(first, rest, io))?;
+        if let Err(NotTaken::NotLeader | NotTaken::NotNow | NotTaken::Pointless) = taken {
+            ctx.mark(mark!("member.busy"));
+        }
+        Ok(taken.ok())
+    }
+
+    /// This member does not lead. It names the leader to the client and also forwards the request, in case the client
+    /// cannot reach the leader. The operation is done once, as both requests carry the same session and number.
+    fn pass_on(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
+        let leader = self.other_leader();
+        // Requests from other members are not forwarded again: with outdated views of the leader they could go in
+        // circles.
+        let of_client = self.config.peers.iter().all(|peer| peer.process() != call.from);
+        let peer = leader.and_then(|slot| self.config.peers.get(slot as usize));
+        if let Some(peer) = peer.filter(|_| of_client && self.relayed.len() < self.config.reads) {
+            // The client retries if it is still waiting.
+            let patience = once(self.config.tuning.longest_election());
+            let id = ctx.ask(Directory::known(peer.process()), ask, patience);
+            self.relayed.insert(id, call);
+        }
+        call.answer(Answer::Retry { leader }, ctx);
+    }
+
+    /// Passes the leader's answer on to the client.
+    pub(super) fn on_relayed(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
+        let Some(call) = self.relayed.remove(&heard.id) else { return };
+        // The client already knows which member to ask instead.
+        if let Some(answer) = heard.answer.filter(|answer| !matches!(answer, Answer::Retry { .. })) {
+            ctx.mark(mark!("member.relayed"));
+            call.answer(answer, ctx);
+        }
+    }
+}
