@@ -29,7 +29,7 @@ pub(crate) mod member {
             Log(component::Answer<Request>),
             /// From clients.
             Client(component::Ask<Ask>),
-            /// The leader's answers to forwarded client requests.
+            /// The leader's replies to forwarded client requests.
             Relayed(component::Answer<Ask>),
             /// From operators.
             Admin(component::Ask<admin::Ask>),
@@ -53,9 +53,9 @@ pub(crate) mod operator {
     component::hears! {
         /// Messages that an operator receives.
         pub enum Heard {
-            /// Answers to admin requests.
+            /// Replies to admin requests.
             Admin(component::Answer<admin::Ask>),
-            /// Answers to client requests.
+            /// Replies to client requests.
             Service(component::Answer<Ask>),
         }
     }

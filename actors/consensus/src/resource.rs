@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A holder's write. The answer says whether it was accepted; if not, a later holder has written.
+/// A holder's write. The reply says whether it was accepted; if not, a later holder has written.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Write {
     /// The lock under which it writes.

@@ -35,7 +35,7 @@ impl Transfer {
     }
 }
 
-/// A service that receives the answers of both stores.
+/// A service that receives the replies of both stores.
 pub trait User: Asker + Service<Heard: From<component::Answer<objects::Ask>>> {}
 impl<S: Asker + Service<Heard: From<component::Answer<objects::Ask>>>> User for S {}
 
@@ -47,7 +47,7 @@ pub struct Access {
     awaited: u64,
 }
 
-/// The answer to the last request.
+/// The reply to the last request.
 #[derive(Clone, Debug)]
 pub enum Reply {
     /// Of the routing service.
@@ -95,13 +95,13 @@ impl Access {
         ctx.forget::<objects::Ask>(self.awaited);
     }
 
-    /// Handles an answer of the routing service; returns it if it is the awaited one.
+    /// Handles a reply of the routing service; returns it if it is the awaited one.
     pub fn hear_service<S: User>(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Reply> {
         let ended = self.service.hear(heard, ctx)?;
         (ended.ticket == self.awaited).then_some(Reply::Service(ended.outcome))
     }
 
-    /// Handles an answer of the object store; returns it if it is the awaited one.
+    /// Handles a reply of the object store; returns it if it is the awaited one.
     pub fn hear_objects(&mut self, heard: component::Answer<objects::Ask>) -> Option<Reply> {
         heard.answer.filter(|_| heard.id == self.awaited).map(Reply::Objects)
     }

@@ -1,4 +1,4 @@
-//! What processes state about snapshots, for the judge of this component.
+//! What processes state about snapshots, for the oracle of this component.
 
 use consensus::rcs::schema::snapshot::State;
 

@@ -43,7 +43,7 @@ pub enum Ask {
 }
 component::question!(Ask => Answer = "objects.request/1");
 
-/// Answers.
+/// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The object is durable.

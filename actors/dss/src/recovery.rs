@@ -73,7 +73,7 @@ impl Recovery {
         Recovery { transfer, territory, lease: 0, renewed, log_is_whole: false, phase: Phase::Granting }
     }
 
-    /// Handles the answer to its last request, and passes each part of a snapshot to `load`, with its number. Part 0
+    /// Handles the reply to its last request, and passes each part of a snapshot to `load`, with its number. Part 0
     /// begins a snapshot; earlier parts then no longer count. Returns how the recovery ended, if it did.
     pub fn hear<U: User>(
         &mut self,

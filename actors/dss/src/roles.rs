@@ -2,11 +2,11 @@
 
 use crate::controller::Controller;
 use crate::store::Store;
-use crate::testing::workload::calm::Calm;
 use crate::testing::workload::client::Client;
 use crate::testing::workload::host::Host;
 use crate::testing::workload::log::Log;
 use crate::testing::workload::migrant::Migrant;
+use crate::testing::workload::no_delays::NoDelays;
 use crate::testing::workload::verify::Verify;
 use component::client::Driver;
 
@@ -22,7 +22,7 @@ component::roles! {
         "client" => Driver<Client>,
         "log" => Log,
         "migrant"[migrants = count(1, 0..=16, "migrating hosts")] => Migrant,
-        "calm"[calm = count(0, 0..=1, "1 tells the oracle `renewals` that no fault delays a reader")] => Calm,
+        "calm"[calm = count(0, 0..=1, "1 tells the oracle `renewals` that no fault delays a reader")] => NoDelays,
     }
     client "snapshot_verify": "the command `snapshot verify`, repeated until it passes" only 1 node, {
         "verify" => Verify,

@@ -51,7 +51,7 @@ impl Stream {
         (self.bytes < self.object.bytes).then_some(Ask::Get { key, from: self.buffer.len() as u64, len })
     }
 
-    /// Takes the answer to the last request. Returns the current part with its number once it is complete.
+    /// Takes the reply to the last request. Returns the current part with its number once it is complete.
     ///
     /// # Errors
     /// When the snapshot cannot be used. The checksum covers all parts, so it is only checked with the last one.

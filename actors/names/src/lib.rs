@@ -9,7 +9,7 @@
 //! | id | invariant | kept by |
 //! |---|---|---|
 //! | N1 | an incarnation commits nothing once a later one has claimed the name | each commit compares the claim's revision |
-//! | N2 | no answer is taken back by a move, a failure or a sleep | answers leave after their state is durable |
+//! | N2 | no reply is taken back by a move, a failure or a sleep | answers leave after their state is durable |
 
 mod compat;
 pub mod fact;
@@ -31,13 +31,13 @@ use std::sync::Arc;
 pub trait Named: Service<Config = Activation<Self>, Heard: From<Ask<Self::Question>>> {
     /// Separates its names from those of other types.
     const KIND: &'static str;
-    /// What it is asked. Questions may be repeated, and their ids must be unique among all clients.
+    /// What it is asked. Requests may be repeated, and their ids must be unique among all clients.
     type Question: Addressed;
     /// The configuration that all actors of this type share.
     type Settings: component::Settings + std::fmt::Debug;
 }
 
-/// A question to a named actor.
+/// A request to a named actor.
 pub trait Addressed: Question {
     /// Whom it is for; see [`component::family::is_name`].
     fn name(&self) -> &str;
@@ -58,7 +58,7 @@ pub struct Activation<A: Named> {
 }
 
 impl<A: Named> Activation<A> {
-    /// Makes `state` durable and then sends the answer. If this incarnation has been replaced, neither happens, and it
+    /// Makes `state` durable and then sends the reply. If this incarnation has been replaced, neither happens, and it
     /// is killed. Reads must be answered this way too, or they may be stale.
     pub fn commit(
         &self,
@@ -86,7 +86,7 @@ impl<Q: Question> Message for Commit<Q> {
     const NAME: &'static str = "names.commit/1";
 }
 
-/// An answer that waits for its commit.
+/// A reply that waits for its commit.
 type Withheld<Q> = (Addr<Answered<Q>>, Answered<Q>);
 
 component::defects! { P76 UnfencedCommit = "a named actor trusts its lease and commits without the fence" }

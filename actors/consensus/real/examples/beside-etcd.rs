@@ -22,7 +22,7 @@ const STRIDE: usize = 7_919;
 const LONG: u32 = 10;
 const VALUE: [u8; 256] = [b'v'; 256];
 /// How long a cluster may be without a leader.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a write is waited for after a kill, before the next one is sent.
 const ATTEMPT: Duration = Duration::from_millis(50);
 
@@ -154,7 +154,7 @@ impl System {
     async fn connect(&self, node: usize) -> Result<Client> {
         let (mut client, began) = (Client::connect([self.address(node % NODES)], None).await?, Instant::now());
         while let Err(error) = client.get("ready", None).await {
-            if began.elapsed() > PATIENCE {
+            if began.elapsed() > TIMEOUT {
                 return Err(format!("{} does not serve: {error}", self.address(node % NODES)).into());
             }
             sleep(ATTEMPT).await;
@@ -217,7 +217,7 @@ impl System {
         child.kill()?;
         child.wait()?;
         let write = async { while !matches!(timeout(ATTEMPT, client.put("after", VALUE, None)).await, Ok(Ok(_))) {} };
-        timeout(PATIENCE, write).await?;
+        timeout(TIMEOUT, write).await?;
         let gap = killed.elapsed();
         *child = command.spawn()?;
         self.connect(leader).await?;

@@ -12,7 +12,7 @@ impl Client {
     pub(crate) async fn bulk(
         &self,
         request: &Request,
-        patience: Duration,
+        poll_time: Duration,
         deadline: Option<Duration>,
     ) -> Result<(Reply, u32), AskError> {
         let unsendable = |error: CodecError| AskError::Unsendable(error.to_string());
@@ -21,7 +21,7 @@ impl Client {
         loop {
             let left = deadline.map(|deadline| deadline.saturating_sub(began.elapsed()));
             let step = async {
-                let mut asking = self.asks.open(transfer.step(), retry(left)).await?.patient(patience);
+                let mut asking = self.asks.open(transfer.step(), retry(left)).await?.patient(poll_time);
                 loop {
                     match asking.next().await? {
                         Progress::Retry { leader } => asking.elsewhere(leader.map(member).as_deref()),

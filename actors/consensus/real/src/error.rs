@@ -24,7 +24,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// What an answer means that is not the hoped-for one.
+    /// What a reply means that is not the hoped-for one.
     pub(crate) fn of(answer: Answer) -> Error {
         match answer {
             Answer::Refused(Refusal::Compacted(revision)) => Error::Compacted(revision),

@@ -1,6 +1,6 @@
 //! Keeps programs from changing the keys of the shipped components in their cluster.
 
-use crate::owners::{Owners, PATIENCE, may_be_reserved};
+use crate::owners::{Owners, ROLES_TIMEOUT, may_be_reserved};
 use crate::{Client, Cluster, Error, Transaction};
 use consensus::rcs::bulk::{Reply, Request};
 use contract::Duration;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub(crate) struct Guard {
     /// The roles in the client's cluster file, which count if the members do not report theirs.
     listed: BTreeSet<String>,
-    /// Whether the service runs and ignores the question, as engines do.
+    /// Whether the service runs and ignores the request, as engines do.
     is_silent: AtomicBool,
 }
 
@@ -37,7 +37,7 @@ impl Guard {
         if !self.is_silent.load(Ordering::Relaxed) {
             // Otherwise an outage would pass for silence.
             client.get("elections/manager").await?;
-            match client.bulk(&Request::GuardedRoles, Duration::ZERO, Some(PATIENCE)).await {
+            match client.bulk(&Request::GuardedRoles, Duration::ZERO, Some(ROLES_TIMEOUT)).await {
                 Ok((Reply::Roles(roles), _)) => return Ok(roles.into_iter().collect()),
                 Ok(_) => {}
                 Err(_) => self.is_silent.store(true, Ordering::Relaxed),

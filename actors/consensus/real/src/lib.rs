@@ -206,10 +206,10 @@ impl Client {
     async fn request(
         &self,
         ask: Ask,
-        patience: Duration,
+        poll_time: Duration,
         deadline: Option<Duration>,
     ) -> Result<(Answer, u32), AskError> {
-        let mut asking = self.asks.open(ask.clone(), retry(deadline)).await?.patient(patience);
+        let mut asking = self.asks.open(ask.clone(), retry(deadline)).await?.patient(poll_time);
         loop {
             match asking.next().await? {
                 Answer::Retry { leader } => asking.elsewhere(leader.map(member).as_deref()),
@@ -218,16 +218,16 @@ impl Client {
             }
         }
         drop(asking);
-        self.request_in_parts(Request::Plain(ask), patience, deadline).await
+        self.request_in_parts(Request::Plain(ask), poll_time, deadline).await
     }
 
     async fn request_in_parts(
         &self,
         request: Request,
-        patience: Duration,
+        poll_time: Duration,
         deadline: Option<Duration>,
     ) -> Result<(Answer, u32), AskError> {
-        match Box::pin(self.bulk(&request, patience, deadline)).await? {
+        match Box::pin(self.bulk(&request, poll_time, deadline)).await? {
             (Reply::Plain(answer), attempts) => Ok((answer, attempts)),
             _ => Err(AskError::Unsendable("a member sent the reply to another request".to_owned())),
         }

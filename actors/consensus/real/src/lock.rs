@@ -91,7 +91,7 @@ impl Client {
         }
     }
 
-    /// Tries to take the lock once; also returns the revision as of which the answer is true.
+    /// Tries to take the lock once; also returns the revision as of which the reply is true.
     async fn stand(&self, name: &str, holder: &str, lease: u64) -> Result<(Standing, u64), Error> {
         let written = self.write(Operation::Transact(election::stand(name, holder, lease)?), self.deadline).await?;
         let revision = written.revision;

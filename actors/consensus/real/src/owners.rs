@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 /// How long the members are asked for their roles. An engine never answers.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const ROLES_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keys that are in use if the cluster has one of these roles.
 struct Reserved {
@@ -122,7 +122,7 @@ impl Owners {
         }
         let uses = |role: &String| reserved.roles.contains(&role.as_str());
         if reported.is_none() && !self.is_complete && !self.roles.iter().any(uses) {
-            let reply = Box::pin(client.bulk(&Request::Roles, Duration::ZERO, Some(PATIENCE))).await;
+            let reply = Box::pin(client.bulk(&Request::Roles, Duration::ZERO, Some(ROLES_TIMEOUT))).await;
             *reported = Some(if let Ok((Reply::Roles(roles), _)) = reply { roles } else { Vec::new() });
         }
         self.roles.iter().chain(reported.iter().flatten()).any(uses)

@@ -80,7 +80,7 @@ async fn status(member: &client::Client) -> Result<admin::Status, String> {
 }
 
 async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, String> {
-    // Any key will do: the answer says which revision was read.
+    // Any key will do: the reply says which revision was read.
     let keys = Keys::One(b"status".as_slice().into());
     let read = Read { keys, revision: 0, limit: 1, linearizable, traced: 0 };
     match member.ask(Ask::Read(read), RETRY).await.map_err(|error| error.of_one_node())? {

@@ -4,10 +4,10 @@ use crate::{Client, Error};
 use consensus::rcs::message::{self, Answer, Ask, Change, Keys};
 use contract::Duration;
 
-/// Changes in one answer, at most; those of one revision are never split.
+/// Changes in one reply, at most; those of one revision are never split.
 const CHANGES_MAX: u64 = 1_000;
 /// A member answers a watch after 2 s although nothing has changed.
-const PATIENCE: Duration = Duration::from_secs(4);
+const POLL_TIME: Duration = Duration::from_secs(4);
 
 /// The changes of some keys, from one revision on. It survives the loss of members and leaders.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ impl Watch {
     pub async fn next(&mut self) -> Result<Vec<Change>, Error> {
         loop {
             let watch = message::Watch { keys: self.keys.clone(), from: self.from, limit: CHANGES_MAX };
-            match self.client.request(Ask::Watch(watch), PATIENCE, None).await {
+            match self.client.request(Ask::Watch(watch), POLL_TIME, None).await {
                 Ok((Answer::Changes { until, changes, .. }, _)) => {
                     if until >= self.from {
                         self.seen = until;

@@ -1,4 +1,4 @@
-//! The limits of the port for etcd's clients. `make etcd-peers` checks the answers, and mutual TLS.
+//! The limits of the port for etcd's clients. `make etcd-peers` checks the replies, and mutual TLS.
 
 #![allow(
     clippy::disallowed_types,

@@ -51,7 +51,7 @@ fn keys_are_written_compared_listed_and_deleted() {
         let row = client.get("a/1").await.unwrap().unwrap();
         assert_eq!((&*row.value, row.version), (b"two".as_slice(), 2));
 
-        // More than fits into one answer.
+        // More than fits into one reply.
         for key in 0..60 {
             client.put(format!("b/{key:02}"), vec![key; 8_000]).await.unwrap();
         }
@@ -111,7 +111,7 @@ fn only_the_leader_describes_leases() {
 
 /// Passes bytes on to a node. When `cut` is set, it swallows the next answer and breaks the connection.
 async fn cutting_proxy(to: SocketAddr, cut: Arc<AtomicBool>) -> SocketAddr {
-    /// Length of a heartbeat, which is no answer.
+    /// Length of a heartbeat, which is no reply.
     const HEARTBEAT: usize = 32;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -37,7 +37,7 @@ pub enum Ask {
 }
 component::question!(Ask => Answer = "consensus.admin/2");
 
-/// Answers.
+/// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// What this member knows.
@@ -64,7 +64,7 @@ pub struct LeaseStatus {
     pub ttl_ms: u64,
     /// How much of that is left, without the leader's margin for clock drift.
     pub left_ms: u64,
-    /// Its keys; `None` if they do not fit into an answer.
+    /// Its keys; `None` if they do not fit into a reply.
     pub keys: Option<Vec<Blob>>,
 }
 
@@ -115,47 +115,49 @@ impl MemberV2 {
 
 impl Serving {
     pub(super) fn status(&self) -> Status {
-        let core = &self.core;
-        let configuration = core.configuration().clone();
-        Status { me: core.me(), term: core.term(), leader: core.leader(), configuration, commit: core.commit() }
+        let raft = &self.raft;
+        let configuration = raft.configuration().clone();
+        Status { me: raft.me(), term: raft.term(), leader: raft.leader(), configuration, commit: raft.commit() }
     }
 
     pub(super) fn administer(&mut self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) -> Result<Answer, Halt> {
         let change = match ask {
             Ask::Status => return Ok(Answer::Status(self.status())),
-            Ask::Leases | Ask::Lease(_) if !self.core.leads() => return Ok(self.told(Err(NotTaken::NotLeader))),
+            Ask::Leases | Ask::Lease(_) if !self.raft.leads() => {
+                return Ok(self.reply_to_change(Err(NotTaken::NotLeader)));
+            }
             Ask::Leases => return Ok(Answer::Leases(self.store.leases().map(|(number, _)| number).collect())),
             Ask::Lease(number) => return Ok(Answer::Lease(self.lease_status(number, ctx.now()))),
             Ask::AddLearner(member) => Change::AddLearner(member),
             Ask::Promote(member) => Change::Promote(member),
-            Ask::Remove(member) if self.is_needed(member, ctx.now()) => {
+            Ask::Remove(member) if self.is_needed_for_majority(member, ctx.now()) => {
                 ctx.mark(mark!("member.removal_refused"));
                 let why = "no majority of the other voters answers: start or remove the silent ones first";
                 return Ok(Answer::Refused(why.to_owned()));
             }
             Ask::Remove(member) => Change::Remove(member),
             Ask::Transfer(member) => {
-                let done = self.io(ctx, |core, io| core.transfer(member, io))?;
-                return Ok(self.told(done));
+                let done = self.step(ctx, |raft, io| raft.transfer(member, io))?;
+                return Ok(self.reply_to_change(done));
             }
         };
         self.ticket = None;
-        let done = self.io(ctx, |core, io| core.change(change, io))?;
-        Ok(self.told(done.map(drop)))
+        let done = self.step(ctx, |raft, io| raft.change(change, io))?;
+        Ok(self.reply_to_change(done.map(drop)))
     }
 
     /// Whether this leader would have no majority without that voter, so that the removal could not even be undone.
-    fn is_needed(&self, member: MemberId, now: Time) -> bool {
-        let core = &self.core;
-        let mut rest = core.configuration().clone();
-        let answers = |voter: &&MemberId| **voter == core.me() || core.hears(**voter, now);
-        core.leads() && rest.voters.remove(&member) && rest.voters.iter().filter(answers).count() < rest.majority()
+    fn is_needed_for_majority(&self, member: MemberId, now: Time) -> bool {
+        let raft = &self.raft;
+        let mut rest = raft.configuration().clone();
+        let answers = |voter: &&MemberId| **voter == raft.me() || raft.hears(**voter, now);
+        raft.leads() && rest.voters.remove(&member) && rest.voters.iter().filter(answers).count() < rest.majority()
     }
 
     fn lease_status(&self, number: u64, now: Time) -> Option<LeaseStatus> {
         let lease = self.store.lease(number)?;
         let ends = self.leases.get(&number).map_or(now, |ends| now.max(*ends));
-        let passed = self.config.patience(lease.ttl_ms).saturating_sub(ends.since(now));
+        let passed = self.config.lease_timeout(lease.ttl_ms).saturating_sub(ends.since(now));
         let bytes: usize = lease.keys.iter().map(|key| ITEM_BYTES + key.len()).sum();
         Some(LeaseStatus {
             ttl_ms: lease.ttl_ms,
@@ -164,7 +166,7 @@ impl Serving {
         })
     }
 
-    fn told(&self, done: Result<(), NotTaken>) -> Answer {
+    fn reply_to_change(&self, done: Result<(), NotTaken>) -> Answer {
         let refused = |why: &str| Answer::Refused(why.to_owned());
         match done {
             Ok(()) => Answer::Accepted,

@@ -3,7 +3,7 @@
 use super::MemberV2;
 use super::backlog::{Loading, Unfinished, slice};
 use super::logged::{Logged, Reader};
-use super::marks::{point, summary, text};
+use super::marks::{entry_digest, linearization_point, text};
 use super::refusals::explained;
 use super::serving::Serving;
 use crate::raft::restore::is_jump;
@@ -70,7 +70,7 @@ impl Serving {
         let mut work = 0;
         while work < SLICE && self.backlog.unfinished.is_none() {
             let Some(entry) = self.backlog.entries.pop_front() else { break };
-            work += 1 + self.apply_one(&entry, ctx)?;
+            work += 1 + self.apply_entry(&entry, ctx)?;
         }
         self.serve_waits(ctx);
         self.take_snapshot(ctx);
@@ -85,13 +85,13 @@ impl Serving {
         self.note_installed(&snapshot.pages);
         self.applied = snapshot.meta.at.index;
         self.applied_term = snapshot.meta.at.term;
-        if self.core.leads() {
+        if self.raft.leads() {
             self.begin_leases(ctx);
         }
     }
 
     /// Applies an entry or its first slice, and returns how many keys that changed.
-    fn apply_one(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<usize, Halt> {
+    fn apply_entry(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<usize, Halt> {
         let at = entry.at;
         let logged = self.reader.read(&entry.payload);
         let logged = logged
@@ -101,7 +101,7 @@ impl Serving {
         if is_jump(std::mem::replace(&mut self.applied_term, at.term), at.term) {
             self.jump(at.term, ctx);
         }
-        self.state_committed(entry, logged.as_ref(), ctx);
+        self.mark_committed(entry, logged.as_ref(), ctx);
         let Some(Logged { limits, command, is_wide }) = logged else {
             self.applied = at.index;
             self.proposals.remove(&at.index);
@@ -123,7 +123,7 @@ impl Serving {
 
     /// Handles the result of one slice of a command.
     fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, MemberV2>) {
-        self.state(&command, &applied, ctx);
+        self.mark_applied(&command, &applied, ctx);
         if self.store.is_unfinished() {
             self.backlog.unfinished = Some(Unfinished { at, command });
             return;
@@ -151,7 +151,7 @@ impl Serving {
 
     /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
     /// the replay before it, which may include entries that the lost history dropped.
-    fn state_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, MemberV2>) {
+    fn mark_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, MemberV2>) {
         if self.awaits_jump() {
             return;
         }
@@ -165,7 +165,7 @@ impl Serving {
         let mut name = String::with_capacity(64);
         let _ = write!(name, "{what} (term {})", entry.at.term);
         let log = self.store.jumped_to().map_or_else(|| "rcs".to_owned(), |revision| format!("rcs from {revision}"));
-        ctx.mark(mark!("log.committed", log = log, index = entry.at.index, digest = summary(entry), entry = name));
+        ctx.mark(mark!("log.committed", log = log, index = entry.at.index, digest = entry_digest(entry), entry = name));
     }
 
     fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, MemberV2>) {
@@ -177,7 +177,7 @@ impl Serving {
     }
 
     /// Reports to the oracles what the command did.
-    fn state(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
+    fn mark_applied(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
         if applied.repeated {
             ctx.mark(mark!("rcs.repeated"));
         }
@@ -186,7 +186,7 @@ impl Serving {
             && !applied.repeated
         {
             for (key, version) in &applied.points {
-                ctx.mark(point(id.traced, key, *version, &self.store));
+                ctx.mark(linearization_point(id.traced, key, *version, &self.store));
             }
         }
         // The jump compacts these changes before any watcher can see them.

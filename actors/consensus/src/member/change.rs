@@ -42,7 +42,7 @@ pub enum Reply {
         /// `None` if it does not lead, or an earlier change is not committed yet.
         ticket: Option<u64>,
     },
-    /// The answer to the change, or [`Answer::NotLeader`] from a member that is starting.
+    /// The reply to the change, or [`Answer::NotLeader`] from a member that is starting.
     Answered(Answer),
     /// The ticket has ended, perhaps through another copy of this request. Prepare again to see the outcome.
     Outdated,
@@ -69,7 +69,7 @@ impl Serving {
     fn prepare(&mut self, call: u64, ctx: &mut Ctx<'_, MemberV2>) -> Reply {
         if self.ticket.is_none_or(|ticket| ticket.call != call) {
             let until = ctx.now() + VALID_FOR;
-            self.ticket = self.core.is_settled().then(|| Ticket { number: ctx.random(), call, until });
+            self.ticket = self.raft.is_settled().then(|| Ticket { number: ctx.random(), call, until });
         }
         Reply::Prepared { status: self.status(), ticket: self.ticket.map(|ticket| ticket.number) }
     }

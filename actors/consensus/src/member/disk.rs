@@ -27,9 +27,9 @@ struct Loading {
     entries: Vec<Entry>,
 }
 
-/// What an answer means for the member.
+/// What a reply means for the member.
 #[derive(Debug)]
-pub(super) enum News {
+pub(super) enum Event {
     /// Nothing to do.
     None,
     /// Loading is complete: the disk's identity and its contents.
@@ -57,37 +57,37 @@ impl Disk {
         ctx.ask(self.log, Request { session: self.session, ask }, self.retry);
     }
 
-    pub(super) fn hear(&mut self, heard: component::Answer<Request>, ctx: &mut Ctx<'_, MemberV2>) -> News {
+    pub(super) fn hear(&mut self, heard: component::Answer<Request>, ctx: &mut Ctx<'_, MemberV2>) -> Event {
         let Request { session, ask } = heard.question;
-        // Answers to requests of earlier sessions are ignored.
-        let Some(answer) = heard.answer.filter(|_| session == self.session) else { return News::None };
+        // Replies to requests of earlier sessions are ignored.
+        let Some(answer) = heard.answer.filter(|_| session == self.session) else { return Event::None };
         match (ask, answer, &mut self.loading) {
-            (_, Answer::Ended, _) => return News::Ended,
-            (Ask::Save { task: Task::Found(_), .. }, Answer::Saved, _) => return News::Founded,
-            (Ask::Save { seq, .. }, Answer::Saved, _) => return News::Saved(seq),
-            (Ask::Stage { seq: seq @ AHEAD.., .. }, Answer::Staged, _) => return News::Staged(seq - AHEAD),
+            (_, Answer::Ended, _) => return Event::Ended,
+            (Ask::Save { task: Task::Found(_), .. }, Answer::Saved, _) => return Event::Founded,
+            (Ask::Save { seq, .. }, Answer::Saved, _) => return Event::Saved(seq),
+            (Ask::Stage { seq: seq @ AHEAD.., .. }, Answer::Staged, _) => return Event::Staged(seq - AHEAD),
             (_, Answer::Opened { session, held }, _) => {
                 self.session = session;
                 self.loading = Some(Box::new(Loading { held: *held, pages: Vec::new(), entries: Vec::new() }));
             }
             (_, Answer::Page(page), Some(loading)) => loading.pages.push(page),
             (_, Answer::Entries(entries), Some(loading)) => loading.entries.extend(entries),
-            _ => return News::None,
+            _ => return Event::None,
         }
-        self.load_on(ctx)
+        self.load_next(ctx)
     }
 
     /// Requests the next missing part.
-    fn load_on(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> News {
-        let Some(loading) = self.loading.take() else { return News::None };
+    fn load_next(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Event {
+        let Some(loading) = self.loading.take() else { return Event::None };
         if let Some(ask) = loading.next() {
             self.ask(ask, ctx);
             self.loading = Some(loading);
-            return News::None;
+            return Event::None;
         }
         let Loading { held, pages, entries } = *loading;
         let recovered = recovered(&held, pages, entries);
-        News::Loaded(Box::new((held, recovered)))
+        Event::Loaded(Box::new((held, recovered)))
     }
 
     /// Makes the founding durable. It is the session's only task: the member then opens the disk again.

@@ -40,62 +40,62 @@ message!(Hello = "consensus.hello/2");
 
 /// A replica whose disk belongs to no cluster yet.
 #[derive(Clone, Debug)]
-pub(super) struct Founders {
+pub(super) struct Bootstrap {
     me: MemberId,
     /// Others must repeat this for their hellos to count.
     nonce: u64,
     /// The other replicas, by slot.
-    heard: BTreeMap<u32, Heard>,
+    peers: BTreeMap<u32, Peer>,
     /// The founding that is being made durable.
     chosen: Option<Founding>,
 }
 
 /// What another replica's last hello said.
 #[derive(Clone, Debug, Default)]
-struct Heard {
+struct Peer {
     nonce: u64,
     /// Once it has repeated this replica's nonce: its identity, and which replicas it knows under which nonce of its own.
-    word: Option<(MemberId, u64, BTreeSet<MemberId>)>,
+    confirmed: Option<(MemberId, u64, BTreeSet<MemberId>)>,
 }
 
-impl Founders {
+impl Bootstrap {
     pub(super) fn new(me: u32, disk: u64, nonce: u64) -> Self {
-        Founders { me: MemberId { slot: me, disk }, nonce, heard: BTreeMap::new(), chosen: None }
+        Bootstrap { me: MemberId { slot: me, disk }, nonce, peers: BTreeMap::new(), chosen: None }
     }
 
     /// All replicas whose hellos count, including this one.
     fn known(&self) -> BTreeSet<MemberId> {
-        let others = self.heard.values().filter_map(|heard| heard.word.as_ref());
+        let others = self.peers.values().filter_map(|peer| peer.confirmed.as_ref());
         others.map(|(member, ..)| *member).chain([self.me]).collect()
     }
 
     fn hello(&self, to: u32) -> Hello {
-        let answers = self.heard.get(&to).map_or(0, |heard| heard.nonce);
+        let answers = self.peers.get(&to).map_or(0, |peer| peer.nonce);
         Hello { from: self.me, nonce: self.nonce, answers, knows: self.known(), founding: None }
     }
 
     /// What the others must know as soon as the founding is durable here: with this replica, they would lose the cluster.
     fn founded(&self) -> impl Iterator<Item = (u32, Hello)> {
-        let hello = |heard: &Heard| {
+        let hello = |peer: &Peer| {
             let founding = self.chosen.clone();
-            Hello { from: self.me, nonce: 0, answers: heard.nonce, knows: BTreeSet::new(), founding }
+            Hello { from: self.me, nonce: 0, answers: peer.nonce, knows: BTreeSet::new(), founding }
         };
-        self.heard.iter().map(move |(slot, heard)| (*slot, hello(heard)))
+        self.peers.iter().map(move |(slot, peer)| (*slot, hello(peer)))
     }
 
     /// Records another replica's hello. Returns whether it counts, and whether it brought news.
     fn hear(&mut self, hello: &Hello, nonce: u64) -> (bool, bool) {
-        let heard = self.heard.entry(hello.from.slot).or_default();
-        let news = heard.nonce != hello.nonce;
-        heard.nonce = hello.nonce;
+        let peer = self.peers.entry(hello.from.slot).or_default();
+        let news = peer.nonce != hello.nonce;
+        peer.nonce = hello.nonce;
         if hello.answers != self.nonce {
             return (false, news);
         }
-        match &mut heard.word {
+        match &mut peer.confirmed {
             Some((member, ..)) if *member != hello.from => {
                 // One of the two disks is gone, and earlier hellos may be from it: all replicas must confirm theirs.
                 self.nonce = nonce;
-                self.heard.clear();
+                self.peers.clear();
                 (false, true)
             }
             // Until it draws another nonce, a replica only gets to know more. So an older hello that arrives late adds nothing.
@@ -114,7 +114,7 @@ impl Founders {
     /// The first configuration, if this replica is the founder and all know the same disks.
     fn genesis(&self, count: usize) -> Option<Configuration> {
         let voters = self.known();
-        let agree = self.heard.values().all(|heard| heard.word.as_ref().is_some_and(|(.., knows)| *knows == voters));
+        let agree = self.peers.values().all(|peer| peer.confirmed.as_ref().is_some_and(|(.., knows)| *knows == voters));
         (self.me.slot == 0 && voters.len() == count && agree)
             .then(|| Configuration { voters, learners: Default::default() })
     }
@@ -135,15 +135,15 @@ impl MemberV2 {
     }
 
     /// Sends hellos to all others until this member is in the configuration and hears a leader.
-    pub(super) fn say_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn broadcast_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
         if let Phase::Serving(serving) = &mut self.phase {
-            serving.tend_versions(ctx);
+            serving.check_versions(ctx);
         }
         for slot in (0..self.config.peers.len() as u32).filter(|slot| *slot != self.config.me) {
             let hello = match &self.phase {
-                Phase::Founding(founders) => founders.hello(slot),
+                Phase::Founding(bootstrap) => bootstrap.hello(slot),
                 // A member that was replaced while it was away is not told, and only notices the silence.
-                Phase::Serving(serving) if !serving.is_member() || !serving.core.hears_leader(ctx.now()) => {
+                Phase::Serving(serving) if !serving.is_member() || !serving.raft.hears_leader(ctx.now()) => {
                     serving.hello(0)
                 }
                 _ => {
@@ -152,21 +152,21 @@ impl MemberV2 {
                     return;
                 }
             };
-            self.greet(slot, hello, ctx);
+            self.send_hello(slot, hello, ctx);
         }
         ctx.set_timer(Timer::Hello, self.config.tuning.longest_election());
-        self.found_alone(ctx);
+        self.try_bootstrap(ctx);
     }
 
     /// This replica belongs to the cluster for good. Tells those who wait for it.
     pub(super) fn on_founded(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if let Phase::Founding(founders) = &self.phase {
-            founders.founded().for_each(|(slot, hello)| self.greet(slot, hello, ctx));
+        if let Phase::Founding(bootstrap) = &self.phase {
+            bootstrap.founded().for_each(|(slot, hello)| self.send_hello(slot, hello, ctx));
         }
         self.disk = Disk::open(&self.config, ctx);
     }
 
-    fn greet(&self, slot: u32, hello: Hello, ctx: &mut Ctx<'_, Self>) {
+    fn send_hello(&self, slot: u32, hello: Hello, ctx: &mut Ctx<'_, Self>) {
         ctx.send(Directory::known(self.config.peers[slot as usize].process()), hello);
     }
 
@@ -181,20 +181,20 @@ impl MemberV2 {
                 serving.on_newcomer(&hello);
                 if hello.founding.is_none() {
                     let answer = serving.hello(hello.nonce);
-                    self.greet(from.slot, answer, ctx);
+                    self.send_hello(from.slot, answer, ctx);
                 }
             }
-            Phase::Founding(founders) if founders.chosen.is_none() => {
-                let (counts, news) = founders.hear(&hello, ctx.random().max(1));
+            Phase::Founding(bootstrap) if bootstrap.chosen.is_none() => {
+                let (counts, news) = bootstrap.hear(&hello, ctx.random().max(1));
                 match hello.founding {
                     Some(founding) if counts => {
-                        let founder = founding.genesis.voters.contains(&founders.me);
+                        let founder = founding.genesis.voters.contains(&bootstrap.me);
                         ctx.mark(if founder { mark!("member.joined") } else { mark!("member.came_with_a_new_disk") });
-                        founders.chosen = Some(founding.clone());
+                        bootstrap.chosen = Some(founding.clone());
                         self.disk.found(founding, ctx);
                     }
-                    _ if news => self.say_hello(ctx),
-                    _ => self.found_alone(ctx),
+                    _ if news => self.broadcast_hello(ctx),
+                    _ => self.try_bootstrap(ctx),
                 }
             }
             Phase::Founding(_) | Phase::Opening => {}
@@ -202,15 +202,15 @@ impl MemberV2 {
     }
 
     /// Founds the cluster if this replica is the founder and knows that there is none yet.
-    fn found_alone(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let Phase::Founding(founders) = &mut self.phase else { return };
-        if founders.chosen.is_some() {
+    fn try_bootstrap(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let Phase::Founding(bootstrap) = &mut self.phase else { return };
+        if bootstrap.chosen.is_some() {
             return;
         }
-        if let Some(genesis) = founders.genesis(self.config.peers.len()) {
+        if let Some(genesis) = bootstrap.genesis(self.config.peers.len()) {
             let founding = Founding { cluster: ctx.random().max(1), genesis };
             ctx.mark(mark!("member.founded"));
-            founders.chosen = Some(founding.clone());
+            bootstrap.chosen = Some(founding.clone());
             self.disk.found(founding, ctx);
         }
     }
@@ -219,27 +219,27 @@ impl MemberV2 {
 impl Serving {
     /// A hello that repeats the listener's nonce, `answers`.
     pub(super) fn hello(&self, answers: u64) -> Hello {
-        let (from, founding) = (self.core.me(), Some(self.founding.clone()));
+        let (from, founding) = (self.raft.me(), Some(self.founding.clone()));
         Hello { from, nonce: 0, answers, knows: Default::default(), founding }
     }
 
     /// Remembers a replica that said hello and is not in the configuration.
     pub(super) fn on_newcomer(&mut self, hello: &Hello) {
         let ours = hello.founding.as_ref().is_none_or(|founding| founding.cluster == self.founding.cluster);
-        if ours && !self.core.configuration().has(hello.from) {
+        if ours && !self.raft.configuration().has(hello.from) {
             self.newcomers.insert(hello.from.slot, hello.from);
         }
     }
 
     /// A leader adds the new disks of known machines, and promotes learners that have caught up.
-    pub(super) fn tend_configuration(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
-        if !self.core.leads() {
+    pub(super) fn repair_configuration(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        if !self.raft.leads() {
             self.newcomers.clear();
             return Ok(());
         }
-        let configuration = self.core.configuration();
+        let configuration = self.raft.configuration();
         // A late hello from a lost disk must not evict its successor. A disk that is really new says hello again.
-        self.newcomers.retain(|slot, member| !configuration.has(*member) && !self.core.hears_slot(*slot, ctx.now()));
+        self.newcomers.retain(|slot, member| !configuration.has(*member) && !self.raft.hears_slot(*slot, ctx.now()));
         let replaced = self.newcomers.values().find_map(|new| {
             let old = configuration.all().find(|old| old.slot == new.slot)?;
             // Keeps at least a majority of the founding voters.
@@ -249,7 +249,7 @@ impl Serving {
         });
         let learner = configuration.learners.first().map(|learner| Change::Promote(*learner));
         let Some(change) = replaced.or(learner) else { return Ok(()) };
-        if self.io(ctx, |core, io| core.change(change, io))?.is_ok() {
+        if self.step(ctx, |raft, io| raft.change(change, io))?.is_ok() {
             self.ticket = None;
             let promoted = matches!(change, Change::Promote(_));
             ctx.mark(if promoted { mark!("member.promoted") } else { mark!("member.replaced") });
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn an_older_hello_takes_nothing_back() {
         let members = [0, 1].map(|slot| MemberId { slot, disk: 7 });
-        let mut founder = Founders::new(0, 7, 100);
+        let mut founder = Bootstrap::new(0, 7, 100);
         let hello = |knows: &[MemberId]| Hello {
             from: members[1],
             nonce: 200,

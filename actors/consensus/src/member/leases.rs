@@ -13,14 +13,14 @@ impl Serving {
         let now = ctx.now();
         let config = &self.config;
         self.leases =
-            self.store.leases().map(|(number, lease)| (number, now + config.patience(lease.ttl_ms))).collect();
+            self.store.leases().map(|(number, lease)| (number, now + config.lease_timeout(lease.ttl_ms))).collect();
         self.schedule_leases(ctx);
     }
 
     pub(super) fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
         match applied.lease {
-            Some(LeaseEvent::Runs { lease, ttl_ms, .. }) if self.core.leads() => {
-                self.leases.insert(lease, ctx.now() + self.config.patience(ttl_ms));
+            Some(LeaseEvent::Runs { lease, ttl_ms, .. }) if self.raft.leads() => {
+                self.leases.insert(lease, ctx.now() + self.config.lease_timeout(ttl_ms));
                 self.schedule_leases(ctx);
             }
             Some(LeaseEvent::Ended { lease }) => drop(self.leases.remove(&lease)),
@@ -33,7 +33,7 @@ impl Serving {
     }
 
     /// Proposes to end the leases whose time has passed. They end when that entry is applied.
-    pub(super) fn end_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn expire_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.leases.iter().filter(|(_, at)| **at <= now).map(|(lease, _)| *lease).collect();
         for lease in over {

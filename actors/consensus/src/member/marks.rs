@@ -6,7 +6,7 @@ use crate::rcs::store::digest;
 use contract::{Mark, mark};
 
 /// A digest of an entry, for comparing replicas.
-pub(super) fn summary(entry: &Entry) -> u64 {
+pub(super) fn entry_digest(entry: &Entry) -> u64 {
     match &entry.payload {
         Payload::Noop => digest(entry.at.term, &[]),
         Payload::Command(bytes) => digest(entry.at.term, bytes),
@@ -15,7 +15,7 @@ pub(super) fn summary(entry: &Entry) -> u64 {
 }
 
 /// An operation's linearization point. A compaction forgets which revision deleted a key, so the oracle looks that up.
-pub(super) fn point(op: u64, key: &[u8], version: u64, store: &Store) -> Mark {
+pub(super) fn linearization_point(op: u64, key: &[u8], version: u64, store: &Store) -> Mark {
     let mark = mark!("apply", op = op, key = text(key), version = version);
     if version == 0 && store.compacted() > 0 { mark.with("absent_at", store.revision()) } else { mark }
 }

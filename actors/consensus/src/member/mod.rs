@@ -44,8 +44,8 @@ use crate::wal::message::{Held, Request};
 use component::{Ctx, Service, To};
 use contract::{Addr, Duration, Halt, mark};
 pub(crate) use deployed::Deployed;
-use disk::{Disk, News};
-use founding::{Founders, Hello};
+use disk::{Disk, Event};
+use founding::{Bootstrap, Hello};
 pub use outlines::Restored;
 use serving::Serving;
 pub use space::Full;
@@ -92,7 +92,7 @@ impl Config {
 
     /// How long a leader waits for the renewal of a lease of `ttl_ms` milliseconds. It adds a margin, since its clock
     /// may run faster than the holder's.
-    pub(super) fn patience(&self, ttl_ms: u64) -> Duration {
+    pub(super) fn lease_timeout(&self, ttl_ms: u64) -> Duration {
         let margin = ttl_ms.saturating_mul(self.tuning.drift_ppm) / 1_000_000;
         Duration::from_millis(ttl_ms.saturating_add(margin).saturating_add(1))
     }
@@ -116,7 +116,7 @@ component::hears! {
         Log(component::Answer<Request>),
         /// From clients.
         Client(component::Ask<Ask>),
-        /// The leader's answers to forwarded client requests.
+        /// The leader's replies to forwarded client requests.
         Relayed(component::Answer<Ask>),
         /// From operators.
         Admin(component::Ask<admin::Ask>),
@@ -124,7 +124,7 @@ component::hears! {
         Bulk(component::Ask<bulk::Step>),
         /// From operators, with tickets.
         Change(component::Ask<change::Request>),
-        /// Another member's answer to a probe of its version.
+        /// Another member's reply to a probe of its version.
         Probed(component::Answered<bulk::Step>),
         /// From a member whose disk is full.
         Full(Full),
@@ -161,7 +161,7 @@ pub struct MemberV2 {
 #[derive(Clone, Debug)]
 enum Phase {
     Opening,
-    Founding(Box<Founders>),
+    Founding(Box<Bootstrap>),
     Serving(Box<Serving>),
 }
 
@@ -190,7 +190,7 @@ impl Service for MemberV2 {
                 serving.on_client(Caller::Plain(call), bulk::Request::Plain(question), ctx)?;
             }
             (Input::Client(asked), _) => asked.call.answer(Answer::Retry { leader: None }, ctx),
-            (Input::Bulk(asked), Phase::Serving(serving)) => serving.on_step(asked.call, asked.question, ctx)?,
+            (Input::Bulk(asked), Phase::Serving(serving)) => serving.on_bulk_step(asked.call, asked.question, ctx)?,
             (Input::Bulk(asked), _) => asked.call.answer(bulk::Progress::Retry { leader: None }, ctx),
             (Input::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
             (Input::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
@@ -200,28 +200,28 @@ impl Service for MemberV2 {
             (Input::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
             (Input::Peer(_) | Input::Relayed(_) | Input::Probed(_) | Input::Full(_) | Input::Restored(_), _) => {}
         }
-        self.write_on(ctx)
+        self.finish_event(ctx)
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (timer, &mut self.phase) {
-            (Timer::Hello, _) => self.say_hello(ctx),
+            (Timer::Hello, _) => self.broadcast_hello(ctx),
             (Timer::Raft, Phase::Serving(serving)) => serving.tick(ctx)?,
-            (Timer::Lease, Phase::Serving(serving)) => serving.end_leases(ctx)?,
+            (Timer::Lease, Phase::Serving(serving)) => serving.expire_leases(ctx)?,
             (Timer::Wait, Phase::Serving(serving)) => {
                 serving.resume(ctx)?;
-                serving.end_waits(ctx)?;
+                serving.expire_waits(ctx)?;
             }
             _ => {}
         }
-        self.write_on(ctx)
+        self.finish_event(ctx)
     }
 }
 
 impl MemberV2 {
     fn on_disk(&mut self, answer: component::Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (self.disk.hear(answer, ctx), &mut self.phase) {
-            (News::Loaded(read), _) => {
+            (Event::Loaded(read), _) => {
                 let (Held { disk, founding, .. }, recovered) = *read;
                 self.phase = match founding {
                     Some(founding) => {
@@ -230,22 +230,22 @@ impl MemberV2 {
                     }
                     None => {
                         self.check_not_damaged(ctx)?;
-                        Phase::Founding(Box::new(Founders::new(self.config.me, disk, ctx.random().max(1))))
+                        Phase::Founding(Box::new(Bootstrap::new(self.config.me, disk, ctx.random().max(1))))
                     }
                 };
-                self.say_hello(ctx);
+                self.broadcast_hello(ctx);
             }
-            (News::Founded, _) => self.on_founded(ctx),
-            (News::Saved(seq), Phase::Serving(serving)) => serving.io(ctx, |core, io| core.saved(seq, io))?,
-            (News::Staged(index), Phase::Serving(serving)) => serving.snapshots.note_staged(index),
-            (News::Ended, _) => self.begin_anew(ctx),
-            (News::None | News::Saved(_) | News::Staged(_), _) => {}
+            (Event::Founded, _) => self.on_founded(ctx),
+            (Event::Saved(seq), Phase::Serving(serving)) => serving.step(ctx, |raft, io| raft.saved(seq, io))?,
+            (Event::Staged(index), Phase::Serving(serving)) => serving.snapshots.note_staged(index),
+            (Event::Ended, _) => self.restart_from_disk(ctx),
+            (Event::None | Event::Saved(_) | Event::Staged(_), _) => {}
         }
         Ok(())
     }
 
     /// The append process has ended the session: drops all state and reads the disk again.
-    fn begin_anew(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn restart_from_disk(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(mark!("member.began_anew"));
         for timer in [Timer::Raft, Timer::Hello, Timer::Lease, Timer::Wait] {
             ctx.cancel_timer(timer);
@@ -255,10 +255,10 @@ impl MemberV2 {
     }
 
     /// Ends an event: reports readiness, and sends pending writes to the append process, a few at a time.
-    fn write_on(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn finish_event(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Phase::Serving(serving) = &mut self.phase else { return Ok(()) };
-        serving.tend_space(ctx)?;
-        serving.report_standing(ctx);
+        serving.check_space(ctx)?;
+        serving.report_readiness(ctx);
         if let Some(page) = serving.next_page(ctx) {
             self.disk.stage(page, ctx);
         }

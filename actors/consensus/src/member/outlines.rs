@@ -20,14 +20,14 @@ message!(Restored = "consensus.restored/1");
 
 impl Serving {
     pub(super) fn send_outline(&self, to: ProcessId, ctx: &mut Ctx<'_, MemberV2>) {
-        if let Some(outline) = self.core.outline() {
-            ctx.send(Directory::known(to), Restored { cluster: self.founding.cluster, from: self.core.me(), outline });
+        if let Some(outline) = self.raft.outline() {
+            ctx.send(Directory::known(to), Restored { cluster: self.founding.cluster, from: self.raft.me(), outline });
         }
     }
 
     pub(super) fn on_restored(&mut self, Restored { cluster, from, outline }: Restored) {
         if cluster == self.founding.cluster {
-            self.core.note_outline(from, outline);
+            self.raft.note_outline(from, outline);
         }
     }
 }

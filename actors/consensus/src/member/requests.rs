@@ -42,7 +42,12 @@ impl Serving {
         Ok(())
     }
 
-    pub(super) fn on_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn on_bulk_step(
+        &mut self,
+        call: Call<Step>,
+        step: Step,
+        ctx: &mut Ctx<'_, MemberV2>,
+    ) -> Result<(), Halt> {
         let (request, part) = match step {
             Step::Send { request, part } => (request, part),
             Step::Fetch { reply, offset } => {
@@ -53,7 +58,7 @@ impl Serving {
         let whole = match part {
             Part { total, .. } if total > 2 * WIDE_REQUEST_BYTES as u64 => Ok(&[][..]),
             Part { offset: 0, .. } if part.is_last() => Ok(&*part.bytes),
-            _ if self.core.leads() => self.transfers.receive(request, &part, ctx),
+            _ if self.raft.leads() => self.transfers.receive(request, &part, ctx),
             _ => Err(Progress::Retry { leader: self.other_leader() }),
         };
         let caller = Caller::Bulk { call, request };
@@ -85,16 +90,16 @@ impl Serving {
             return Ok(());
         }
         // A repeated request waits for the entry that is already in the log. If it came by another route, both calls
-        // wait, since the answer may get through on only one of them.
+        // wait, since the reply may get through on only one of them.
         let same = |known: &OperationId| (known.session, known.number) == (id.session, id.number);
         if let Some(known) = self.proposals.values_mut().find(|proposal| same(&proposal.id)) {
             known.callers.retain(|other| other.from() != caller.from());
             known.callers.push(caller);
             return Ok(());
         }
-        if !self.core.leads() {
+        if !self.raft.leads() {
             match caller {
-                Caller::Plain(call) => self.pass_on(call, Ask::Do { id, operation }, ctx),
+                Caller::Plain(call) => self.forward_to_leader(call, Ask::Do { id, operation }, ctx),
                 Caller::Bulk { .. } => {
                     self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
                 }
@@ -145,7 +150,7 @@ impl Serving {
         ctx: &mut Ctx<'_, MemberV2>,
     ) -> Result<Option<Position>, Halt> {
         let limits = self.limits;
-        let is_first = self.store.applied() == 0 && !self.core.has_commands();
+        let is_first = self.store.applied() == 0 && !self.raft.has_commands();
         // A new cluster must start with common limits, so only a member that is running can hold those back.
         let may_attach = if is_first { !self.hears_old_member(ctx) } else { self.versions.are_new };
         if self.backlog.is_loading() || (is_first && !may_attach && self.versions.are_awaited()) {
@@ -159,7 +164,7 @@ impl Serving {
             }
         };
         let (first, rest) = entries.map_err(|error| Halt::new(format!("a command that passed its limits: {error}")))?;
-        let taken = self.io(ctx, |core, io| core.propose_all(first, rest, io))?;
+        let taken = self.step(ctx, |raft, io| raft.propose_all(first, rest, io))?;
         if let Err(NotTaken::NotLeader | NotTaken::NotNow | NotTaken::Pointless) = taken {
             ctx.mark(mark!("member.busy"));
         }
@@ -168,7 +173,7 @@ impl Serving {
 
     /// This member does not lead. It names the leader to the client and also forwards the request, in case the client
     /// cannot reach the leader. The operation is done once, as both requests carry the same session and number.
-    fn pass_on(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
+    fn forward_to_leader(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
         let leader = self.other_leader();
         // Requests from other members are not forwarded again: with outdated views of the leader they could go in
         // circles.
@@ -176,14 +181,14 @@ impl Serving {
         let peer = leader.and_then(|slot| self.config.peers.get(slot as usize));
         if let Some(peer) = peer.filter(|_| of_client && self.relayed.len() < self.config.reads) {
             // The client retries if it is still waiting.
-            let patience = once(self.config.tuning.longest_election());
-            let id = ctx.ask(Directory::known(peer.process()), ask, patience);
+            let timeout = once(self.config.tuning.longest_election());
+            let id = ctx.ask(Directory::known(peer.process()), ask, timeout);
             self.relayed.insert(id, call);
         }
         call.answer(Answer::Retry { leader }, ctx);
     }
 
-    /// Passes the leader's answer on to the client.
+    /// Passes the leader's reply on to the client.
     pub(super) fn on_relayed(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
         let Some(call) = self.relayed.remove(&heard.id) else { return };
         // The client already knows which member to ask instead.

@@ -90,7 +90,7 @@ fn excess(pages: &[Blob]) -> usize {
 
 impl Serving {
     pub(super) fn note_installed(&mut self, pages: &[Blob]) {
-        let stored = self.store.bytes() + self.core.covered_bytes();
+        let stored = self.store.bytes() + self.raft.covered_bytes();
         self.snapshots = Snapshots { due: self.snapshots.due, excess: excess(pages), stored, ..Snapshots::default() };
     }
 
@@ -104,7 +104,7 @@ impl Serving {
             self.store.unpin();
         }
         // The append process keeps one unfinished snapshot, so the previous one must be durable first.
-        let is_saving = self.core.is_saving_snapshot();
+        let is_saving = self.raft.is_saving_snapshot();
         let is_small = self.snapshots.excess == 0 && self.store.bytes() <= SMALL_SNAPSHOT_BYTES;
         let is_busy = self.snapshots.taking.is_some() || self.store.needs_sweep() || (is_saving && !is_small);
         if is_busy || !self.wants_snapshot() || !self.has_room_for_snapshot(ctx) {
@@ -123,7 +123,7 @@ impl Serving {
 
     fn wants_snapshot(&self) -> bool {
         let Snapshots { due, excess, logged, .. } = self.snapshots;
-        let entries = self.applied.saturating_sub(self.core.snapshot_index());
+        let entries = self.applied.saturating_sub(self.raft.snapshot_index());
         // Replacing large files stalls a disk. If members do it at different times, the others keep committing.
         let threshold = excess + excess / 5 * (self.config.me as usize % 5);
         let is_time = entries >= self.config.snapshot_entries && logged >= threshold;
@@ -148,7 +148,7 @@ impl Serving {
     fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>) {
         self.store.unpin();
         self.snapshots.excess = excess(&pages);
-        self.core.compact(index, pages, if self.space.is_tight() { 0 } else { self.config.tuning.keep_entries });
-        self.snapshots.stored += self.core.covered_bytes();
+        self.raft.compact(index, pages, if self.space.is_tight() { 0 } else { self.config.tuning.keep_entries });
+        self.snapshots.stored += self.raft.covered_bytes();
     }
 }

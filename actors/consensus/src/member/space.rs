@@ -125,7 +125,7 @@ impl Serving {
 
     pub(super) fn snapshot_frees_space(&self) -> bool {
         let freed = self.snapshots.bytes_on_disk().saturating_sub(self.store.bytes()) as u64;
-        self.space.is_tight && freed > self.space.reserved / 16 && !self.core.is_saving_snapshot()
+        self.space.is_tight && freed > self.space.reserved / 16 && !self.raft.is_saving_snapshot()
     }
 
     /// Whether this leader may log an operation.
@@ -180,7 +180,7 @@ impl Serving {
     }
 
     pub(super) fn on_full(&mut self, full: &Full, now: Time) {
-        if !self.core.configuration().has(full.from) {
+        if !self.raft.configuration().has(full.from) {
             return;
         }
         self.space.peer_short_until = now + VALID_FOR;
@@ -191,7 +191,7 @@ impl Serving {
     }
 
     /// Checks the disk if that is due, and frees space if it is short.
-    pub(super) fn tend_space(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn check_space(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let (now, needed) = (ctx.now(), self.snapshot_bytes());
         if now < self.space.check_at {
             return Ok(());
@@ -210,9 +210,9 @@ impl Serving {
         if let Some(leader) = self.other_leader().and_then(|slot| self.config.peers.get(slot as usize))
             && is_short
         {
-            ctx.send(Directory::known(leader.process()), Full { from: self.core.me(), is_full, reserved });
+            ctx.send(Directory::known(leader.process()), Full { from: self.raft.me(), is_full, reserved });
         }
-        if self.core.leads() && (is_short || now < self.space.peer_short_until.max(self.space.refusing_until)) {
+        if self.raft.leads() && (is_short || now < self.space.peer_short_until.max(self.space.refusing_until)) {
             self.compact_history(ctx)?;
         }
         Ok(())
@@ -221,7 +221,7 @@ impl Serving {
     /// Deleted and overwritten values take space until they are compacted.
     fn compact_history(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let revision = self.store.revision();
-        let is_pending = self.space.proposed.is_some_and(|at| at.term == self.core.term());
+        let is_pending = self.space.proposed.is_some_and(|at| at.term == self.raft.term());
         if is_pending || !self.can_compact() {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! The member's side of [`crate::rcs::bulk`], and how an answer reaches a caller of either protocol.
+//! The member's side of [`crate::rcs::bulk`], and how a reply reaches a caller of either protocol.
 
 use super::outgoing::Outgoing;
 use super::{MemberV2, payload_max};
@@ -11,11 +11,11 @@ use contract::{Duration, ProcessId, Time, codec, mark};
 use std::collections::BTreeMap;
 
 /// A transfer is forgotten after so long without a step.
-const PATIENCE: Duration = Duration::from_secs(5);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Once the transfers of one direction have this size together, in bytes, new ones must wait.
 const BYTES_MAX: usize = 256 << 20;
 
-/// Who waits for an answer.
+/// Who waits for a reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Caller {
     Plain(Call<Ask>),
@@ -111,7 +111,7 @@ impl Transfers {
                 return Progress::Retry { leader: None };
             }
             ctx.mark(mark!("member.reply_in_parts"));
-            self.replies.insert(reply, Kept { total: bytes.size(), bytes, until: ctx.now() + PATIENCE });
+            self.replies.insert(reply, Kept { total: bytes.size(), bytes, until: ctx.now() + IDLE_TIMEOUT });
         }
         Progress::Reply { reply, part }
     }
@@ -129,14 +129,14 @@ impl Transfers {
         kept.bytes.advance(store, payload_max(ctx));
         kept.total = kept.bytes.size();
         let part = kept.bytes.part(usize::try_from(offset).unwrap_or(usize::MAX), payload_max(ctx));
-        kept.until = ctx.now() + PATIENCE;
+        kept.until = ctx.now() + IDLE_TIMEOUT;
         if part.is_last() {
             self.replies.remove(&reply);
         }
         Progress::Reply { reply, part }
     }
 
-    /// Returns the request once it is whole, and otherwise the answer to this part. A whole request is kept until it is
+    /// Returns the request once it is whole, and otherwise the reply to this part. A whole request is kept until it is
     /// answered, so that a client whose write is slow repeats only the last part.
     pub(super) fn receive(
         &mut self,
@@ -148,7 +148,7 @@ impl Transfers {
             ctx.mark(mark!("member.transfers_full"));
             return Err(Progress::Retry { leader: None });
         }
-        let (total, until) = (part.total as usize, ctx.now() + PATIENCE);
+        let (total, until) = (part.total as usize, ctx.now() + IDLE_TIMEOUT);
         let kept = self.requests.entry(request).or_insert(Kept { bytes: Vec::new(), total, until });
         kept.until = until;
         part.add_to(&mut kept.bytes);
@@ -156,7 +156,7 @@ impl Transfers {
     }
 }
 
-/// What is sent of an answer in one message. It can be too large for one only after a wide transaction.
+/// What is sent of a reply in one message. It can be too large for one only after a wide transaction.
 fn fitted(mut answer: Answer, ctx: &mut Ctx<'_, MemberV2>) -> Answer {
     let fits = |bytes: Vec<u8>| bytes.len() + HEADER_BYTES <= ctx.message_bytes_max();
     if answer.bytes() <= payload_max(ctx) || codec::encode(&answer).is_ok_and(fits) {

@@ -32,7 +32,7 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    /// For a member that may be unable to hear the answers to probes.
+    /// For a member that may be unable to hear the replies to probes.
     pub(super) fn assumed() -> Versions {
         Versions { are_new: true, is_recorded: true, ..Versions::default() }
     }
@@ -45,22 +45,22 @@ impl Versions {
 
 impl Serving {
     /// The slots of the other members that have answered no probe.
-    fn doubtful_slots(&self) -> impl Iterator<Item = u32> {
-        let slots = self.core.configuration().all().map(|member| member.slot);
+    fn unconfirmed_slots(&self) -> impl Iterator<Item = u32> {
+        let slots = self.raft.configuration().all().map(|member| member.slot);
         slots.filter(|slot| *slot != self.config.me && !self.versions.answered.contains(&u64::from(*slot)))
     }
 
     /// Whether this leader hears from a member that has answered no probe.
     pub(super) fn hears_old_member(&self, ctx: &Ctx<'_, MemberV2>) -> bool {
-        !self.versions.are_new && self.doubtful_slots().any(|slot| self.core.hears_slot(slot, ctx.now()))
+        !self.versions.are_new && self.unconfirmed_slots().any(|slot| self.raft.hears_slot(slot, ctx.now()))
     }
 
     /// Probes the doubtful members, or records that there are none.
-    pub(super) fn tend_versions(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn check_versions(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
         if self.versions.is_recorded {
             return;
         }
-        if self.versions.are_new || self.doubtful_slots().next().is_none() {
+        if self.versions.are_new || self.unconfirmed_slots().next().is_none() {
             self.versions.are_new = true;
             // Without a sync, which could hang. If the file is lost, the members are probed again.
             if let Ok(file) = ctx.disk().open(MARKER, Open::Create) {
@@ -71,8 +71,8 @@ impl Serving {
         } else if ctx.disk().exists(MARKER) == Ok(true) {
             self.versions = Versions::assumed();
         } else {
-            self.versions.rounds = self.versions.rounds.saturating_add(u32::from(self.core.leads()));
-            for slot in self.doubtful_slots() {
+            self.versions.rounds = self.versions.rounds.saturating_add(u32::from(self.raft.leads()));
+            for slot in self.unconfirmed_slots() {
                 self.probe(slot, ctx);
             }
         }
@@ -80,7 +80,7 @@ impl Serving {
 
     /// Whether Raft messages may pass to and from the member in `slot`. Probes it if not.
     pub(super) fn admits_peer(&self, slot: u32, ctx: &mut Ctx<'_, MemberV2>) -> bool {
-        let was_restored = is_jump(0, self.core.term());
+        let was_restored = is_jump(0, self.raft.term());
         if self.versions.are_new || !was_restored || self.versions.answered.contains(&u64::from(slot)) {
             return true;
         }
@@ -98,8 +98,8 @@ impl Serving {
 
     pub(super) fn on_probed(&mut self, slot: u64, ctx: &mut Ctx<'_, MemberV2>) {
         self.versions.answered.insert(slot);
-        if self.doubtful_slots().next().is_none() {
-            self.tend_versions(ctx);
+        if self.unconfirmed_slots().next().is_none() {
+            self.check_versions(ctx);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! A watch that has waited long enough is told up to which revision nothing has changed. That is confirmed like a read,
 //! so a replica that is cut off rejects the watch instead of reporting that nothing has changed.
 
-use super::marks::point;
+use super::marks::linearization_point;
 use super::serving::Serving;
 use super::transfers::Caller;
 use super::{MemberV2, Timer};
@@ -27,14 +27,14 @@ pub(super) struct Wait {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// A watch that waits for changes.
-    Quiet,
+    Watching,
     /// The core was asked which index must have been applied.
-    Asked,
+    Confirming,
     /// Waits until this index has been applied.
-    Applied(u64),
+    Applying(u64),
 }
 
-/// Whether the answer to a watch is worth sending at once.
+/// Whether the reply to a watch is worth sending at once.
 fn is_news(answer: &Answer) -> bool {
     !matches!(answer, Answer::Changes { changes, .. } if changes.is_empty())
 }
@@ -63,7 +63,7 @@ impl Serving {
                 self.transfers.reply(caller, reply(&request, &self.store), ctx);
                 Ok(())
             }
-            _ => self.confirm(caller, request, ctx),
+            _ => self.begin_read_index(caller, request, ctx),
         }
     }
 
@@ -72,10 +72,10 @@ impl Serving {
             Ok(answer) => answer,
             Err(revision) => return self.transfers.answer_in_slices(caller, watch, revision, ctx),
         };
-        let quiet = || self.waits.values().filter(|wait| wait.stage == Stage::Quiet);
+        let quiet = || self.waits.values().filter(|wait| wait.stage == Stage::Watching);
         if is_news(&answer) {
             self.transfers.answer(caller, answer, ctx);
-        } else if self.core.leader().is_none() {
+        } else if self.raft.leader().is_none() {
             // This member may lag forever; the watcher should ask another one.
             ctx.mark(mark!("member.poll_without_leader"));
             self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
@@ -86,27 +86,27 @@ impl Serving {
             self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
         } else {
             let (request, until) = (Request::Plain(Ask::Watch(watch)), ctx.now() + self.config.poll);
-            self.waits.insert(ctx.random(), Wait { caller, request, until, stage: Stage::Quiet });
+            self.waits.insert(ctx.random(), Wait { caller, request, until, stage: Stage::Watching });
             self.schedule_waits(ctx);
         }
     }
 
     /// Answers once the store has everything that is committed by now.
-    fn confirm(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
-        if self.waits.values().filter(|wait| wait.stage != Stage::Quiet).count() >= self.config.reads {
+    fn begin_read_index(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+        if self.waits.values().filter(|wait| wait.stage != Stage::Watching).count() >= self.config.reads {
             ctx.mark(mark!("member.reads_full"));
             self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
             return Ok(());
         }
         let (context, until) = (ctx.random(), ctx.now() + self.config.tuning.longest_election());
-        self.waits.insert(context, Wait { caller, request, until, stage: Stage::Asked });
+        self.waits.insert(context, Wait { caller, request, until, stage: Stage::Confirming });
         self.schedule_waits(ctx);
-        self.io(ctx, |core, io| core.read(context, io))
+        self.step(ctx, |raft, io| raft.read(context, io))
     }
 
     pub(super) fn read_at(&mut self, context: u64, index: u64, ctx: &mut Ctx<'_, MemberV2>) {
         if let Some(wait) = self.waits.get_mut(&context) {
-            wait.stage = Stage::Applied(index);
+            wait.stage = Stage::Applying(index);
         }
         self.serve_waits(ctx);
     }
@@ -122,9 +122,9 @@ impl Serving {
         let Serving { store, applied, waits, transfers, .. } = self;
         waits.retain(|_, Wait { caller, request, stage, .. }| {
             let ready = match stage {
-                Stage::Quiet => true,
-                Stage::Asked => false,
-                Stage::Applied(index) => index <= applied,
+                Stage::Watching => true,
+                Stage::Confirming => false,
+                Stage::Applying(index) => index <= applied,
             };
             let reply = match &*request {
                 _ if !ready => return true,
@@ -138,11 +138,11 @@ impl Serving {
                 request => reply(request, store),
             };
             match (request, &reply) {
-                (_, Reply::Plain(answer)) if *stage == Stage::Quiet && !is_news(answer) => return true,
+                (_, Reply::Plain(answer)) if *stage == Stage::Watching && !is_news(answer) => return true,
                 (
                     Request::Plain(Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. })),
                     Reply::Plain(Answer::Range(_)),
-                ) => ctx.mark(point(*op, key, store.stamp(key), store)),
+                ) => ctx.mark(linearization_point(*op, key, store.stamp(key), store)),
                 _ => {}
             }
             transfers.reply(*caller, reply, ctx);
@@ -151,15 +151,15 @@ impl Serving {
     }
 
     /// Rejects reads that have waited too long, and starts to confirm that quiet watches have missed nothing.
-    pub(super) fn end_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn expire_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.waits.iter().filter(|(_, wait)| wait.until <= now).map(|(id, _)| *id).collect();
         for context in over {
             let Some(Wait { caller, request, stage, .. }) = self.waits.remove(&context) else { continue };
-            if stage == Stage::Quiet {
-                self.confirm(caller, request, ctx)?;
+            if stage == Stage::Watching {
+                self.begin_read_index(caller, request, ctx)?;
             } else {
-                self.core.forget_read(context);
+                self.raft.forget_read(context);
                 self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
             }
         }

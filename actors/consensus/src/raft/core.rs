@@ -4,7 +4,7 @@ use super::durable::Durable;
 use super::effect::{Effect, Io, Tuning};
 use super::log::Log;
 use super::planted::OldAnswers;
-use super::progress::Leadership;
+use super::progress::LeaderState;
 use super::survey::Survey;
 use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
 use crate::planted::Planted;
@@ -20,7 +20,7 @@ pub struct Raft {
     pub(super) hard: Hard,
     pub(super) log: Log,
     /// The log up to here is committed.
-    pub(super) commit: u64,
+    pub(super) commit_index: u64,
     /// The log up to here has been handed out to be applied.
     pub(super) handed: u64,
     pub(super) durable: Durable,
@@ -28,10 +28,10 @@ pub struct Raft {
     /// The leader of this term, if known.
     pub(super) leader: Option<MemberId>,
     /// When it last heard from a leader; initially, when this core started. It grants no votes for a while after that.
-    pub(super) heard: Time,
+    pub(super) leader_heard_at: Time,
     /// When to stand for election if no leader is heard before.
     pub(super) election_at: Time,
-    pub(super) following: Following,
+    pub(super) follower: FollowerState,
     pub(super) survey: Survey,
     /// Only for a planted defect.
     pub(super) old_answers: OldAnswers,
@@ -45,7 +45,7 @@ pub enum Role {
     /// It asks for votes.
     Candidate(Campaign),
     /// It leads.
-    Leader(Box<Leadership>),
+    Leader(Box<LeaderState>),
 }
 
 /// An election in which this member is a candidate.
@@ -59,11 +59,11 @@ pub struct Campaign {
 
 /// What a follower knows about its leader's log. Reset when the term or the leader changes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Following {
+pub(super) struct FollowerState {
     /// The log matches the leader's up to here.
     pub(super) verified: u64,
     /// It has acknowledged the log up to here.
-    pub(super) told: u64,
+    pub(super) acknowledged: u64,
     /// The last round that it heard of.
     pub(super) round: u64,
     /// A snapshot of which some pages have arrived.
@@ -110,13 +110,13 @@ impl Raft {
             hard: recovered.hard,
             durable: Durable::new(recovered.hard, log.last().index),
             log,
-            commit: covered,
+            commit_index: covered,
             handed: covered,
             role: Role::Follower,
             leader: None,
-            heard: io.now,
+            leader_heard_at: io.now,
             election_at: Time::MAX,
-            following: Following::default(),
+            follower: FollowerState::default(),
             survey: Survey::default(),
             old_answers: OldAnswers::default(),
         };
@@ -124,7 +124,7 @@ impl Raft {
             io.effects.push(Effect::Install(core.log.snapshot.clone()));
         }
         core.settle_claim(io);
-        core.wait_for_leader(io);
+        core.reset_election_timer(io);
         core
     }
 
@@ -139,9 +139,9 @@ impl Raft {
     /// Handles the timeouts that are due.
     pub fn tick(&mut self, io: &mut Io<'_>) {
         if matches!(self.role, Role::Leader(_)) {
-            self.lead_on(io);
+            self.tick_leader(io);
         } else if io.now >= self.election_at {
-            self.stand(true, false, io);
+            self.campaign(true, false, io);
         }
     }
 
@@ -161,10 +161,10 @@ impl Raft {
             return;
         }
         if term > self.hard.term {
-            self.follow(term, None, io);
+            self.become_follower(term, None, io);
         }
         if term < self.hard.term {
-            return self.answer_old(from, &body, io);
+            return self.reply_to_stale(from, &body, io);
         }
         self.dispatch(from, body, io);
         assert!(self.hard.term >= term, "terms never fall");
@@ -173,14 +173,14 @@ impl Raft {
     fn dispatch(&mut self, from: MemberId, body: Body, io: &mut Io<'_>) {
         match body {
             Body::PreVote { .. } | Body::PreVoteReply { .. } => {}
-            Body::Vote { last, .. } => self.on_vote(from, last, io),
+            Body::Vote { last, .. } => self.on_request_vote(from, last, io),
             Body::VoteReply { granted } => self.on_vote_reply(from, granted, io),
             Body::Append { previous, entries, commit, round } => {
-                self.on_append(from, (previous, entries), commit, round, io);
+                self.on_append_entries(from, (previous, entries), commit, round, io);
             }
             Body::AppendReply { round, outcome } => self.on_append_reply(from, round, outcome, io),
             Body::Page { meta, page, pages, data, round } => {
-                self.on_page(from, (meta, page, pages, data), round, io);
+                self.on_install_snapshot(from, (meta, page, pages, data), round, io);
             }
             Body::PageReply { round, index, wanted } => self.on_page_reply(from, round, (index, wanted), io),
             Body::TimeoutNow => self.on_timeout_now(from, io),
@@ -190,22 +190,22 @@ impl Raft {
     }
 
     /// Answers a message of an earlier term if its sender needs the current one.
-    fn answer_old(&mut self, from: MemberId, body: &Body, io: &mut Io<'_>) {
+    fn reply_to_stale(&mut self, from: MemberId, body: &Body, io: &mut Io<'_>) {
         let answer = match body {
             Body::Append { .. } | Body::Page { .. } => Body::AppendReply { round: 0, outcome: Appended::Matched(0) },
             Body::Vote { .. } => Body::VoteReply { granted: false },
             _ => return,
         };
-        self.say(from, self.hard.term, answer, io);
+        self.send(from, self.hard.term, answer, io);
     }
 
     /// Becomes a follower in `term`, which is the current term or a later one.
-    pub(super) fn follow(&mut self, term: u64, leader: Option<MemberId>, io: &mut Io<'_>) {
+    pub(super) fn become_follower(&mut self, term: u64, leader: Option<MemberId>, io: &mut Io<'_>) {
         assert!(term >= self.hard.term, "terms never fall");
         let led = matches!(self.role, Role::Leader(_));
         if led {
             io.mark(mark!("raft.stepped_down"));
-            self.lose_reads(io);
+            self.fail_pending_reads(io);
         }
         let rose = term > self.hard.term;
         if rose {
@@ -214,39 +214,39 @@ impl Raft {
         let news = led || rose || self.leader != leader;
         self.role = Role::Follower;
         if news {
-            self.lose_forwarded(io);
-            self.following = Following::default();
+            self.fail_forwarded_reads(io);
+            self.follower = FollowerState::default();
             self.leader = leader;
             io.effects.push(Effect::Leader { leader, term });
         }
-        self.wait_for_leader(io);
+        self.reset_election_timer(io);
         assert!(self.hard.term == term, "it follows in that term");
     }
 
     /// Draws the time at which this member stands for election if it hears no leader.
-    pub(super) fn wait_for_leader(&mut self, io: &mut Io<'_>) {
-        self.stand_after(self.tuning.election, self.tuning.election_spread, io);
+    pub(super) fn reset_election_timer(&mut self, io: &mut Io<'_>) {
+        self.set_election_timer(self.tuning.election, self.tuning.election_spread, io);
     }
 
     /// Draws that time: after `least`, and at most `spread` later.
-    pub(super) fn stand_after(&mut self, least: Duration, spread: Duration, io: &mut Io<'_>) {
+    pub(super) fn set_election_timer(&mut self, least: Duration, spread: Duration, io: &mut Io<'_>) {
         let later = (io.random)() % (contract::time::nanos(spread) + 1);
         self.election_at = io.now + least + Duration::from_nanos(later);
     }
 
     /// Whether this member leads, or heard a leader too recently to vote for another one.
     pub(crate) fn hears_leader(&self, now: Time) -> bool {
-        matches!(self.role, Role::Leader(_)) || now < self.heard + self.tuning.election
+        matches!(self.role, Role::Leader(_)) || now < self.leader_heard_at + self.tuning.election
     }
 
     /// Commits the log up to `index` and hands out the new entries to be applied.
     pub(super) fn commit_to(&mut self, index: u64, io: &mut Io<'_>) {
         let index = index.min(self.log.last().index);
-        if index <= self.commit {
+        if index <= self.commit_index {
             return;
         }
-        self.commit = index;
-        self.note_movement(io.now);
+        self.commit_index = index;
+        self.note_progress(io.now);
         let from = self.handed + 1;
         assert!(from >= self.log.first(), "what is not applied is kept");
         let count = (index - self.handed) as usize;
@@ -294,7 +294,7 @@ impl Raft {
 
     /// The log up to here is committed.
     pub fn commit(&self) -> u64 {
-        self.commit
+        self.commit_index
     }
 
     /// The end of its log.
@@ -316,7 +316,7 @@ impl Raft {
     /// Whether it leads, and no earlier change of the configuration can still take effect or be lost.
     pub(crate) fn is_settled(&self) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
-        self.commit >= leadership.start && self.configuration_is_committed()
+        self.commit_index >= leadership.term_start && self.configuration_is_committed()
     }
 
     /// Whether any entry that it keeps is a command, committed or not.
@@ -331,12 +331,12 @@ impl Raft {
 
     /// Whether the configuration in force is committed.
     pub fn configuration_is_committed(&self) -> bool {
-        self.log.configuration().0 <= self.commit
+        self.log.configuration().0 <= self.commit_index
     }
 
     /// Whether it votes in both the committed and the newest configuration, and has no lost entries to fetch.
     pub(crate) fn is_full_voter(&self) -> bool {
-        let configurations = [self.configuration(), self.log.configuration_at(self.commit)];
+        let configurations = [self.configuration(), self.log.configuration_at(self.commit_index)];
         self.hard.claim.is_none() && configurations.iter().all(|it| it.voters.contains(&self.me))
     }
 

@@ -19,7 +19,7 @@ pub(super) struct Durable {
     /// The log up to this index is durable.
     pub(super) index: u64,
     /// Entries up to this index have been put into a write.
-    taken: u64,
+    submitted: u64,
     /// The term, vote and claim in the last write.
     hard: Hard,
     /// The number of the first write that contained them.
@@ -43,7 +43,7 @@ impl Durable {
     pub(super) fn new(hard: Hard, last_index: u64) -> Self {
         Durable {
             index: last_index,
-            taken: last_index,
+            submitted: last_index,
             hard,
             hard_seq: 0,
             snapshot: false,
@@ -56,10 +56,10 @@ impl Durable {
     }
 
     /// The log was truncated from `index` on: what was written of those entries no longer counts.
-    pub(super) fn cut(&mut self, index: u64) {
+    pub(super) fn truncated(&mut self, index: u64) {
         let last = index - 1;
         self.index = self.index.min(last);
-        self.taken = self.taken.min(last);
+        self.submitted = self.submitted.min(last);
         for (_, written) in &mut self.writes {
             *written = (*written).min(last);
         }
@@ -69,14 +69,14 @@ impl Durable {
     /// of them yet, the snapshot replaces them.
     pub(super) fn compacted(&mut self, first: u64) {
         assert!(first > 0, "indices begin with 1");
-        self.taken = self.taken.max(first - 1);
+        self.submitted = self.submitted.max(first - 1);
         self.snapshot = true;
     }
 
     /// The log was replaced by a snapshot, which the next write contains.
     pub(super) fn restored(&mut self, index: u64) {
-        self.cut(1);
-        self.taken = index;
+        self.truncated(1);
+        self.submitted = index;
         self.snapshot = true;
     }
 }
@@ -86,10 +86,10 @@ impl Raft {
     pub fn next_write(&mut self) -> Option<(u64, Write, Option<Snapshot>)> {
         let last = self.log.last().index;
         let durable = &self.durable;
-        if durable.hard == self.hard && durable.taken == last && !durable.snapshot {
+        if durable.hard == self.hard && durable.submitted == last && !durable.snapshot {
             return None;
         }
-        let from = durable.taken + 1;
+        let from = durable.submitted + 1;
         let entries =
             if from <= last { self.log.slice(from, usize::MAX, self.tuning.append_bytes) } else { Vec::new() };
         let snapshot = durable.snapshot.then(|| self.log.snapshot.clone());
@@ -98,14 +98,14 @@ impl Raft {
             durable.hard = self.hard;
             durable.hard_seq = durable.next_seq;
         }
-        durable.taken += entries.len() as u64;
+        durable.submitted += entries.len() as u64;
         let seq = durable.next_seq;
         if std::mem::take(&mut durable.snapshot) {
             durable.snapshot_seq = seq;
         }
         durable.next_seq += 1;
-        durable.writes.push_back((seq, durable.taken));
-        assert!(durable.taken <= last, "only entries of the log are written");
+        durable.writes.push_back((seq, durable.submitted));
+        assert!(durable.submitted <= last, "only entries of the log are written");
         let named = snapshot.as_ref().map(|snapshot| (snapshot.meta.clone(), snapshot.pages.len() as u32));
         let write = Write { hard: self.hard, entries, snapshot: named, keep_from: self.log.first() };
         Some((seq, write, snapshot))
@@ -131,13 +131,13 @@ impl Raft {
             durable.index = durable.index.max(last);
             durable.writes.pop_front();
         }
-        self.note_movement(io.now);
-        self.release(io);
+        self.note_progress(io.now);
+        self.send_held(io);
         self.count_own_vote(io);
         self.settle_claim(io);
         match self.role {
             Role::Leader(_) => self.advance_commit(io),
-            _ => self.tell_durable(io),
+            _ => self.acknowledge_durable(io),
         }
     }
 
@@ -147,7 +147,7 @@ impl Raft {
     }
 
     /// Sends a message as soon as this member's term and vote are durable.
-    pub(super) fn say(&mut self, to: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
+    pub(super) fn send(&mut self, to: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
         assert!(to != self.me, "a member sends itself nothing");
         if self.planted.has(Defect::VoteBeforeSync) && matches!(body, Body::VoteReply { .. }) {
             return io.effects.push(Effect::Send { to, term, body });
@@ -164,7 +164,7 @@ impl Raft {
         }
     }
 
-    fn release(&mut self, io: &mut Io<'_>) {
+    fn send_held(&mut self, io: &mut Io<'_>) {
         let durable = &mut self.durable;
         while let Some((_, to, term, body)) = durable.held.pop_front_if(|held| held.0 <= durable.saved) {
             // Messages of earlier terms are dropped.
@@ -175,13 +175,13 @@ impl Raft {
     }
 
     /// A follower tells its leader how much of the matching log is durable now.
-    fn tell_durable(&mut self, io: &mut Io<'_>) {
-        let matched = self.durable.index.min(self.following.verified);
+    fn acknowledge_durable(&mut self, io: &mut Io<'_>) {
+        let matched = self.durable.index.min(self.follower.verified);
         let Some(leader) = self.leader.filter(|leader| *leader != self.me) else { return };
-        if matched > self.following.told {
-            self.following.told = matched;
-            let body = Body::AppendReply { round: self.following.round, outcome: Appended::Matched(matched) };
-            self.say(leader, self.hard.term, body, io);
+        if matched > self.follower.acknowledged {
+            self.follower.acknowledged = matched;
+            let body = Body::AppendReply { round: self.follower.round, outcome: Appended::Matched(matched) };
+            self.send(leader, self.hard.term, body, io);
         }
     }
 

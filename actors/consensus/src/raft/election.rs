@@ -2,21 +2,21 @@
 
 use super::core::{Campaign, Raft, Role};
 use super::effect::{Effect, Io};
-use super::progress::Leadership;
+use super::progress::LeaderState;
 use super::types::{Body, Hard, MemberId, Payload, Position};
 use contract::mark;
 use std::collections::BTreeSet;
 
 impl Raft {
     /// The end of the log for elections: lost entries count as present.
-    fn claimed(&self) -> Position {
+    fn claimed_log_end(&self) -> Position {
         self.hard.claim.map_or(self.log.last(), |claim| claim.max(self.log.last()))
     }
 
     /// Stands for election, or only asks for pre-votes if `pre` is set.
-    pub(super) fn stand(&mut self, pre: bool, transfer: bool, io: &mut Io<'_>) {
-        self.wait_for_leader(io);
-        let may = self.is_wanted() && self.hard.claim.is_none();
+    pub(super) fn campaign(&mut self, pre: bool, transfer: bool, io: &mut Io<'_>) {
+        self.reset_election_timer(io);
+        let may = self.is_eligible() && self.hard.claim.is_none();
         if !may {
             if self.hard.claim.is_some() {
                 io.mark(mark!("raft.claim_waits"));
@@ -25,8 +25,8 @@ impl Raft {
         }
         let known = self.leader.take().is_some();
         if known {
-            self.lose_forwarded(io);
-            self.following = super::core::Following::default();
+            self.fail_forwarded_reads(io);
+            self.follower = super::core::FollowerState::default();
             io.effects.push(Effect::Leader { leader: None, term: self.hard.term });
         }
         let granted = if pre { BTreeSet::from([self.me]) } else { BTreeSet::new() };
@@ -35,29 +35,29 @@ impl Raft {
         if pre {
             // It disturbs nobody, and the others may still be waiting for a leader that has just failed.
             let soon = self.tuning.round_interval();
-            self.stand_after(soon, soon, io);
-            self.ask_all(self.hard.term + 1, &Body::PreVote { last }, io);
+            self.set_election_timer(soon, soon, io);
+            self.send_to_voters(self.hard.term + 1, &Body::PreVote { last }, io);
             self.count_pre_votes(io);
         } else {
             self.hard = Hard { term: self.hard.term + 1, vote: Some(self.me), ..self.hard };
-            self.following = super::core::Following::default();
+            self.follower = super::core::FollowerState::default();
             io.mark(mark!("raft.stood"));
-            self.ask_all(self.hard.term, &Body::Vote { last, transfer }, io);
+            self.send_to_voters(self.hard.term, &Body::Vote { last, transfer }, io);
         }
     }
 
     /// Whether this member may be needed as leader. That includes one that an uncommitted change removes: others may
     /// lack the change and need its vote, which only a candidate with a log as long as its own gets (thesis, section
     /// 4.2.2). It does not count itself then.
-    fn is_wanted(&self) -> bool {
+    fn is_eligible(&self) -> bool {
         let leaves = || self.log.configuration_before().voters.contains(&self.me);
         self.configuration().voters.contains(&self.me) || (!self.configuration_is_committed() && leaves())
     }
 
-    fn ask_all(&mut self, term: u64, body: &Body, io: &mut Io<'_>) {
+    fn send_to_voters(&mut self, term: u64, body: &Body, io: &mut Io<'_>) {
         let others: Vec<MemberId> = self.configuration().voters.iter().copied().filter(|&m| m != self.me).collect();
         for to in others {
-            self.say(to, term, body.clone(), io);
+            self.send(to, term, body.clone(), io);
         }
     }
 
@@ -76,9 +76,9 @@ impl Raft {
 
     pub(super) fn on_pre_vote(&mut self, from: MemberId, term: u64, last: Position, io: &mut Io<'_>) {
         self.note_log_end(from, term, last);
-        let granted = term > self.hard.term && last >= self.claimed() && !self.hears_leader(io.now);
+        let granted = term > self.hard.term && last >= self.claimed_log_end() && !self.hears_leader(io.now);
         let said = if granted { term } else { self.hard.term };
-        self.say(from, said, Body::PreVoteReply { granted }, io);
+        self.send(from, said, Body::PreVoteReply { granted }, io);
     }
 
     pub(super) fn on_pre_vote_granted(&mut self, from: MemberId, term: u64, io: &mut Io<'_>) {
@@ -94,7 +94,7 @@ impl Raft {
 
     fn count_pre_votes(&mut self, io: &mut Io<'_>) {
         if self.has_majority() && !self.awaits_survey(io.now) {
-            self.stand(false, false, io);
+            self.campaign(false, false, io);
         }
     }
 
@@ -105,16 +105,16 @@ impl Raft {
         campaign.granted.intersection(&configuration.voters).count() >= configuration.majority()
     }
 
-    pub(super) fn on_vote(&mut self, from: MemberId, last: Position, io: &mut Io<'_>) {
+    pub(super) fn on_request_vote(&mut self, from: MemberId, last: Position, io: &mut Io<'_>) {
         let free = self.hard.vote.is_none_or(|vote| vote == from) && self.leader.is_none();
-        let granted = free && last >= self.claimed();
+        let granted = free && last >= self.claimed_log_end();
         if granted {
             io.mark(mark!("raft.voted"));
             self.hard.vote = Some(from);
             self.role = Role::Follower;
-            self.wait_for_leader(io);
+            self.reset_election_timer(io);
         }
-        self.say(from, self.hard.term, Body::VoteReply { granted }, io);
+        self.send(from, self.hard.term, Body::VoteReply { granted }, io);
     }
 
     pub(super) fn on_vote_reply(&mut self, from: MemberId, granted: bool, io: &mut Io<'_>) {
@@ -129,7 +129,7 @@ impl Raft {
             let configuration = self.configuration();
             if configuration.voters.len() <= configuration.majority() + refused {
                 // It needs all the others now. Most likely, another candidate has those votes, and lacks this member's.
-                self.stand_after(self.tuning.round_interval(), self.tuning.election, io);
+                self.set_election_timer(self.tuning.round_interval(), self.tuning.election, io);
             }
         }
         self.count_votes(io);
@@ -137,29 +137,29 @@ impl Raft {
 
     fn count_votes(&mut self, io: &mut Io<'_>) {
         if self.has_majority() {
-            self.take_office(io);
+            self.become_leader(io);
         }
     }
 
     /// The election is won. The term's first entry is a no-op, which commits everything before it.
-    fn take_office(&mut self, io: &mut Io<'_>) {
+    fn become_leader(&mut self, io: &mut Io<'_>) {
         assert!(self.hard_is_durable() && self.hard.vote == Some(self.me), "a leader has voted for itself, durably");
         assert!(self.hard.claim.is_none(), "who has lost entries does not lead");
         self.drop_doubtful_entries(io);
         let start = self.log.last().index + 1;
         let others = self.configuration().all().filter(|&member| member != self.me);
-        let leadership = Leadership::new(others, start, self.hard.term, io.now, self.tuning.round_interval());
+        let leadership = LeaderState::new(others, start, self.hard.term, io.now, self.tuning.round_interval());
         self.role = Role::Leader(Box::new(leadership));
         self.leader = Some(self.me);
         io.effects.push(Effect::Leader { leader: self.leader, term: self.hard.term });
-        self.append_own(Payload::Noop, io);
+        self.append_as_leader(Payload::Noop, io);
         self.begin_round(io);
     }
 
     pub(super) fn on_timeout_now(&mut self, from: MemberId, io: &mut Io<'_>) {
         if self.leader == Some(from) && matches!(self.role, Role::Follower) {
             io.mark(mark!("raft.handed_over"));
-            self.stand(false, true, io);
+            self.campaign(false, true, io);
         }
     }
 }

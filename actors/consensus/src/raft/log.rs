@@ -95,7 +95,7 @@ impl Log {
 
     /// The last position at or before `index` whose term is at most `term`: where two logs may still agree. `None` if
     /// no kept entry qualifies.
-    pub(super) fn common(&self, index: u64, term: u64) -> Option<Position> {
+    pub(super) fn last_possible_match(&self, index: u64, term: u64) -> Option<Position> {
         let mut index = index.min(self.last().index);
         loop {
             let found = self.position(index)?;

@@ -33,7 +33,8 @@ impl Raft {
     /// to single-server changes), or while the learner has not caught up.
     pub fn change(&mut self, change: Change, io: &mut Io<'_>) -> Result<Position, NotTaken> {
         let Role::Leader(leadership) = &self.role else { return Err(NotTaken::NotLeader) };
-        let caught_up = |member: MemberId| leadership.progress.get(&member).is_some_and(|p| p.matched >= self.commit);
+        let caught_up =
+            |member: MemberId| leadership.progress.get(&member).is_some_and(|p| p.match_index >= self.commit_index);
         if !self.is_settled() || leadership.transfer.is_some() {
             return Err(NotTaken::NotNow);
         }
@@ -45,7 +46,7 @@ impl Raft {
         let next = changed(self.configuration(), change).ok_or(NotTaken::Pointless)?;
         assert!(differs_by_one(self.configuration(), &next), "one voter changes at a time");
         io.mark(mark!("raft.configuration_changed"));
-        let at = self.append_own(Payload::Configure(next), io);
+        let at = self.append_as_leader(Payload::Configure(next), io);
         self.replicate_all(io);
         Ok(at)
     }
@@ -55,7 +56,7 @@ impl Raft {
         let removed = self.leads() && !self.configuration().voters.contains(&self.me);
         if removed && self.configuration_is_committed() {
             io.mark(mark!("raft.leader_removed"));
-            self.follow(self.hard.term, None, io);
+            self.become_follower(self.hard.term, None, io);
         }
     }
 
@@ -72,18 +73,18 @@ impl Raft {
         }
         leadership.transfer = Some(Transfer { to, until });
         self.replicate_all(io);
-        self.hand_over(io);
+        self.continue_transfer(io);
         Ok(())
     }
 
     /// Tells the successor to stand for election once it has the whole log.
-    pub(super) fn hand_over(&mut self, io: &mut Io<'_>) {
+    pub(super) fn continue_transfer(&mut self, io: &mut Io<'_>) {
         let last = self.log.last().index;
         let Role::Leader(leadership) = &mut self.role else { return };
         let Some(Transfer { to, .. }) = leadership.transfer else { return };
-        if leadership.progress.get(&to).is_some_and(|progress| progress.matched == last) {
+        if leadership.progress.get(&to).is_some_and(|progress| progress.match_index == last) {
             leadership.handed_over = true;
-            self.say(to, self.hard.term, Body::TimeoutNow, io);
+            self.send(to, self.hard.term, Body::TimeoutNow, io);
         }
     }
 }

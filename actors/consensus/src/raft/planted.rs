@@ -2,13 +2,13 @@
 
 use super::core::Raft;
 use super::effect::{Effect, Io};
-use super::progress::Leadership;
+use super::progress::LeaderState;
 use super::types::MemberId;
 use std::collections::BTreeMap;
 
 /// Commits what a majority has, also if it is an entry of an earlier term.
 pub(super) fn commit_any_term(raft: &mut Raft, index: u64, io: &mut Io<'_>) {
-    if index > raft.commit {
+    if index > raft.commit_index {
         raft.commit_to(index, io);
         raft.replicate_all(io);
         raft.leave_if_removed(io);
@@ -25,7 +25,7 @@ pub(super) fn read_at_once(context: u64, io: &mut Io<'_>) {
 pub(super) struct OldAnswers(BTreeMap<MemberId, u64>);
 
 impl OldAnswers {
-    pub(super) fn keep(&mut self, ended: &Leadership) {
+    pub(super) fn keep(&mut self, ended: &LeaderState) {
         for (member, progress) in &ended.progress {
             let answered = self.0.entry(*member).or_default();
             *answered = progress.round.max(*answered);

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// What a leader knows in addition to its log.
 #[derive(Clone, Debug)]
-pub struct Leadership {
+pub struct LeaderState {
     pub(super) progress: BTreeMap<MemberId, Progress>,
     /// The index of this term's first entry.
-    pub(super) start: u64,
+    pub(super) term_start: u64,
     /// The current round.
     pub(super) round: u64,
     /// When the latest rounds began.
@@ -18,9 +18,9 @@ pub struct Leadership {
     pub(super) reads: VecDeque<PendingRead>,
     pub(super) transfer: Option<Transfer>,
     /// When it last committed an entry, completed a write of its own, or had nothing to commit.
-    pub(super) moved: Time,
+    pub(super) progressed_at: Time,
     /// When a majority was last seen to answer within half of the shortest election timeout.
-    pub(super) prompt: Time,
+    pub(super) prompt_majority_at: Time,
     /// Another member was told to stand for election, so this leader's lease no longer counts.
     pub(super) handed_over: bool,
 }
@@ -37,7 +37,7 @@ pub(super) struct Transfer {
 pub(super) struct PendingRead {
     pub(super) context: u64,
     /// The follower that asked; `None` for this member itself.
-    pub(super) asker: Option<MemberId>,
+    pub(super) follower: Option<MemberId>,
     pub(super) index: u64,
     /// The round that confirms it; `None` until one begins.
     pub(super) round: Option<u64>,
@@ -47,9 +47,9 @@ pub(super) struct PendingRead {
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
     /// The next entry to send.
-    pub(super) next: u64,
+    pub(super) next_index: u64,
     /// As far as is known, it has everything up to here, durably.
-    pub(super) matched: u64,
+    pub(super) match_index: u64,
     pub(super) state: State,
     /// The last index of each message with entries that is in flight.
     pub(super) in_flight: VecDeque<u64>,
@@ -68,28 +68,36 @@ pub(super) enum State {
     /// Messages are sent without waiting for replies.
     Replicate,
     /// It lacks entries that are no longer kept, so it is sent the snapshot.
-    Pages { snapshot: Snapshot, wanted: u32 },
+    Snapshot { snapshot: Snapshot, wanted: u32 },
 }
 
 impl Progress {
     pub(super) fn new(next: u64, now: Time) -> Self {
         let state = State::Probe { waiting: false };
-        Progress { next, matched: 0, state, in_flight: VecDeque::new(), since: now, round: 0, round_at: Time::ZERO }
+        Progress {
+            next_index: next,
+            match_index: 0,
+            state,
+            in_flight: VecDeque::new(),
+            since: now,
+            round: 0,
+            round_at: Time::ZERO,
+        }
     }
 
-    /// Whether it has answered a round that began less than `patience` ago. When the answer arrived proves nothing:
+    /// Whether it has answered a round that began less than `timeout` ago. When the reply arrived proves nothing:
     /// answers that are late, or that waited at a slow leader, arrive as steadily as others.
-    pub(super) fn is_there(&self, now: Time, patience: Duration) -> bool {
-        now < self.since.max(self.round_at) + patience
+    pub(super) fn is_responsive(&self, now: Time, timeout: Duration) -> bool {
+        now < self.since.max(self.round_at) + timeout
     }
 
     /// Notes that it has everything up to `matched`.
-    pub(super) fn has(&mut self, matched: u64) {
-        self.matched = self.matched.max(matched);
-        self.next = self.next.max(self.matched + 1);
+    pub(super) fn on_match(&mut self, matched: u64) {
+        self.match_index = self.match_index.max(matched);
+        self.next_index = self.next_index.max(self.match_index + 1);
         while self.in_flight.pop_front_if(|last| *last <= matched).is_some() {}
         let whole = match &self.state {
-            State::Pages { snapshot, .. } => matched >= snapshot.meta.at.index,
+            State::Snapshot { snapshot, .. } => matched >= snapshot.meta.at.index,
             _ => true,
         };
         if whole {
@@ -98,36 +106,36 @@ impl Progress {
     }
 
     /// The two logs may agree up to `common`, but not beyond. That may be less than before: the member's disk was
-    /// damaged (its claim covers what it lost), or this answer is an old one, which costs one message.
-    pub(super) fn conflicts(&mut self, common: u64) {
-        if !matches!(self.state, State::Pages { .. }) {
-            self.matched = self.matched.min(common);
-            self.next = common + 1;
+    /// damaged (its claim covers what it lost), or this reply is an old one, which costs one message.
+    pub(super) fn on_conflict(&mut self, common: u64) {
+        if !matches!(self.state, State::Snapshot { .. }) {
+            self.match_index = self.match_index.min(common);
+            self.next_index = common + 1;
             self.state = State::Probe { waiting: false };
             self.in_flight.clear();
         }
     }
 }
 
-impl Leadership {
+impl LeaderState {
     pub(super) fn new(
         others: impl Iterator<Item = MemberId>,
-        start: u64,
+        term_start: u64,
         term: u64,
         now: Time,
         heartbeat: Duration,
     ) -> Self {
-        assert!(term > 0 && start > 0, "nobody leads before the first term");
-        Leadership {
-            progress: others.map(|member| (member, Progress::new(start, now))).collect(),
-            start,
+        assert!(term > 0 && term_start > 0, "nobody leads before the first term");
+        LeaderState {
+            progress: others.map(|member| (member, Progress::new(term_start, now))).collect(),
+            term_start,
             round: 0,
             rounds: VecDeque::new(),
             heartbeat_at: now + heartbeat,
             reads: VecDeque::new(),
             transfer: None,
-            moved: now,
-            prompt: now,
+            progressed_at: now,
+            prompt_majority_at: now,
             handed_over: false,
         }
     }

@@ -11,7 +11,7 @@ use contract::{Duration, Time, mark};
 
 impl Raft {
     /// Finds out from which index on the state machine can answer a read. `context` must never be reused, not even
-    /// after a restart: a late answer to another read must not be taken for this one's. Ends with [`Effect::ReadAt`],
+    /// after a restart: a late reply to another read must not be taken for this one's. Ends with [`Effect::ReadAt`],
     /// [`Effect::ReadLost`] or [`Raft::forget_read`].
     pub fn read(&mut self, context: u64, io: &mut Io<'_>) {
         if self.planted.has(Defect::UnconfirmedReads) {
@@ -20,8 +20,8 @@ impl Raft {
         match (&self.role, self.leader) {
             (Role::Leader(_), _) => self.queue_read(context, None, io),
             (_, Some(leader)) => {
-                self.following.reads.insert(context);
-                self.say(leader, self.hard.term, Body::ReadIndex { context }, io);
+                self.follower.reads.insert(context);
+                self.send(leader, self.hard.term, Body::ReadIndex { context }, io);
             }
             _ => io.effects.push(Effect::ReadLost { context }),
         }
@@ -29,23 +29,23 @@ impl Raft {
 
     /// The caller no longer waits for this read.
     pub fn forget_read(&mut self, context: u64) {
-        self.following.reads.remove(&context);
+        self.follower.reads.remove(&context);
         if let Role::Leader(leadership) = &mut self.role {
-            leadership.reads.retain(|read| read.context != context || read.asker.is_some());
+            leadership.reads.retain(|read| read.context != context || read.follower.is_some());
         }
     }
 
-    fn queue_read(&mut self, context: u64, asker: Option<MemberId>, io: &mut Io<'_>) {
+    fn queue_read(&mut self, context: u64, follower: Option<MemberId>, io: &mut Io<'_>) {
         let leased = self.has_lease(io.now);
-        let commit = self.commit;
+        let commit = self.commit_index;
         let Role::Leader(leadership) = &mut self.role else { return };
         // Everything that was committed in earlier terms is before this term's first entry.
-        let read = PendingRead { context, asker, index: commit.max(leadership.start), round: None };
+        let read = PendingRead { context, follower, index: commit.max(leadership.term_start), round: None };
         if leased {
             assert!(self.tuning.lease_reads, "lease reads rely on clocks, so they are opt-in");
             assert!(!leadership.handed_over, "a successor does not wait for the lease to end");
             io.mark(mark!("raft.lease_read"));
-            return self.answer_read(read, io);
+            return self.finish_read(read, io);
         }
         let idle = leadership.reads.is_empty();
         leadership.reads.push_back(read);
@@ -94,18 +94,18 @@ impl Raft {
         }
         let more = leadership.reads.front().is_some_and(|read| read.round.is_none());
         for read in confirmed {
-            self.answer_read(read, io);
+            self.finish_read(read, io);
         }
         if more {
             self.begin_round(io);
         }
     }
 
-    fn answer_read(&mut self, read: PendingRead, io: &mut Io<'_>) {
-        let PendingRead { context, asker, index, .. } = read;
-        match asker {
+    fn finish_read(&mut self, read: PendingRead, io: &mut Io<'_>) {
+        let PendingRead { context, follower, index, .. } = read;
+        match follower {
             None => io.effects.push(Effect::ReadAt { context, index }),
-            Some(asker) => self.say(asker, self.hard.term, Body::ReadIndexReply { context, index }, io),
+            Some(follower) => self.send(follower, self.hard.term, Body::ReadIndexReply { context, index }, io),
         }
     }
 
@@ -116,25 +116,25 @@ impl Raft {
     }
 
     pub(super) fn on_read_index_reply(&mut self, context: u64, index: u64, io: &mut Io<'_>) {
-        if self.following.reads.remove(&context) {
+        if self.follower.reads.remove(&context) {
             io.effects.push(Effect::ReadAt { context, index });
         }
     }
 
     /// Drops the reads that wait for confirmation, because leadership is lost.
-    pub(super) fn lose_reads(&mut self, io: &mut Io<'_>) {
+    pub(super) fn fail_pending_reads(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
         if self.planted.has(Defect::OldAnswersConfirmReads) {
             self.old_answers.keep(leadership);
         }
-        for read in leadership.reads.drain(..).filter(|read| read.asker.is_none()) {
+        for read in leadership.reads.drain(..).filter(|read| read.follower.is_none()) {
             io.effects.push(Effect::ReadLost { context: read.context });
         }
     }
 
     /// Drops the reads that were forwarded, because their leader no longer leads.
-    pub(super) fn lose_forwarded(&mut self, io: &mut Io<'_>) {
-        for context in std::mem::take(&mut self.following.reads) {
+    pub(super) fn fail_forwarded_reads(&mut self, io: &mut Io<'_>) {
+        for context in std::mem::take(&mut self.follower.reads) {
             io.effects.push(Effect::ReadLost { context });
         }
     }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// How long a majority whose logs differ waits for the other voters. After that it keeps what they may have acknowledged.
-const PATIENCE: Duration = Duration::from_secs(30);
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a majority that agrees waits for the other voters, whose logs then rarely matter.
 const GRACE: Duration = Duration::from_secs(3);
 /// The most terms in an outline, so that it fits into a small message.
@@ -121,7 +121,7 @@ impl Raft {
     /// The last entry that may have been committed at the backup; see [`Raft::copies`] for `presumed`.
     fn last_to_keep(&self, presumed: bool) -> Position {
         let mut kept = self.log.last();
-        while kept.index > self.commit {
+        while kept.index > self.commit_index {
             let majority = self.log.configuration_at(kept.index).majority();
             if self.copies(kept, presumed) >= majority && !self.is_contested(kept, presumed) {
                 break;
@@ -149,7 +149,7 @@ impl Raft {
         let since = *self.survey.since.get_or_insert(now);
         let kept = self.last_to_keep(true);
         if kept != self.last_to_keep(false) {
-            return now < since + PATIENCE;
+            return now < since + SURVEY_TIMEOUT;
         }
         // A removed voter may not know of its removal.
         let mut voters = self.configuration().voters.union(&self.log.configuration_before().voters);
@@ -162,14 +162,14 @@ impl Raft {
             return;
         }
         let (kept, last) = (self.last_to_keep(true).index, self.log.last().index);
-        assert!(kept >= self.commit, "a committed entry is never dropped");
+        assert!(kept >= self.commit_index, "a committed entry is never dropped");
         if kept == last {
             return;
         }
         io.mark(mark!("raft.doubtful_dropped", entries = last - kept));
         let elected_by = self.configuration().clone();
         self.log.truncate(kept + 1);
-        self.durable.cut(kept + 1);
+        self.durable.truncated(kept + 1);
         // The configuration under which it was elected must stay, also in every log that gets an entry of this term.
         if *self.configuration() != elected_by {
             let at = Position { term: self.hard.term, index: kept + 1 };

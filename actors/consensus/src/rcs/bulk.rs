@@ -51,7 +51,7 @@ pub enum Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Reply {
-    /// An answer as to an ordinary request; never [`Answer::Retry`].
+    /// A reply as to an ordinary request; never [`Answer::Retry`].
     Plain(Answer),
     /// The number of keys.
     Count(u64),
@@ -173,7 +173,7 @@ impl Transfer {
         matches!(self.stage, Stage::Sending { offset } if offset + self.part_bytes >= self.request.len())
     }
 
-    /// Takes the answer to the last step, and returns the reply once it is whole.
+    /// Takes the reply to the last step, and returns the reply once it is whole.
     ///
     /// # Errors
     /// If the parts are no reply.

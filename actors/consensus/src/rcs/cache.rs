@@ -4,7 +4,7 @@
 //! promises that what it returns for a subgraph never goes back in time:
 //!
 //! - Everything it learns is as of a revision. It ignores what is older than what it knows (the race of defect P44).
-//! - A route that a holder calls stale is dropped, and a late answer does not bring it back.
+//! - A route that a holder calls stale is dropped, and a late reply does not bring it back.
 //! - Evicting an entry raises the lowest revision that is accepted for new entries.
 //!
 //! Entries are read again after a certain age, with jitter so that many caches do not ask at once. While a watch
@@ -156,7 +156,7 @@ impl RouteCache {
         self.watch.map(|watch| watch.until + 1)
     }
 
-    /// Takes the answer to a watch of all routes from [`RouteCache::watch_from`] on. Anything but changes ends the
+    /// Takes the reply to a watch of all routes from [`RouteCache::watch_from`] on. Anything but changes ends the
     /// watch; entries then age again until another one starts.
     ///
     /// # Errors

@@ -40,7 +40,7 @@ impl Lease {
         Lease { number, ttl, drift_ppm, planted, token: 0, sent, wall_end: WallClockEnd::after(wall, ttl) }
     }
 
-    /// Notes the answer to a renewal that was first sent at `sent`.
+    /// Notes the reply to a renewal that was first sent at `sent`.
     pub fn renewed(&mut self, sent: Time, wall: Wall) {
         // Answers may arrive out of order: a renewal that was sent earlier proves less.
         self.sent = self.sent.max(sent);

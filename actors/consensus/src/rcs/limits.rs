@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// What each row, step or comparison counts in addition to its key and value, in bytes.
 pub const ITEM_BYTES: usize = 64;
-/// The largest size of an answer or a request, in bytes.
+/// The largest size of a reply or a request, in bytes.
 const BYTES_MAX: usize = 480 << 10;
 
 /// The largest value of a wide transaction, in bytes: etcd's limit for a whole request.
@@ -35,7 +35,7 @@ pub struct Limits {
     pub steps: usize,
     /// The size of a transaction, in bytes.
     pub request_bytes: usize,
-    /// The size of the rows in an answer, or of the changes in one revision, in bytes.
+    /// The size of the rows in a reply, or of the changes in one revision, in bytes.
     pub answer_bytes: usize,
     /// Revisions that are kept; older ones are forgotten as if by [`Operation::Compact`].
     pub history: u64,
@@ -67,7 +67,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Whether the limits are consistent: each row fits into an answer, and each request into an entry.
+    /// Whether the limits are consistent: each row fits into a reply, and each request into an entry.
     pub fn are_sound(&self) -> bool {
         self.key_bytes > 0
             && self.key_bytes.saturating_add(self.value_bytes).saturating_add(ITEM_BYTES)

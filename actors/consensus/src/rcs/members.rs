@@ -11,7 +11,7 @@ use contract::{Duration, Time, codec};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Room for the id that is sent with a request or an answer.
+/// Room for the id that is sent with a request or a reply.
 pub(crate) const HEADER_BYTES: usize = 32;
 
 component::config! {
@@ -48,7 +48,7 @@ pub struct Ended {
     pub question: Ask,
     /// When it was first sent.
     pub sent: Time,
-    /// The answer, never [`Answer::Retry`]; `None` if there was none in time.
+    /// The reply, never [`Answer::Retry`]; `None` if there was none in time.
     pub answer: Option<Answer>,
 }
 
@@ -97,7 +97,7 @@ impl Members {
         }
     }
 
-    /// Handles an answer or a timeout; returns how the request ended, if it did.
+    /// Handles a reply or a timeout; returns how the request ended, if it did.
     pub fn hear<S: Asker>(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Ended> {
         let component::Answer { id, question, from, answer, .. } = heard;
         let Some(mut open) = self.open.remove(&id) else { unreachable!("every question is asked here") };
@@ -171,20 +171,20 @@ impl Members {
         (open.to, open.turned_away) = (self.first, false);
         open.attempts = open.attempts.saturating_add(1);
         let polls = matches!(question, Ask::Watch(_));
-        let patience = if polls { self.config.poll_patience } else { Duration::ZERO };
-        open.next = ctx.now() + patience + self.config.retry.wait(open.attempts, ctx.random());
-        ctx.ask_as(id, self.config.members[open.to], question, once(open.patience(ctx.now())));
+        let poll_time = if polls { self.config.poll_patience } else { Duration::ZERO };
+        open.next = ctx.now() + poll_time + self.config.retry.wait(open.attempts, ctx.random());
+        ctx.ask_as(id, self.config.members[open.to], question, once(open.timeout(ctx.now())));
         self.open.insert(id, open);
     }
 
     fn wait<S: Asker>(&mut self, id: u64, question: Ask, open: Open, ctx: &mut Ctx<'_, S>) {
-        ctx.wait_on(id, self.config.members[open.to], question, open.patience(ctx.now()));
+        ctx.wait_on(id, self.config.members[open.to], question, open.timeout(ctx.now()));
         self.open.insert(id, open);
     }
 }
 
 impl Open {
-    fn patience(&self, now: Time) -> Duration {
+    fn timeout(&self, now: Time) -> Duration {
         self.expires.map_or(self.next, |expires| expires.min(self.next)).since(now)
     }
 }

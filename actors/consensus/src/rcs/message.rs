@@ -1,7 +1,7 @@
 //! The wire protocol of the Routing Coordination Service: etcd's data model, request by request.
 //!
 //! Our own replicas and a gateway to a real etcd serve the same messages. A watch is a long poll: the client says from
-//! which revision on it wants changes, the answer says up to which revision it is complete. So lost, repeated and
+//! which revision on it wants changes, the reply says up to which revision it is complete. So lost, repeated and
 //! reordered messages cannot cause a gap.
 
 use contract::Blob;
@@ -132,7 +132,7 @@ pub enum Step {
     Range {
         /// Which keys.
         keys: Keys,
-        /// The maximum number of rows; 0 for as many as fit into an answer.
+        /// The maximum number of rows; 0 for as many as fit into a reply.
         limit: u64,
     },
 }
@@ -155,7 +155,7 @@ pub struct Read {
     pub keys: Keys,
     /// The revision to read at; 0 for the newest.
     pub revision: u64,
-    /// The maximum number of rows; 0 for as many as fit into an answer.
+    /// The maximum number of rows; 0 for as many as fit into a reply.
     pub limit: u64,
     /// Whether it must see every write that ended before it began. If not, any replica answers from its own state.
     pub linearizable: bool,
@@ -174,7 +174,7 @@ pub struct Watch {
     pub limit: u64,
 }
 
-/// Answers.
+/// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The operation was done.
@@ -184,9 +184,9 @@ pub enum Answer {
         /// Its result.
         done: Done,
     },
-    /// The answer to a read.
+    /// The reply to a read.
     Range(Range),
-    /// The answer to a watch.
+    /// The reply to a watch.
     Changes {
         /// The first revision that was asked for.
         from: u64,

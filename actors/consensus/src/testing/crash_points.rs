@@ -1,4 +1,4 @@
-//! The file protocol of this crate for `stormproof exhaust`: the real append process on a disk of its own.
+//! The file protocol of this crate for `stormproof crash-points`: the real append process on a disk of its own.
 //!
 //! | protocol | code under test | promise |
 //! |---|---|---|

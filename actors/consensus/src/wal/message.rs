@@ -75,7 +75,7 @@ pub struct Founding {
     pub genesis: Configuration,
 }
 
-/// Answers.
+/// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The session is open.

@@ -86,23 +86,23 @@ pub struct Log {
     names: Names,
     file: Segment,
     /// The file's length when it was created.
-    born: u64,
+    initial_len: u64,
     session: Option<Session>,
     ahead: Ahead,
     spare: Spare,
 }
 
 /// Why a task was not done.
-enum Undone {
+enum TaskError {
     /// A disk operation failed.
-    Failed(Failure),
+    Disk(Failure),
     /// The request is invalid: the member must start over from the disk.
-    Refused(&'static str),
+    Invalid(&'static str),
 }
 
-impl From<Failure> for Undone {
+impl From<Failure> for TaskError {
     fn from(failure: Failure) -> Self {
-        Undone::Failed(failure)
+        TaskError::Disk(failure)
     }
 }
 
@@ -117,7 +117,7 @@ impl Service for Log {
         let mut logs = names.find(LOG, &mut ctx.disk())?;
         let mut snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
-        state_what_was_found(&recovered.verdict, &recovered.kept, ctx);
+        mark_recovery(&recovered.verdict, &recovered.kept, ctx);
         recovery::keep_evidence(&logs, &snapshots, &recovered, &mut ctx.disk())?;
         let mut kept = recovered.kept;
         if let Some(at) = restored {
@@ -145,12 +145,12 @@ impl Service for Log {
             }
         }
         let mut spare = Spare::default();
-        spare.keep(&mut ctx.disk());
+        spare.replenish(&mut ctx.disk());
         Ok(Log {
             config: Arc::clone(config),
             kept,
             names,
-            born: file.len(),
+            initial_len: file.len(),
             file,
             session: None,
             ahead: Ahead::default(),
@@ -218,7 +218,7 @@ fn halt(failure: Failure) -> Halt {
     }
 }
 
-fn state_what_was_found(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
+fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
     match verdict {
         Verdict::Fresh | Verdict::Whole { torn: 0 } => {}
         Verdict::Whole { torn } => ctx.mark(mark!("wal.tail_cut", bytes = *torn)),
@@ -279,25 +279,25 @@ impl Log {
                     call.answer(Answer::Saved, ctx);
                     ctx.set_timer(Timer::Seal, self.config.seal_after);
                 }
-                Err(Undone::Refused(why)) => {
+                Err(TaskError::Invalid(why)) => {
                     ctx.mark(mark!("wal.refused", why = why));
                     call.answer(Answer::Ended, ctx);
                     self.session = None;
                 }
-                Err(Undone::Failed(Failure::Refused(error))) => {
+                Err(TaskError::Disk(Failure::Refused(error))) => {
                     ctx.mark(mark!("wal.append_failed", error = error.to_string()));
                     ctx.set_timer(Timer::Retry, self.config.retry_after);
                     session.put_back(task, call);
                 }
-                Err(Undone::Failed(failure)) => return Err(halt(failure)),
+                Err(TaskError::Disk(failure)) => return Err(halt(failure)),
             }
         }
         Ok(())
     }
 
-    fn found(&mut self, founding: &Founding, disk: &mut Disk<'_>) -> Result<(), Undone> {
+    fn found(&mut self, founding: &Founding, disk: &mut Disk<'_>) -> Result<(), TaskError> {
         if self.kept.founding.as_ref().is_some_and(|known| known != founding) {
-            return Err(Undone::Refused("the disk belongs to another cluster"));
+            return Err(TaskError::Invalid("the disk belongs to another cluster"));
         }
         let founded = Kept { founding: Some(founding.clone()), ..self.kept.clone() };
         segment::seal(&mut self.file, &founded, self.config.sector_bytes, disk)?;
@@ -305,14 +305,14 @@ impl Log {
         Ok(())
     }
 
-    fn write(&mut self, write: &Write, pages: Vec<Blob>, ctx: &mut Ctx<'_, Self>) -> Result<(), Undone> {
+    fn write(&mut self, write: &Write, pages: Vec<Blob>, ctx: &mut Ctx<'_, Self>) -> Result<(), TaskError> {
         let early = ctx.choose("wal.rewrite_early");
         // An optional copy that does not fit would block the snapshot that frees space.
         let copies = (early || self.is_long()) && Reserve::room(&mut ctx.disk()) > self.file.len();
         if write.snapshot.is_some() || copies {
             return self.rewrite(write, pages, &mut ctx.disk());
         }
-        let (previous, entries) = self.kept.fit(write).map_err(Undone::Refused)?;
+        let (previous, entries) = self.kept.fit(write).map_err(TaskError::Invalid)?;
         let step = Step {
             hard: write.hard,
             keep_from: self.kept.keep_from.max(write.keep_from),
@@ -333,15 +333,15 @@ impl Log {
         let pages = self.kept.snapshot.as_ref().map_or(&[][..], |snapshot| &snapshot.pages);
         let needed = pages.len().saturating_sub(1) * pages.first().map_or(0, |page| page.len());
         let slack = needed.saturating_sub(SMALL_SNAPSHOT_BYTES) as u64;
-        self.file.len() > self.config.file_bytes + slack && self.file.len() / 2 > self.born
+        self.file.len() > self.config.file_bytes + slack && self.file.len() / 2 > self.initial_len
     }
 
     /// Does a write by creating a new log file, and removes the files that this replaces.
-    fn rewrite(&mut self, write: &Write, pages: Vec<Blob>, disk: &mut Disk<'_>) -> Result<(), Undone> {
+    fn rewrite(&mut self, write: &Write, pages: Vec<Blob>, disk: &mut Disk<'_>) -> Result<(), TaskError> {
         let (mut next, ahead, mut new_file) = (self.kept.clone(), self.ahead.named_by(write), None);
         if let Some((meta, count)) = &write.snapshot {
             if *count == 0 || meta.at.index < next.covered().index {
-                return Err(Undone::Refused("a snapshot has pages and goes forward"));
+                return Err(TaskError::Invalid("a snapshot has pages and goes forward"));
             }
             next.install(ahead.unwrap_or_else(|| Snapshot {
                 meta: meta.clone(),
@@ -349,7 +349,7 @@ impl Log {
                 name: *new_file.insert(self.names.next(SNAPSHOT)),
             }));
         }
-        let added = next.fit(write).map_err(Undone::Refused)?;
+        let added = next.fit(write).map_err(TaskError::Invalid)?;
         next.apply(write, added);
         if let (Some(name), Some(snapshot)) = (new_file, &next.snapshot) {
             segment::write_snapshot(name, &snapshot.pages, disk)?;
@@ -359,7 +359,7 @@ impl Log {
             let _ = disk.unlink(&name.to_string());
         }
         let file = made?;
-        self.born = file.len();
+        self.initial_len = file.len();
         // The next boot removes files that are left over.
         let _ = std::mem::replace(&mut self.file, file).remove(disk);
         let old = std::mem::replace(&mut self.kept, next).snapshot;
@@ -381,7 +381,7 @@ impl Log {
         match sealed {
             Ok(()) => {
                 ctx.mark(mark!("wal.sealed"));
-                self.spare.keep(&mut ctx.disk());
+                self.spare.replenish(&mut ctx.disk());
                 Ok(())
             }
             Err(Failure::Refused(_)) => {

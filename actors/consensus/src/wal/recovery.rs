@@ -53,7 +53,7 @@ pub struct Recovered {
     pub verdict: Verdict,
 }
 
-/// Reads and judges the newest log file. `fresh` is the disk's id if it needs a new one.
+/// Reads and checks the newest log file. `fresh` is the disk's id if it needs a new one.
 ///
 /// # Errors
 /// If the whole disk fails and not only a part of it: try again later.
@@ -116,7 +116,7 @@ fn replay(mut kept: Kept, steps: &[Step<'_>], torn: u64) -> Recovered {
     kept.log = Tail::behind(covered);
     let mut end = Position::default();
     for step in steps {
-        take(&mut kept.log, covered, step);
+        replay_step(&mut kept.log, covered, step);
         (kept.hard, kept.keep_from, end) = (step.hard, step.keep_from, step.end());
     }
     if kept.log.last().index < covered.index {
@@ -134,7 +134,7 @@ fn replay(mut kept: Kept, steps: &[Step<'_>], torn: u64) -> Recovered {
 }
 
 /// Takes a step's entries, unless entries before them are missing that no snapshot covers.
-fn take(log: &mut Tail, covered: Position, step: &Step<'_>) {
+fn replay_step(log: &mut Tail, covered: Position, step: &Step<'_>) {
     if !log.holds(step.previous) {
         if step.previous.index > covered.index {
             return;

@@ -18,7 +18,7 @@ const STEP_BYTES: usize = 256 * 1024;
 ///
 /// # Errors
 /// See [`Segment::create`].
-pub fn create(name: Name, kept: &Kept, apart: usize, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
+pub fn create(name: Name, kept: &Kept, sector_bytes: usize, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
     Segment::create(name, disk, |draft| {
         let mut previous = kept.log.base();
         draft.add(&[kept.step(previous, Says::Head(kept.head()))])?;
@@ -28,7 +28,7 @@ pub fn create(name: Name, kept: &Kept, apart: usize, disk: &mut Disk<'_>) -> Res
             draft.add(&[kept.step(previous, Says::Entries(Cow::Owned(part)))])?;
             previous = last;
         }
-        draft.add_apart(apart, &[kept.step(previous, Says::Head(kept.head()))])
+        draft.add_apart(sector_bytes, &[kept.step(previous, Says::Head(kept.head()))])
     })
 }
 
@@ -36,8 +36,8 @@ pub fn create(name: Name, kept: &Kept, apart: usize, disk: &mut Disk<'_>) -> Res
 ///
 /// # Errors
 /// See [`Segment::append`].
-pub fn seal(file: &mut Segment, kept: &Kept, apart: usize, disk: &mut Disk<'_>) -> Result<(), Failure> {
-    file.append_apart(apart, &[kept.step(kept.log.last(), Says::Head(kept.head()))], disk)
+pub fn seal(file: &mut Segment, kept: &Kept, sector_bytes: usize, disk: &mut Disk<'_>) -> Result<(), Failure> {
+    file.append_apart(sector_bytes, &[kept.step(kept.log.last(), Says::Head(kept.head()))], disk)
 }
 
 /// Writes a snapshot's pages to a file of their own, durable with its name. After that, a log file may name it.

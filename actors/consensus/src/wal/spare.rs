@@ -29,7 +29,7 @@ pub(super) struct Spare {
 
 impl Spare {
     /// Gives the file its usual size if there is room. The log must be sealed.
-    pub(super) fn keep(&mut self, disk: &mut Disk<'_>) {
+    pub(super) fn replenish(&mut self, disk: &mut Disk<'_>) {
         if self.usual == 0 {
             let Ok(space) = disk.space() else { return };
             if space.free > AMPLE_BYTES && space.total.saturating_sub(space.free) < UNUSED_BYTES {
@@ -82,12 +82,12 @@ fn resize(wanted: impl FnOnce(u64) -> u64, disk: &mut Disk<'_>) -> Result<u64, D
 }
 
 /// The most that [`continue_log`] writes after an append of these entries.
-pub(super) fn start_bytes(entries: &[Entry], apart: usize) -> u64 {
+pub(super) fn start_bytes(entries: &[Entry], sector_bytes: usize) -> u64 {
     const STEP_BYTES: usize = 512;
     // An entry's weight assumes a short term and index.
     const POSITION_BYTES: usize = 8;
     let copy: usize = entries.iter().map(|entry| entry.weight() + POSITION_BYTES).sum();
-    (copy + 2 * (apart + STEP_BYTES)) as u64
+    (copy + 2 * (sector_bytes + STEP_BYTES)) as u64
 }
 
 /// Frees `needed` bytes and half of the rest. The other half is for later starts, since another program may take this one.
@@ -107,7 +107,7 @@ pub(super) fn continue_log(
     name: Name,
     torn: u64,
     kept: &Kept,
-    apart: usize,
+    sector_bytes: usize,
     names: &mut Names,
     disk: &mut Disk<'_>,
 ) -> Result<Segment, Failure> {
@@ -126,15 +126,15 @@ pub(super) fn continue_log(
         // A start ended before its seal. Nothing relies on its copy, and there may be no room for a second one.
         file.close(disk);
         cut(name, original.place.end, disk).map_err(Failure::Refused)?;
-        return continue_log(name, 0, kept, apart, names, disk);
+        return continue_log(name, 0, kept, sector_bytes, names, disk);
     }
-    release(start_bytes(last.entries(), apart), disk);
+    release(start_bytes(last.entries(), sector_bytes), disk);
     file.confirm_name(names, disk)?;
     let mut file = file.resume(disk)?;
     if has_entries {
-        file.append_apart(apart, &[last], disk)?;
+        file.append_apart(sector_bytes, &[last], disk)?;
     }
-    segment::seal(&mut file, kept, apart, disk)?;
+    segment::seal(&mut file, kept, sector_bytes, disk)?;
     Ok(file)
 }
 

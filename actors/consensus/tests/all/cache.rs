@@ -111,7 +111,7 @@ fn a_value_that_is_no_route_is_refused_and_changes_nothing() {
     assert_eq!(version(&mut cache, "a", at(0)), Some(2));
 }
 
-/// The real store, and the answers from it that are in flight.
+/// The real store, and the replies from it that are in flight.
 struct World {
     store: Store,
     index: u64,

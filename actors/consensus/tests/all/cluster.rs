@@ -1,4 +1,4 @@
-//! Whole clusters in the simulator, judged by the oracles: quiet, under random faults, and with planted defects.
+//! Whole clusters in the simulator, checked by the oracles: quiet, under random faults, and with planted defects.
 
 use component::config::Place;
 use component::operator::{RESTORED, restore_record};
@@ -48,13 +48,13 @@ fn a_quiet_cluster_serves_all_its_clients() {
 }
 
 #[test]
-fn stormy_runs_break_nothing_and_converge_when_healed() {
+fn faulty_runs_break_nothing_and_converge_when_healed() {
     // A healthy disk never looks as if it had lost data.
     rig(3).storms(200, &RARE, &["wal.rot", "wal.disk_forgotten"]);
 }
 
 #[test]
-fn stormy_runs_of_five_members_break_nothing_and_converge_when_healed() {
+fn faulty_runs_of_five_members_break_nothing_and_converge_when_healed() {
     rig(5).storms(60, &[], &["wal.rot", "wal.disk_forgotten"]);
 }
 
@@ -110,7 +110,7 @@ fn with_old_member(site: &Site<'_>) -> Result<Arc<dyn Blueprint>, PlanError> {
     if site.index != 2 || site.process != "member" {
         return (consensus::roles()[0].build)(site);
     }
-    // It is too patient to lead.
+    // Its election timeout is too long for it to lead.
     let mut config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
     config.tuning.election_spread = Duration::from_secs(3_600);
     Ok(blueprint::<Serving<OldMember>>(Arc::new(config)))
@@ -200,7 +200,7 @@ fn a_quiet_cluster_passes_the_examination() {
 }
 
 #[test]
-fn stormy_clusters_pass_the_examination() {
+fn faulty_clusters_pass_the_examination() {
     examined().storms(60, &["conformance.step"], &[]);
 }
 
@@ -231,7 +231,7 @@ const RARE: [&str; 20] = [
 // P31 and P32 need scenarios of their own: see `scenarios/negative`.
 #[test]
 #[cfg(feature = "planted")]
-fn storms_find_planted_defects_of_the_service() {
+fn random_faults_find_planted_defects_of_the_service() {
     for (defect, judge) in [("P33", "watch"), ("P34", "linearization_points"), ("P35", "leases")] {
         rig(3).finds(defect, judge);
     }

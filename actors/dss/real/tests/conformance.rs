@@ -42,7 +42,7 @@ fn delete(keys: &[&str]) -> Ask {
     Ask::Delete { keys: keys.iter().map(|key| (*key).to_owned()).collect() }
 }
 
-/// Questions to an empty store, and the only right answers.
+/// Requests to an empty store, and the only right answers.
 fn examine(mut ask: impl FnMut(Ask) -> Answer) {
     let long = vec![7; 300_000];
     let script = [

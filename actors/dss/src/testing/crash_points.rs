@@ -1,4 +1,4 @@
-//! The object store's files for `stormproof exhaust`, which tries every crash of every short sequence of requests.
+//! The object store's files for `stormproof crash-points`, which tries every crash of every short sequence of requests.
 
 use crate::objects::{Answer, Ask};
 use crate::store::{Config, Store};
@@ -77,7 +77,7 @@ impl FileProtocol for StoreFiles {
     fn judge(&self, model: &mut Model, event: Event<'_, Self>) -> Result<(), String> {
         match event {
             Event::Acknowledged(ask, Some(_)) => *model = Model { known: after(&model.known, ask), perhaps: None },
-            // Without an answer, the request may have had its effect.
+            // Without a reply, the request may have had its effect.
             Event::Acknowledged(ask, None) | Event::Cut(ask) => model.perhaps = Some(after(&model.known, ask)),
             Event::Found(found) => {
                 if *found != model.known && Some(found) != model.perhaps.as_ref() {

@@ -1,4 +1,4 @@
-//! Whole clusters in the simulator, judged by the oracles: quiet, under random faults, and with planted defects.
+//! Whole clusters in the simulator, checked by the oracles: quiet, under random faults, and with planted defects.
 
 use contract::NodeId;
 use kit::Rig;
@@ -39,7 +39,7 @@ fn a_quiet_cluster_leaves_nothing_behind() {
 }
 
 #[test]
-fn stormy_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
+fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     // A healthy disk never damages an object.
     rig().storms(100, &RARE, &["objects.damaged"]);
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An order for the team of this name. The answer is its number among the team's orders.
+/// An order for the team of this name. The reply is its number among the team's orders.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order(pub String);
 component::question!(Order => u64 = "team.order/1");

@@ -56,9 +56,9 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     };
     let lock = match args.patience {
         None => taking.await?,
-        Some(patience) => tokio::time::timeout(Duration::from_secs(patience), taking).await.map_err(|_| {
+        Some(seconds) => tokio::time::timeout(Duration::from_secs(seconds), taking).await.map_err(|_| {
             let remedy = format!("see who has it: stormproof rcs get elections/{}", args.name);
-            failure(3, format!("lock {:?} was not free within {patience} s", args.name), &remedy)
+            failure(3, format!("lock {:?} was not free within {seconds} s", args.name), &remedy)
         })??,
     };
     let (token, countdown) = (lock.token(), lock.lease.countdown());

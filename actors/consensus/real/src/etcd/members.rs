@@ -1,4 +1,4 @@
-//! Questions to particular members: the one on this node, and the leader.
+//! Requests to particular members: the one on this node, and the leader.
 
 use super::proto::{Acknowledged, AlarmRequest, Member, MembersRequest, MembersResponse, StatusResponse};
 use super::{DEADLINE, Gateway, Result, mismatch, no_keys};

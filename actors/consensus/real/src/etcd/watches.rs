@@ -144,7 +144,7 @@ impl Watches {
         Ok(())
     }
 
-    /// As in etcd, a request for progress has no answer while a watch of the stream starts in the future.
+    /// As in etcd, a request for progress has no reply while a watch of the stream starts in the future.
     async fn answer_progress(&mut self) -> Result<()> {
         let Some(Asked { oldest, newest }) = self.progress else { return Ok(()) };
         let reached = if self.watches.is_empty() { self.sent.max(newest) } else { self.sent };

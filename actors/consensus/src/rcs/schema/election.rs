@@ -25,7 +25,7 @@ pub fn stand(name: &str, candidate: &str, lease: u64) -> Result<Transaction, Inv
     Ok(if_absent(key.clone(), Step::Put { key, value: candidate.as_bytes().into(), lease }))
 }
 
-/// Reads the answer to [`stand`].
+/// Reads the reply to [`stand`].
 ///
 /// # Errors
 /// If it is another kind of answer, or the transaction was refused.

@@ -76,7 +76,7 @@ impl<T: Record> Found<T> {
 }
 
 impl<T: Record> Swap<T> {
-    /// Reads the answer to a transaction of this schema about a `T`.
+    /// Reads the reply to a transaction of this schema about a `T`.
     ///
     /// # Errors
     /// If it was refused, is another kind of answer, or the current record cannot be read.

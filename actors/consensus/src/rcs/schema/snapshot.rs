@@ -30,7 +30,7 @@ pub enum State {
     Superseded,
 }
 
-/// As a fact for judges.
+/// As a fact for oracles.
 impl Field for State {
     fn into_value(self) -> Option<Value> {
         Some(Value::from(self.word()))

@@ -7,8 +7,8 @@
 //! - A transaction is done as a whole, in one revision, or refused as a whole.
 //! - Every revision since the compaction can be read, and all changes since then can be watched, including those of the
 //!   compaction's own revision.
-//! - The end of a lease deletes its keys in one revision, or in several if they do not fit into one answer.
-//! - A repeated operation gets the answer that it got the first time.
+//! - The end of a lease deletes its keys in one revision, or in several if they do not fit into one reply.
+//! - A repeated operation gets the reply that it got the first time.
 
 mod jump;
 mod pages;
@@ -73,7 +73,7 @@ pub struct Lease {
 /// What a command did, for the client, the watchers, the leader's clock and the oracles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// The answer to the client; none for [`Command::Expire`].
+    /// The reply to the client; none for [`Command::Expire`].
     pub answer: Option<Answer>,
     /// An earlier entry has already done the operation, so this one did nothing.
     pub repeated: bool,

@@ -6,7 +6,7 @@ use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Change, Done, Keys, Range, Read, Refusal, Row, StepDone, Watch};
 use contract::Blob;
 
-/// The bytes that are left in an answer.
+/// The bytes that are left in a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Budget {
     left: usize,
@@ -67,7 +67,7 @@ impl Store {
         })
     }
 
-    /// The changes that a watcher can be told now. If there are none, the request can wait. The answer says up to which
+    /// The changes that a watcher can be told now. If there are none, the request can wait. The reply says up to which
     /// revision it is complete, which claims nothing while the store has not reached [`Watch::from`].
     pub fn changes(&self, watch: &Watch) -> Answer {
         let Ok(answer) = self.changes_within(watch, usize::MAX) else { unreachable!("no revision is that large") };

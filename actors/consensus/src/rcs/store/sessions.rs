@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub struct Session {
     /// The number of its last operation; 0 if there was none.
     pub number: u64,
-    /// The answer to that operation.
+    /// The reply to that operation.
     pub answer: Option<Answer>,
     /// The id of its last entry.
     pub used: u64,
@@ -38,7 +38,7 @@ impl Session {
 pub enum Entry {
     /// It is new: do it, then call [`Sessions::answered`].
     New,
-    /// It was done before, with this answer.
+    /// It was done before, with this reply.
     Repeated(Answer),
     /// It is refused.
     Refused(Refusal),
@@ -77,7 +77,7 @@ impl Sessions {
         }
     }
 
-    /// Stores the answer to a new operation.
+    /// Stores the reply to a new operation.
     pub fn answered(&mut self, id: OperationId, answer: Answer) {
         let Some(session) = self.sessions.get_mut(&id.session) else { unreachable!("it was just entered") };
         assert!(id.number > session.number, "an operation is done once");

@@ -24,7 +24,7 @@ impl Store {
         self.job.is_some()
     }
 
-    /// Applies the next slice of the unfinished `command`. The last slice has the answer.
+    /// Applies the next slice of the unfinished `command`. The last slice has the reply.
     pub(crate) fn resume(&mut self, command: &Command, slice: usize) -> Applied {
         assert!(self.is_unfinished(), "a command is applied once");
         let mut applied = Applied::default();
@@ -73,7 +73,7 @@ impl Store {
         }
     }
 
-    /// Deletes as many of `keys` in one revision as fit into an answer, and at least one.
+    /// Deletes as many of `keys` in one revision as fit into a reply, and at least one.
     fn delete_some(&mut self, keys: &mut BTreeSet<Blob>, applied: &mut Applied) {
         self.revision += 1;
         let mut bytes = 0;

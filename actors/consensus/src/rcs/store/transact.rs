@@ -97,7 +97,7 @@ impl Store {
         }
     }
 
-    /// Checks that the named leases run, and that the changes fit into an answer to a watch, which never splits a
+    /// Checks that the named leases run, and that the changes fit into a reply to a watch, which never splits a
     /// revision.
     fn check_branch(&self, branch: &[Step], most: usize) -> Result<(), Refusal> {
         // Counting takes long, and is needless if each deletion could take all keys.

@@ -1,14 +1,14 @@
 //! Compares answers with those that the script expects.
 
-use super::script::{Notes, garbled, items, words};
+use super::script::{Bindings, items, malformed, words};
 use crate::rcs::message::{Answer, Change, Done, Range, Refusal, Row, StepDone};
 
-/// The result of comparing an answer with the expected one.
+/// The result of comparing a reply with the expected one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Match {
-    /// The answer matches.
+    /// The reply matches.
     Yes,
-    /// The answer does not match.
+    /// The reply does not match.
     No,
     /// A lagging member returned a correct prefix of the changes and does not claim to be complete.
     NotYet,
@@ -25,7 +25,7 @@ fn last_word(whole: &'static str) -> &'static str {
     whole.rsplit(' ').next().unwrap_or_default()
 }
 
-impl Notes {
+impl Bindings {
     pub(super) fn compare(&mut self, expected: &'static str, answer: &Answer) -> Match {
         match answer {
             Answer::Changes { from, .. } if *from != self.watches_from => Match::No,
@@ -36,14 +36,14 @@ impl Notes {
 
     /// Whether a comparison of two numbers holds.
     pub(super) fn holds(&self, condition: &'static str) -> bool {
-        let [left, relation, right] = words(condition.trim_end_matches(']'))[..] else { garbled(condition) };
+        let [left, relation, right] = words(condition.trim_end_matches(']'))[..] else { malformed(condition) };
         let order = self.number(left).cmp(&self.number(right));
         match relation {
             "!=" => order.is_ne(),
             "<" => order.is_lt(),
             ">" => order.is_gt(),
             ">=" => order.is_ge(),
-            _ => garbled(condition),
+            _ => malformed(condition),
         }
     }
 
@@ -114,7 +114,7 @@ impl Notes {
             ["modified", revision] => self.names(revision, row.modified),
             ["version", version] => self.names(version, row.version),
             ["lease", lease] => self.names(lease, row.lease),
-            _ => garbled(expected),
+            _ => malformed(expected),
         })
     }
 

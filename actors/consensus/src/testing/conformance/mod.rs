@@ -1,9 +1,9 @@
-//! Conformance test: a `script` of requests to the service, each with the answer that it must get.
+//! Conformance test: a `script` of requests to the service, each with the reply that it must get.
 //!
 //! One script serves every engine that speaks [`crate::rcs::message`]: our own replicas, simulated or on real machines,
 //! and a gateway to a real etcd. It tests nothing on which these may differ: it compares revisions with each other and
-//! not with fixed numbers, since an engine may use some revisions itself. A wrong answer panics with the step, the
-//! expected answer and the actual one. Requests are retried, also at other members, until they are answered, so
+//! not with fixed numbers, since an engine may use some revisions itself. A wrong reply panics with the step, the
+//! expected reply and the actual one. Requests are retried, also at other members, until they are answered, so
 //! replicas may crash.
 
 mod answer;
@@ -18,7 +18,7 @@ use component::{Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
-use script::{Notes, Step, Trouble, script};
+use script::{Bindings, Mismatch, Step, script};
 use std::sync::Arc;
 
 component::config! {
@@ -39,7 +39,7 @@ pub struct Examiner {
     script: Arc<[Step]>,
     /// The index of the current step.
     at: usize,
-    notes: Notes,
+    bindings: Bindings,
     /// The whole run's operation in the history.
     operation: u64,
 }
@@ -54,9 +54,9 @@ impl Service for Examiner {
         let asking = members::Config { members: config.members.clone(), retry, poll_patience: config.silence };
         let members = Members::new(Arc::new(asking), ctx);
         // Each incarnation uses keys of its own.
-        let notes = Notes::new(ctx.random());
+        let bindings = Bindings::new(ctx.random());
         let (config, script, operation) = (Arc::clone(config), script().into(), ctx.random());
-        let mut examiner = Examiner { config, members, script, at: 0, notes, operation };
+        let mut examiner = Examiner { config, members, script, at: 0, bindings, operation };
         ctx.invoke(Op { id: operation, action: "examine", input: Value::from(examiner.script.len()) });
         examiner.ask(ctx);
         Ok(examiner)
@@ -65,13 +65,13 @@ impl Service for Examiner {
     fn hear(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(Ended { question, answer: Some(answer), .. }) = self.members.hear(heard, ctx) else { return Ok(()) };
         let step = &self.script[self.at];
-        match step.check(&mut self.notes, &answer) {
+        match step.check(&mut self.bindings, &answer) {
             Ok(()) => self.pass(ctx),
-            Err(Trouble::NotYet) => {
+            Err(Mismatch::NotYet) => {
                 self.members.elsewhere();
                 ctx.set_timer((), self.config.patience);
             }
-            Err(Trouble::Wrong(expected)) => panic!(
+            Err(Mismatch::Wrong(expected)) => panic!(
                 "step {} of {}, {step:?}: expected {expected}, got {answer:?} to {question:?}",
                 self.at + 1,
                 self.script.len(),
@@ -89,7 +89,7 @@ impl Service for Examiner {
 
 impl Examiner {
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let ask = self.script[self.at].ask(&mut self.notes);
+        let ask = self.script[self.at].ask(&mut self.bindings);
         self.members.ask(ctx.random(), ask, None, ctx);
     }
 

@@ -1,11 +1,11 @@
 //! Parses the script's requests.
 
-use super::script::{Notes, garbled, items, words};
+use super::script::{Bindings, items, malformed, words};
 use crate::rcs::message::{
     Ask, Compare, Keys, Operation, OperationId, Read, Relation, Step, Target, Transaction, Watch,
 };
 
-impl Notes {
+impl Bindings {
     /// Parses one request of the script.
     pub(super) fn question(&mut self, question: &'static str) -> Ask {
         let words = words(question);
@@ -67,26 +67,26 @@ impl Notes {
             ["put", key, value, "under", lease] => put(key, value, lease),
             ["delete", keys] => Step::Delete(self.keys(keys)),
             ["get", keys] => Step::Range { keys: self.keys(keys), limit: 0 },
-            _ => garbled(step),
+            _ => malformed(step),
         }
     }
 
     fn comparison(&self, comparison: &'static str) -> Compare {
-        let [key, property, relation, value] = words(comparison)[..] else { garbled(comparison) };
+        let [key, property, relation, value] = words(comparison)[..] else { malformed(comparison) };
         let target = match property {
             "created" => Target::Created(self.number(value)),
             "modified" => Target::Modified(self.number(value)),
             "version" => Target::Version(self.number(value)),
             "lease" => Target::Lease(self.number(value)),
             "value" => Target::Value(value.as_bytes().into()),
-            _ => garbled(comparison),
+            _ => malformed(comparison),
         };
         let relation = match relation {
             "=" => Relation::Equal,
             "!=" => Relation::NotEqual,
             "<" => Relation::Less,
             ">" => Relation::Greater,
-            _ => garbled(comparison),
+            _ => malformed(comparison),
         };
         Compare { key: self.key(key), target, relation }
     }

@@ -13,7 +13,7 @@
 //! `put KEY VALUE under LEASE`, `delete KEYS` and `get KEYS`. A number can be a name, plus or minus another number
 //! (`first+1`).
 //!
-//! An answer lists every item with the properties to check, and after a semicolon its revision. A change without a
+//! A reply lists every item with the properties to check, and after a semicolon its revision. A change without a
 //! value is a deletion. `@first` gives a number a name, and brackets compare two numbers. `|` separates alternatives.
 //! With `in time`, the request is repeated until it gets that answer.
 
@@ -23,7 +23,7 @@ use contract::Blob;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A request and the expected answer.
+/// A request and the expected reply.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
     /// What the step shows.
@@ -34,16 +34,16 @@ pub(super) struct Step {
 
 /// Why a step has not passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum Mismatch {
     /// The expected state has not been reached yet; repeat the request.
     NotYet,
-    /// The answer is wrong; this one was expected.
+    /// The reply is wrong; this one was expected.
     Wrong(&'static str),
 }
 
 /// What the examiner remembers between steps.
 #[derive(Clone, Debug)]
-pub(super) struct Notes {
+pub(super) struct Bindings {
     /// The prefix of all keys in this run.
     prefix: String,
     /// Named numbers. `last` is the number of the last operation in the session `mine`.
@@ -58,12 +58,12 @@ pub(super) fn script() -> Vec<Step> {
     let lines: Vec<&str> = lines.collect();
     let step = |step: &[&'static str]| match (step[0], step.last().and_then(|line| line.split_once('?'))) {
         (name, Some((question, answer))) => Step { name, question: question.trim_start(), answer: answer.trim_start() },
-        (name, None) => garbled(name),
+        (name, None) => malformed(name),
     };
     lines.chunks(2).map(step).collect()
 }
 
-pub(super) fn garbled(text: &str) -> ! {
+pub(super) fn malformed(text: &str) -> ! {
     panic!("the script cannot be read at {text:?}")
 }
 
@@ -83,27 +83,27 @@ impl fmt::Debug for Step {
 }
 
 impl Step {
-    pub(super) fn ask(&self, notes: &mut Notes) -> Ask {
-        notes.question(self.question)
+    pub(super) fn ask(&self, bindings: &mut Bindings) -> Ask {
+        bindings.question(self.question)
     }
 
-    pub(super) fn check(&self, notes: &mut Notes, answer: &Answer) -> Result<(), Trouble> {
+    pub(super) fn check(&self, bindings: &mut Bindings, answer: &Answer) -> Result<(), Mismatch> {
         let (expected, condition) = self.answer.split_once('[').unwrap_or((self.answer, ""));
         let awaited = expected.strip_prefix("in time ");
-        let found = notes.compare(awaited.unwrap_or(expected).trim_end(), answer);
+        let found = bindings.compare(awaited.unwrap_or(expected).trim_end(), answer);
         match found {
-            Match::Yes if condition.is_empty() || notes.holds(condition) => Ok(()),
-            Match::NotYet => Err(Trouble::NotYet),
-            Match::No if awaited.is_some() && !matches!(answer, Answer::Refused(_)) => Err(Trouble::NotYet),
-            Match::Yes | Match::No => Err(Trouble::Wrong(self.answer)),
+            Match::Yes if condition.is_empty() || bindings.holds(condition) => Ok(()),
+            Match::NotYet => Err(Mismatch::NotYet),
+            Match::No if awaited.is_some() && !matches!(answer, Answer::Refused(_)) => Err(Mismatch::NotYet),
+            Match::Yes | Match::No => Err(Mismatch::Wrong(self.answer)),
         }
     }
 }
 
-impl Notes {
+impl Bindings {
     pub(super) fn new(random: u64) -> Self {
         let prefix = format!("exam/{random:x}/");
-        Notes { prefix, numbers: BTreeMap::from([("last", 0)]), watches_from: 0 }
+        Bindings { prefix, numbers: BTreeMap::from([("last", 0)]), watches_from: 0 }
     }
 
     /// The key of that name in this run; `''` is the empty key.
@@ -120,6 +120,6 @@ impl Notes {
             return self.number(number) - self.number(less);
         }
         let named = || self.numbers.get(word).copied();
-        word.parse().ok().or_else(named).unwrap_or_else(|| garbled(word))
+        word.parse().ok().or_else(named).unwrap_or_else(|| malformed(word))
     }
 }

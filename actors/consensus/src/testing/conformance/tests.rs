@@ -1,23 +1,23 @@
-//! The store passes the conformance test, and every kind of wrong answer fails it.
+//! The store passes the conformance test, and every kind of wrong reply fails it.
 
-use super::script::{Notes, Trouble, script};
+use super::script::{Bindings, Mismatch, script};
 use crate::planted::Planted;
 use crate::rcs::message::{Answer, Ask, Change, Done, Range, Refusal, StepDone};
 use crate::rcs::{Command, Limits, Store};
 
-/// Runs the whole script against the store, changing each answer with `lie`. Returns the first failure.
-fn examine(lie: impl Fn(&mut Answer)) -> Result<(), String> {
+/// Runs the whole script against the store, changing each reply with `mutate`. Returns the first failure.
+fn examine(mutate: impl Fn(&mut Answer)) -> Result<(), String> {
     let mut store = Store::new(Limits::default(), Planted::default());
-    let (mut index, mut notes) = (0, Notes::new(7));
+    let (mut index, mut bindings) = (0, Bindings::new(7));
     for step in script() {
         let mut tries = 0;
         loop {
-            let mut answer = ask(&mut store, &mut index, step.ask(&mut notes));
-            lie(&mut answer);
-            match step.check(&mut notes, &answer) {
+            let mut answer = ask(&mut store, &mut index, step.ask(&mut bindings));
+            mutate(&mut answer);
+            match step.check(&mut bindings, &answer) {
                 Ok(()) => break,
-                Err(Trouble::Wrong(expected)) => return Err(format!("{step:?}: expected {expected}, got {answer:?}")),
-                Err(Trouble::NotYet) => pass_time(&mut store, &mut index),
+                Err(Mismatch::Wrong(expected)) => return Err(format!("{step:?}: expected {expected}, got {answer:?}")),
+                Err(Mismatch::NotYet) => pass_time(&mut store, &mut index),
             }
             tries += 1;
             if tries > 3 {
@@ -49,7 +49,7 @@ fn pass_time(store: &mut Store, index: &mut u64) {
     }
 }
 
-/// All ranges in an answer.
+/// All ranges in a reply.
 fn ranges(answer: &mut Answer) -> Vec<&mut Range> {
     match answer {
         Answer::Range(range) => vec![range],
@@ -69,10 +69,10 @@ fn the_store_passes() {
     assert_eq!(examine(|_| {}), Ok(()));
 }
 
-/// A way to falsify answers, and its name.
-type Lie = (&'static str, fn(&mut Answer));
+/// A way to falsify replies, and its name.
+type Mutation = (&'static str, fn(&mut Answer));
 
-const LIES: [Lie; 20] = [
+const MUTATIONS: [Mutation; 20] = [
     ("comparisons turn out the other way", |answer| {
         if let Answer::Done { done: Done::Transacted { held, .. }, .. } = answer {
             *held = !*held;
@@ -150,9 +150,9 @@ const LIES: [Lie; 20] = [
 ];
 
 #[test]
-fn whoever_lies_fails() {
-    for (name, lie) in LIES {
-        let why = examine(lie).expect_err(name);
+fn every_wrong_reply_fails() {
+    for (name, mutate) in MUTATIONS {
+        let why = examine(mutate).expect_err(name);
         println!("{name}: {why}");
     }
 }

@@ -4,7 +4,7 @@
 //!   was given up may be revoked. All replicas agree on how it ended.
 //!
 //! The holder measures the promised span by its own clock, from when it sent the request, and reports what is left. Its
-//! clock may run fast by `drift_ppm` millionths, so the judge shortens the span by that much. Lease numbers are never
+//! clock may run fast by `drift_ppm` millionths, so the oracle shortens the span by that much. Lease numbers are never
 //! reused. Replicas may repeat what others reported; the first report counts as the end, so a replica that applies late
 //! proves nothing about clocks. A replica may also lose a lease without reporting its end, so what the holder was told
 //! is checked separately.
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 component::facts! {
     /// Facts about leases.
     pub enum Fact {
-        /// Holder: an answer confirmed that the lease lasts for at least `span` nanoseconds from now.
+        /// Holder: a reply confirmed that the lease lasts for at least `span` nanoseconds from now.
         Held { lease: u64, span: u64, drift_ppm: Option<u64> } = "lease.held",
         /// Holder: it is about to request the end of the lease. Replica: the operator has ended it by a restore.
         GivenUp { lease: u64 } = "lease.given_up",

@@ -1,4 +1,4 @@
-//! Judges of what the Routing Coordination Service promises to lease holders and watchers.
+//! Oracles for what the Routing Coordination Service promises to lease holders and watchers.
 
 use component::judge;
 use component::oracle::OracleKind;
@@ -10,7 +10,7 @@ pub(crate) mod revisions;
 mod tests;
 pub mod watch;
 
-/// The judges that scenario files can name.
+/// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
         judge::<watch::Watch>(),

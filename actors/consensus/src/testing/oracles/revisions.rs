@@ -1,4 +1,4 @@
-//! Revisions and values across restores (C4), judged by what clients are told.
+//! Revisions and values across restores (C4), checked by what clients are told.
 //!
 //! Revisions never go back, and lease ids never repeat. A read returns the last acknowledged write or a later one, and
 //! never a refused one. A restore may lose only what was acknowledged after its backup. All backups and restores of a

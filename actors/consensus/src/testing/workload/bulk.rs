@@ -48,7 +48,7 @@ enum Purpose {
 struct Open {
     purpose: Purpose,
     transfer: Transfer,
-    /// The id of the present step. Its repetitions have the same, so that a late answer counts.
+    /// The id of the present step. Its repetitions have the same, so that a late reply counts.
     step: u64,
 }
 

@@ -1,6 +1,6 @@
-//! Workloads that drive the Routing Coordination Service and report the facts by which oracles judge it.
+//! Workloads that drive the Routing Coordination Service and report the facts by which oracles check it.
 //!
-//! | process | does | judged by |
+//! | process | does | checked by |
 //! |---|---|---|
 //! | `client-i` | reads, writes and swaps registers | `linearizability`, `linearization_points` |
 //! | `holder-i` | campaigns for a lock, writes to the resource behind it | `mutual_exclusion`, `leases` |
@@ -9,7 +9,7 @@
 //! | `writer`, `reader` | write values of all sizes, read them back | `revisions` |
 //! | `bulk` | writes and reads what fits into no message | `revisions` |
 //!
-//! Each may be killed. It then starts over, and ignores answers to its previous incarnation.
+//! Each may be killed. It then starts over, and ignores replies to its previous incarnation.
 
 pub(crate) mod bulk;
 pub mod client;

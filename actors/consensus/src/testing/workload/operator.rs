@@ -51,8 +51,8 @@ component::hears! {
     }
 }
 
-/// How long to wait for an answer to an admin request.
-const PATIENCE: Duration = Duration::from_millis(100);
+/// How long to wait for a reply to an admin request.
+const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// An operator that uses [`change`].
 pub(crate) type Ticketed = Workload<true>;
@@ -142,9 +142,9 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
         self.ticket = None;
         for &member in &self.config.members {
             if TICKETS {
-                ctx.ask(Directory::known(member.process()), change::Request::Prepare, once(PATIENCE));
+                ctx.ask(Directory::known(member.process()), change::Request::Prepare, once(TIMEOUT));
             } else {
-                ctx.ask(member, admin::Ask::Status, once(PATIENCE));
+                ctx.ask(member, admin::Ask::Status, once(TIMEOUT));
             }
         }
         Ok(())
@@ -189,16 +189,16 @@ impl<const TICKETS: bool> Workload<TICKETS> {
         }
     }
 
-    /// Asks the leader for a change. The answer is ignored, since the next status shows the result.
+    /// Asks the leader for a change. The reply is ignored, since the next status shows the result.
     fn administer(&self, change: admin::Ask, leader: MemberId, ctx: &mut Ctx<'_, Self>) {
         let member = self.config.members[leader.slot as usize];
         if let Some(ticket) = self.ticket {
             ctx.state(Fact::Requested { ticket, slot: leader.slot.into() });
             let id =
-                ctx.ask(Directory::known(member.process()), change::Request::Apply { ticket, change }, once(PATIENCE));
+                ctx.ask(Directory::known(member.process()), change::Request::Apply { ticket, change }, once(TIMEOUT));
             ctx.forget::<change::Request>(id);
         } else {
-            let id = ctx.ask(member, change, once(PATIENCE));
+            let id = ctx.ask(member, change, once(TIMEOUT));
             ctx.forget::<admin::Ask>(id);
         }
     }

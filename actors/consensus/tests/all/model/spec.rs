@@ -39,7 +39,7 @@ impl Model {
         Model { limits, past: vec![State::new(); 2], compacted: 0, leases: BTreeMap::new(), sessions: BTreeMap::new() }
     }
 
-    /// Applies log entry `index`; returns the answer if it was a client's.
+    /// Applies log entry `index`; returns the reply if it was a client's.
     pub fn apply(&mut self, index: u64, command: &Command) -> Option<Answer> {
         let answer = match command {
             Command::Client { id, operation } => Some(self.client(index, *id, operation)),
@@ -54,7 +54,7 @@ impl Model {
         answer
     }
 
-    /// The answer to a read.
+    /// The reply to a read.
     pub fn read(&self, read: &Read) -> Answer {
         if let Err(refusal) = self.limits.check_keys(&read.keys) {
             return Answer::Refused(refusal);
@@ -70,7 +70,7 @@ impl Model {
         Answer::Range(range(&self.past[revision as usize], revision, &read.keys, read.limit, &mut room))
     }
 
-    /// The answer to a watch.
+    /// The reply to a watch.
     pub fn changes(&self, watch: &Watch) -> Answer {
         if let Err(refusal) = self.limits.check_keys(&watch.keys) {
             return Answer::Refused(refusal);
@@ -180,7 +180,7 @@ impl Model {
         }
     }
 
-    /// Deletes all keys of the lease, as many at a time as fit into an answer.
+    /// Deletes all keys of the lease, as many at a time as fit into a reply.
     fn end(&mut self, lease: u64) {
         self.leases.remove(&lease);
         loop {
@@ -237,7 +237,7 @@ impl Model {
         Ok(Done::Transacted { held, steps })
     }
 
-    /// Checks that the leases run, and that the changes fit into an answer.
+    /// Checks that the leases run, and that the changes fit into a reply.
     fn check(&self, branch: &[Step]) -> Result<(), Refusal> {
         let mut bytes = 0;
         for step in branch {

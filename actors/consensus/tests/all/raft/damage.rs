@@ -8,7 +8,7 @@ fn lost_by_one() -> Net {
     net.isolate(2, true);
     net.propose(0).unwrap();
     net.settle();
-    assert_eq!(net.judge.committed(), 2);
+    assert_eq!(net.oracle.committed(), 2);
     net.crash(1, 0);
     net.nodes[1].disk.rot(2);
     net

@@ -14,12 +14,12 @@ fn election_safety() {
     net.now += 300 * MS;
     net.expire(0);
     net.expire(1);
-    net.step(|letter| matches!(letter.body, Body::PreVote { .. }));
-    net.step(|letter| matches!(letter.body, Body::PreVoteReply { .. }));
+    net.step(|packet| matches!(packet.body, Body::PreVote { .. }));
+    net.step(|packet| matches!(packet.body, Body::PreVoteReply { .. }));
     assert_eq!((net.core(0).term(), net.core(1).term()), (1, 1), "both stand in the first term");
-    net.step(|letter| matches!(letter.body, Body::Vote { .. }) && (letter.from.slot == 0) == (letter.to.slot < 3));
-    net.step(|letter| matches!(letter.body, Body::Vote { .. }));
-    net.step(|letter| matches!(letter.body, Body::VoteReply { .. }));
+    net.step(|packet| matches!(packet.body, Body::Vote { .. }) && (packet.from.slot == 0) == (packet.to.slot < 3));
+    net.step(|packet| matches!(packet.body, Body::Vote { .. }));
+    net.step(|packet| matches!(packet.body, Body::VoteReply { .. }));
     assert_eq!(net.leaders(), [1], "it has three votes, and the other one two");
     net.settle();
     assert_eq!(net.leaders(), [1]);
@@ -33,16 +33,16 @@ fn a_vote_is_given_once_even_across_a_restart() {
     net.now += 300 * MS;
     net.expire(0);
     net.expire(2);
-    net.step(|letter| matches!(letter.body, Body::PreVote { .. }) && letter.to.slot == 1);
-    net.step(|letter| matches!(letter.body, Body::PreVoteReply { .. }));
-    net.step(|letter| letter.from.slot == 0 && letter.to.slot == 1);
-    net.lose(|letter| letter.from.slot == 1);
+    net.step(|packet| matches!(packet.body, Body::PreVote { .. }) && packet.to.slot == 1);
+    net.step(|packet| matches!(packet.body, Body::PreVoteReply { .. }));
+    net.step(|packet| packet.from.slot == 0 && packet.to.slot == 1);
+    net.lose(|packet| packet.from.slot == 1);
     net.crash(1, 0);
     net.start(1);
     net.now += 300 * MS;
-    net.step(|letter| matches!(letter.body, Body::Vote { .. }) && letter.from.slot == 2 && letter.to.slot == 1);
+    net.step(|packet| matches!(packet.body, Body::Vote { .. }) && packet.from.slot == 2 && packet.to.slot == 1);
     let refused = |body: &Body| matches!(body, Body::VoteReply { granted: false });
-    assert!(net.flying.iter().any(|letter| letter.from.slot == 1 && refused(&letter.body)), "its vote was durable");
+    assert!(net.in_flight.iter().any(|packet| packet.from.slot == 1 && refused(&packet.body)), "its vote was durable");
 }
 
 /// Machine 1 hears a candidate while its disk hangs. Returns who leads then.
@@ -93,7 +93,7 @@ fn what_waits_for_a_hung_disk_is_bounded() {
     net.elect(2);
     net.run(30_000);
     net.unhang(1);
-    let said = net.flying.iter().filter(|letter| letter.from.slot == 1).count();
+    let said = net.in_flight.iter().filter(|packet| packet.from.slot == 1).count();
     assert!((1..300).contains(&said), "{said} messages have waited");
 }
 
@@ -144,14 +144,14 @@ fn a_leader_that_handles_answers_late_gives_up() {
         let mut waiting = VecDeque::new();
         for now in 0..2_000 {
             net.advance(MS);
-            while let Some(letter) = net.flying.pop_front() {
-                match letter.to.slot {
-                    0 => waiting.push_back((now + late, letter)),
-                    _ => net.deliver(letter),
+            while let Some(packet) = net.in_flight.pop_front() {
+                match packet.to.slot {
+                    0 => waiting.push_back((now + late, packet)),
+                    _ => net.deliver(packet),
                 }
             }
-            while let Some((_, letter)) = waiting.pop_front_if(|(due, _)| *due <= now) {
-                net.deliver(letter);
+            while let Some((_, packet)) = waiting.pop_front_if(|(due, _)| *due <= now) {
+                net.deliver(packet);
             }
         }
         assert_eq!(net.leaders() == [0], leads, "its answers are {late} ms late");
@@ -169,7 +169,7 @@ fn a_partial_partition_does_not_livelock() {
         assert_eq!((net.leaders(), net.core(0).term()), (vec![0], 1), "{a} and {b} do not hear each other");
         net.propose(0).unwrap();
         net.settle();
-        assert_eq!(net.judge.committed(), 2);
+        assert_eq!(net.oracle.committed(), 2);
         net.link(a, b, true);
         net.run(1_000);
         net.assert_equal();

@@ -41,7 +41,7 @@ fn a_step_waits_for_the_first_commit_of_its_term() {
     net.change(0, Change::Remove(member(3))).unwrap();
     net.elect(1);
     for _ in 0..4 {
-        net.step(|letter| !matches!(letter.body, Body::Append { .. }));
+        net.step(|packet| !matches!(packet.body, Body::Append { .. }));
     }
     assert!(net.core(1).leads() && net.core(1).commit() < net.core(1).last().index);
     assert_eq!(net.change(1, Change::Remove(member(0))), Err(NotTaken::NotNow));
@@ -64,7 +64,7 @@ fn learners_do_not_vote() {
     net.propose(0).unwrap();
     net.settle();
     assert_eq!(net.core(3).last(), net.core(0).last(), "the learner has it");
-    assert_eq!(net.judge.committed(), 2, "and that commits nothing");
+    assert_eq!(net.oracle.committed(), 2, "and that commits nothing");
     net.run(400);
     assert!(net.leaders().is_empty(), "a learner keeps no leader in office");
     for _ in 0..5 {
@@ -123,7 +123,7 @@ fn a_wiped_machine_comes_back_as_somebody_else() {
     net.crash(2, 0);
     net.propose(0).unwrap();
     net.run(100);
-    assert_eq!(net.judge.commands(net.judge.committed()).len(), 6, "it counts again");
+    assert_eq!(net.oracle.commands(net.oracle.committed()).len(), 6, "it counts again");
     net.now += MS;
     net.assert_equal();
 }

@@ -6,12 +6,12 @@
 mod damage;
 mod disk;
 mod elections;
-mod judge;
 mod membership;
 mod net;
+mod oracle;
+mod random;
 mod reads;
 mod render;
 mod replication;
 mod restore;
 mod stories;
-mod storm;

@@ -1,7 +1,7 @@
 //! Raft cores, with a network, disks and clocks that a test controls.
 
 use crate::raft::disk::Disk;
-use crate::raft::judge::{Judge, command};
+use crate::raft::oracle::{Oracle, command};
 use crate::raft::render;
 use consensus::planted::Planted;
 use consensus::raft::{
@@ -16,7 +16,7 @@ pub const MS: u64 = 1_000_000;
 
 /// A message in flight.
 #[derive(Clone, Debug)]
-pub struct Letter {
+pub struct Packet {
     /// The sender.
     pub from: MemberId,
     /// The receiver.
@@ -54,11 +54,11 @@ pub struct Net {
     /// The machines.
     pub nodes: Vec<Node>,
     /// Messages in flight, in the order of sending.
-    pub flying: VecDeque<Letter>,
+    pub in_flight: VecDeque<Packet>,
     /// Links that drop everything: from, to.
     pub cut: BTreeSet<(usize, usize)>,
     /// Checks the five properties.
-    pub judge: Judge,
+    pub oracle: Oracle,
     /// The results of reads: the index, or `None` if the read was lost.
     pub reads: BTreeMap<u64, Option<u64>>,
     /// How often each mark was seen.
@@ -117,9 +117,9 @@ impl Net {
         let mut net = Net {
             now: 0,
             nodes: Vec::new(),
-            flying: VecDeque::new(),
+            in_flight: VecDeque::new(),
             cut: BTreeSet::new(),
-            judge: Judge::default(),
+            oracle: Oracle::default(),
             reads: BTreeMap::new(),
             marks: BTreeMap::new(),
             story: Vec::new(),
@@ -197,16 +197,16 @@ impl Net {
         }
         match effect {
             Effect::Send { to, term, body } => {
-                self.judge.sent(id, term, &body);
-                self.judge.promises(&self.nodes[n].disk, (to, term), &body);
+                self.oracle.sent(id, term, &body);
+                self.oracle.promises(&self.nodes[n].disk, (to, term), &body);
                 let is_pre_vote = matches!(body, Body::PreVote { .. } | Body::PreVoteReply { .. });
                 let outline = self.core(n).outline().filter(|_| is_pre_vote && self.sends_outlines);
-                self.flying.push_back(Letter { from: id, to, term, body, outline });
+                self.in_flight.push_back(Packet { from: id, to, term, body, outline });
             }
             Effect::Commit(entries) => self.apply(n, &entries, term),
             Effect::Install(snapshot) => self.install(n, &snapshot),
             Effect::ReadAt { context, index } => {
-                self.judge.reads(context, index);
+                self.oracle.reads(context, index);
                 self.reads.insert(context, Some(index));
             }
             Effect::ReadLost { context } => {
@@ -215,7 +215,7 @@ impl Net {
             Effect::Leader { leader, term } => {
                 if leader == Some(id) {
                     let last = Position { term, index: self.core(n).last().index };
-                    self.judge.leads(id, term, last);
+                    self.oracle.leads(id, term, last);
                 }
             }
             Effect::Mark(mark) => *self.marks.entry(mark.kind.into_owned()).or_default() += 1,
@@ -225,7 +225,7 @@ impl Net {
     fn apply(&mut self, n: usize, entries: &[Entry], term: u64) {
         for entry in entries {
             assert_eq!(entry.at.index, self.nodes[n].state.0 + 1, "entries are applied in order, each once");
-            self.judge.applied(entry, term);
+            self.oracle.applied(entry, term);
             self.nodes[n].state.0 = entry.at.index;
             self.nodes[n].state.1.extend(command(entry));
         }
@@ -235,7 +235,7 @@ impl Net {
         let bytes: Vec<u8> = snapshot.pages.iter().flat_map(|page| page.to_vec()).collect();
         let commands = bytes.chunks(8).map(|chunk| u64::from_le_bytes(chunk.try_into().expect("eight bytes")));
         let (index, commands) = (snapshot.meta.at.index, commands.collect::<Vec<u64>>());
-        assert_eq!(commands, self.judge.commands(index), "a snapshot shows what was applied up to it");
+        assert_eq!(commands, self.oracle.commands(index), "a snapshot shows what was applied up to it");
         self.nodes[n].state = (index, commands);
     }
 
@@ -248,7 +248,7 @@ impl Net {
                 break;
             }
             let Some(write) = core.next_write() else { break };
-            self.judge.written(&write.1.entries);
+            self.oracle.written(&write.1.entries);
             node.disk.pending.push_back(write);
         }
         if !self.nodes[n].disk.hangs {
@@ -346,36 +346,36 @@ impl Net {
     /// Delivers all messages in order, and those that they cause, until none are in flight.
     pub fn settle(&mut self) {
         let mut left = 100_000;
-        while let Some(letter) = self.flying.pop_front() {
-            self.deliver(letter);
+        while let Some(packet) = self.in_flight.pop_front() {
+            self.deliver(packet);
             left -= 1;
-            assert!(left > 0, "messages beget messages without end: {:?}", self.flying);
+            assert!(left > 0, "messages beget messages without end: {:?}", self.in_flight);
         }
     }
 
     /// Delivers the messages in flight that match `wanted`, but not those that they cause.
-    pub fn step(&mut self, wanted: impl Fn(&Letter) -> bool) {
-        let (now, later) = std::mem::take(&mut self.flying).into_iter().partition(|letter| wanted(letter));
-        self.flying = later;
-        let letters: VecDeque<Letter> = now;
-        for letter in letters {
-            self.deliver(letter);
+    pub fn step(&mut self, wanted: impl Fn(&Packet) -> bool) {
+        let (now, later) = std::mem::take(&mut self.in_flight).into_iter().partition(|packet| wanted(packet));
+        self.in_flight = later;
+        let letters: VecDeque<Packet> = now;
+        for packet in letters {
+            self.deliver(packet);
         }
     }
 
     /// Drops the messages in flight that match `unwanted`.
-    pub fn lose(&mut self, unwanted: impl Fn(&Letter) -> bool) {
-        self.flying.retain(|letter| !unwanted(letter));
+    pub fn lose(&mut self, unwanted: impl Fn(&Packet) -> bool) {
+        self.in_flight.retain(|packet| !unwanted(packet));
     }
 
     /// Delivers one message, unless its link is cut, its receiver is down or it is addressed to another disk.
-    pub fn deliver(&mut self, letter: Letter) {
-        let Letter { from, to, term, body, outline } = letter;
+    pub fn deliver(&mut self, packet: Packet) {
+        let Packet { from, to, term, body, outline } = packet;
         let (m, n) = (from.slot as usize, to.slot as usize);
         if self.cut.contains(&(m, n)) || self.nodes[n].id != to || self.nodes[n].core.is_none() {
             return;
         }
-        self.tell(|| render::letter(m, n, term, &body));
+        self.tell(|| render::packet(m, n, term, &body));
         if let (Some(core), Some(outline)) = (&mut self.nodes[n].core, outline) {
             core.note_outline(from, outline);
         }
@@ -385,7 +385,7 @@ impl Net {
     /// Delivers a message that is not in flight, such as an old one, even over a cut link.
     pub fn say(&mut self, from: MemberId, to: MemberId, term: u64, body: Body) {
         let cut = std::mem::take(&mut self.cut);
-        self.deliver(Letter { from, to, term, body, outline: None });
+        self.deliver(Packet { from, to, term, body, outline: None });
         self.cut = cut;
     }
 
@@ -430,7 +430,7 @@ impl Net {
     pub fn read(&mut self, n: usize) -> u64 {
         self.contexts += 1;
         let context = self.contexts;
-        self.judge.asks(context);
+        self.oracle.asks(context);
         self.on(n, |core, io| core.read(context, io));
         context
     }
@@ -469,15 +469,15 @@ impl Net {
 
     /// Asserts that no property was violated.
     pub fn assert_safe(&self) {
-        assert!(self.judge.broken.is_empty(), "{:#?}", self.judge.broken);
+        assert!(self.oracle.broken.is_empty(), "{:#?}", self.oracle.broken);
     }
 
     /// Asserts that all running machines have applied everything that was committed.
     pub fn assert_equal(&self) {
         self.assert_safe();
-        let index = self.judge.committed();
+        let index = self.oracle.committed();
         for (n, node) in self.nodes.iter().enumerate().filter(|(_, node)| node.core.is_some()) {
-            assert_eq!(node.state, (index, self.judge.commands(index)), "machine {n} differs");
+            assert_eq!(node.state, (index, self.oracle.commands(index)), "machine {n} differs");
         }
     }
 }

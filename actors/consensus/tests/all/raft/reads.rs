@@ -23,9 +23,9 @@ fn read_index() {
 fn a_round_that_began_before_a_read_does_not_confirm_it() {
     let mut net = Net::led(3);
     let first = net.read(0);
-    net.step(|letter| matches!(letter.body, Body::Append { .. }));
+    net.step(|packet| matches!(packet.body, Body::Append { .. }));
     let second = net.read(0);
-    net.step(|letter| matches!(letter.body, Body::AppendReply { .. }));
+    net.step(|packet| matches!(packet.body, Body::AppendReply { .. }));
     assert!(net.reads.contains_key(&first) && !net.reads.contains_key(&second));
     net.settle();
     assert_eq!(net.reads[&second], Some(1));
@@ -39,7 +39,7 @@ fn a_new_leader_reads_from_its_first_entry() {
     net.isolate(0, true);
     net.elect(1);
     for _ in 0..4 {
-        net.step(|letter| !matches!(letter.body, Body::Append { .. }));
+        net.step(|packet| !matches!(packet.body, Body::Append { .. }));
     }
     assert!(net.core(1).leads() && net.core(1).commit() < 2, "it does not know that entry 2 is committed");
     let context = net.read(1);
@@ -82,7 +82,7 @@ fn reads_stale_when_it_leads_again(planted: Planted) -> bool {
     net.propose(1).unwrap();
     net.settle();
     net.read(0);
-    !net.judge.broken.is_empty()
+    !net.oracle.broken.is_empty()
 }
 
 #[test]
@@ -102,10 +102,10 @@ fn a_late_answer_is_not_taken_for_another_reads() {
     let mut net = Net::led(3);
     let old = net.read(1);
     for _ in 0..3 {
-        net.step(|letter| !matches!(letter.body, Body::ReadIndexReply { .. }));
+        net.step(|packet| !matches!(packet.body, Body::ReadIndexReply { .. }));
     }
     let late: Vec<_> =
-        net.flying.drain(..).filter(|letter| matches!(letter.body, Body::ReadIndexReply { .. })).collect();
+        net.in_flight.drain(..).filter(|packet| matches!(packet.body, Body::ReadIndexReply { .. })).collect();
     assert_eq!(late.len(), 1);
     net.crash(1, 0);
     net.propose(0).unwrap();
@@ -113,8 +113,8 @@ fn a_late_answer_is_not_taken_for_another_reads() {
     net.start(1);
     net.run(60);
     let new = net.read(1);
-    for letter in late {
-        net.deliver(letter);
+    for packet in late {
+        net.deliver(packet);
     }
     assert!(!net.reads.contains_key(&new) && !net.reads.contains_key(&old), "it answers nothing any more");
     net.settle();
@@ -158,7 +158,7 @@ fn cut_off_with_drift(drift_ppm: u64) -> (u64, bool) {
             net.propose(other);
         }
     }
-    (net.marked("raft.lease_read") - before, net.judge.broken.is_empty())
+    (net.marked("raft.lease_read") - before, net.oracle.broken.is_empty())
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn a_promise_outlasts_a_higher_term() {
     let mut net = Net::led_with(3, Tuning { lease_reads: true, ..tuning() });
     net.run(60);
     let settled =
-        |letter: &crate::raft::net::Letter, from: u32, to: u32| (letter.from.slot, letter.to.slot) == (from, to);
+        |packet: &crate::raft::net::Packet, from: u32, to: u32| (packet.from.slot, packet.to.slot) == (from, to);
     net.isolate(0, true);
     while net.clock(1) < net.core(1).deadline().max(net.core(2).deadline()) {
         net.now += MS;
@@ -188,25 +188,25 @@ fn a_promise_outlasts_a_higher_term() {
     // Both ask for pre-votes. Machine 1 grants one, and neither has received a reply yet.
     net.expire(2);
     net.expire(1);
-    net.step(|letter| settled(letter, 2, 1));
+    net.step(|packet| settled(packet, 2, 1));
     net.isolate(0, false);
     net.link(0, 2, false);
     // Machine 1 hears the leader again, in time for it to stay in office.
     let now = net.clock(0);
     assert!(net.core(0).leads() && net.core(0).deadline() <= now);
-    let waiting = std::mem::take(&mut net.flying);
+    let waiting = std::mem::take(&mut net.in_flight);
     net.advance(0);
     net.settle();
-    net.flying = waiting;
+    net.in_flight = waiting;
     assert!(net.core(0).leads() && net.core(1).leader() == Some(net.nodes[0].id));
     // Machine 2 receives the pre-vote and stands. Machine 1's own request arrives late and is answered in the new term.
-    net.step(|letter| settled(letter, 1, 2) && matches!(letter.body, Body::PreVoteReply { .. }));
+    net.step(|packet| settled(packet, 1, 2) && matches!(packet.body, Body::PreVoteReply { .. }));
     assert_eq!(net.core(2).term(), 2);
-    net.step(|letter| settled(letter, 1, 2) && matches!(letter.body, Body::PreVote { .. }));
-    net.step(|letter| settled(letter, 2, 1) && matches!(letter.body, Body::PreVoteReply { .. }));
+    net.step(|packet| settled(packet, 1, 2) && matches!(packet.body, Body::PreVote { .. }));
+    net.step(|packet| settled(packet, 2, 1) && matches!(packet.body, Body::PreVoteReply { .. }));
     assert_eq!(net.core(1).term(), 2, "its term has risen");
     for _ in 0..6 {
-        net.step(|letter| letter.from.slot != 0 && letter.to.slot != 0);
+        net.step(|packet| packet.from.slot != 0 && packet.to.slot != 0);
     }
     net.read(0);
     net.assert_safe();
@@ -219,7 +219,7 @@ fn a_lease_ends_with_a_hand_over() {
     let mut net = Net::led_with(3, Tuning { lease_reads: true, ..tuning() });
     net.run(60);
     net.transfer(0, 1).unwrap();
-    net.step(|letter| letter.body == Body::TimeoutNow);
+    net.step(|packet| packet.body == Body::TimeoutNow);
     net.isolate(0, true);
     net.settle();
     net.propose(1).unwrap();

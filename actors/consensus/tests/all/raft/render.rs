@@ -26,7 +26,7 @@ fn entry(entry: &Entry) -> String {
 }
 
 /// A message that arrives. Positions are written as term.index.
-pub fn letter(from: usize, to: usize, term: u64, body: &Body) -> String {
+pub fn packet(from: usize, to: usize, term: u64, body: &Body) -> String {
     let said = match body {
         Body::PreVote { last } => format!("would you vote for me? my log ends at {}", at(*last)),
         Body::PreVoteReply { granted } => format!("I {}", if *granted { "would" } else { "would not" }),

@@ -39,7 +39,7 @@ fn leader_append_only() {
     assert_eq!(net.leaders(), [0]);
     net.link(1, 2, true);
     net.run(100);
-    assert_eq!(net.judge.commands(net.judge.committed()), [1, 2, 3, 4, 5], "what it had, it has kept");
+    assert_eq!(net.oracle.commands(net.oracle.committed()), [1, 2, 3, 4, 5], "what it had, it has kept");
     net.assert_equal();
 }
 
@@ -49,7 +49,7 @@ fn log_matching() {
     net.isolate(0, false);
     net.run(200);
     assert!(net.marked("raft.truncated") > 0, "the entries of the first leader went");
-    assert_eq!(net.judge.commands(net.judge.committed()), [6, 7, 8, 9, 10]);
+    assert_eq!(net.oracle.commands(net.oracle.committed()), [6, 7, 8, 9, 10]);
     net.assert_equal();
 }
 
@@ -59,7 +59,7 @@ fn leader_completeness() {
     net.isolate(2, true);
     net.propose(0).unwrap();
     net.settle();
-    assert_eq!(net.judge.committed(), 2);
+    assert_eq!(net.oracle.committed(), 2);
     net.crash(0, 0);
     net.isolate(2, false);
     for _ in 0..5 {
@@ -77,7 +77,7 @@ fn leader_completeness() {
 #[test]
 fn state_machine_safety() {
     let net = finish_figure_8(figure_8_until_c(Planted::default(), false));
-    assert_eq!(net.judge.committed(), 3, "1.1, 2.2, and what the last term began with");
+    assert_eq!(net.oracle.committed(), 3, "1.1, 2.2, and what the last term began with");
     net.assert_equal();
 }
 
@@ -90,40 +90,40 @@ pub fn figure_8_until_c(planted: Planted, telling: bool) -> Net {
     net.telling = telling;
     // (a) S1 leads in term 1; S1 and S2 have 1.2.
     net.propose(0).unwrap();
-    net.step(|letter| letter.to.slot == 1);
-    net.flying.clear();
+    net.step(|packet| packet.to.slot == 1);
+    net.in_flight.clear();
     net.crash(0, 0);
     // (b) S5 leads in term 2 with the votes of S3 and S4, and only S5 has 2.2.
     net.elect(4);
-    net.lose(|letter| letter.to.slot == 1);
+    net.lose(|packet| packet.to.slot == 1);
     for _ in 0..4 {
-        net.step(|letter| !matches!(letter.body, Body::Append { .. }));
+        net.step(|packet| !matches!(packet.body, Body::Append { .. }));
     }
     assert_eq!((net.leaders(), net.core(4).term()), (vec![4], 2));
-    net.flying.clear();
+    net.in_flight.clear();
     net.crash(4, 0);
     // (c) S1 leads again, in term 3, and S3 gets 1.2.
     net.start(0);
     while net.leaders() != [0] {
         net.elect(0);
         for _ in 0..4 {
-            net.step(|letter| !matches!(letter.body, Body::Append { .. }));
+            net.step(|packet| !matches!(packet.body, Body::Append { .. }));
         }
     }
     let is_empty = |body: &Body| matches!(body, Body::Append { entries, .. } if entries.is_empty());
-    net.step(|letter| letter.to.slot == 1 && is_empty(&letter.body));
-    net.step(|letter| letter.to.slot == 2 && is_empty(&letter.body));
-    net.step(|letter| letter.from.slot == 1);
-    net.lose(|letter| letter.to.slot != 0);
-    net.step(|letter| letter.from.slot == 2);
-    net.step(|letter| letter.to.slot == 2);
-    net.step(|letter| letter.from.slot == 2);
+    net.step(|packet| packet.to.slot == 1 && is_empty(&packet.body));
+    net.step(|packet| packet.to.slot == 2 && is_empty(&packet.body));
+    net.step(|packet| packet.from.slot == 1);
+    net.lose(|packet| packet.to.slot != 0);
+    net.step(|packet| packet.from.slot == 2);
+    net.step(|packet| packet.to.slot == 2);
+    net.step(|packet| packet.from.slot == 2);
     net
 }
 
 /// Continues until S5 has overwritten 1.2 everywhere and all machines run again.
 pub fn finish_figure_8(mut net: Net) -> Net {
-    net.flying.clear();
+    net.in_flight.clear();
     net.crash(0, 0);
     // (d) S5 leads with the votes of S2, S3 and S4, and its 2.2 replaces 1.2.
     net.start(4);
@@ -141,7 +141,7 @@ pub fn finish_figure_8(mut net: Net) -> Net {
 fn figure_8() {
     let net = figure_8_until_c(Planted::default(), false);
     assert_eq!((net.core(0).term(), net.core(2).last().index), (3, 2), "three machines have 1.2");
-    assert_eq!(net.judge.committed(), 1, "an entry of an earlier term is not committed by counting");
+    assert_eq!(net.oracle.committed(), 1, "an entry of an earlier term is not committed by counting");
     net.assert_safe();
 }
 
@@ -150,9 +150,9 @@ fn figure_8() {
 fn figure_8_shows_p31() {
     let p31 = Planted::among(&BTreeSet::from(["P31".to_owned()])).unwrap();
     let net = figure_8_until_c(p31, false);
-    assert_eq!(net.judge.committed(), 2, "1.2 is taken for committed");
+    assert_eq!(net.oracle.committed(), 2, "1.2 is taken for committed");
     let lost = std::panic::catch_unwind(|| finish_figure_8(figure_8_until_c(p31, false)));
-    let seen = lost.as_ref().map_or(true, |net| !net.judge.broken.is_empty());
+    let seen = lost.as_ref().map_or(true, |net| !net.oracle.broken.is_empty());
     assert!(seen, "and another entry takes its place");
 }
 
@@ -182,10 +182,10 @@ fn heartbeats_flow_while_a_sync_hangs() {
     net.nodes[2].disk.hangs = true;
     net.propose(0).unwrap();
     net.run(1_000);
-    assert_eq!(net.judge.committed(), 2, "what is durable on one machine of three is not committed");
+    assert_eq!(net.oracle.committed(), 2, "what is durable on one machine of three is not committed");
     net.unhang(1);
     net.run(100);
-    assert_eq!(net.judge.committed(), 3);
+    assert_eq!(net.oracle.committed(), 3);
     net.assert_equal();
 }
 
@@ -197,7 +197,7 @@ fn a_leader_with_a_hung_disk_still_commits_by_its_followers() {
         net.propose(0).unwrap();
         net.run(10);
     }
-    assert_eq!((net.leaders(), net.judge.committed()), (vec![0], 41));
+    assert_eq!((net.leaders(), net.oracle.committed()), (vec![0], 41));
     assert_eq!(net.nodes[0].disk.last().index, 1, "nothing of it is durable here");
     // The snapshot covers entries that were never written.
     net.snapshot(0);
@@ -218,9 +218,9 @@ fn a_leaders_own_copy_counts_when_it_is_durable() {
     net.isolate(2, true);
     net.propose(0).unwrap();
     net.settle();
-    assert_eq!(net.judge.committed(), 1, "one durable copy of three");
+    assert_eq!(net.oracle.committed(), 1, "one durable copy of three");
     net.unhang(0);
-    assert_eq!(net.judge.committed(), 2);
+    assert_eq!(net.oracle.committed(), 2);
 }
 
 #[test]
@@ -231,8 +231,8 @@ fn a_write_under_way_counts_for_nothing_once_its_entries_are_overwritten() {
     for _ in 0..3 {
         net.propose(0).unwrap();
     }
-    net.step(|letter| letter.to.slot == 1);
-    net.flying.clear();
+    net.step(|packet| packet.to.slot == 1);
+    net.in_flight.clear();
     net.crash(0, 0);
     net.elect(2);
     net.settle();
@@ -256,11 +256,11 @@ fn flow_control() {
     }
     assert_eq!(taken, tuning().uncommitted, "what waits to be committed has a limit");
     let with_entries = |body: &Body| matches!(body, Body::Append { entries, .. } if !entries.is_empty());
-    let flying = net.flying.iter().filter(|letter| letter.to.slot == 1 && with_entries(&letter.body)).count();
-    assert_eq!(flying, tuning().in_flight, "and so has what is on its way");
-    while !net.flying.is_empty() {
-        for letter in &net.flying {
-            if let Body::Append { entries, .. } = &letter.body {
+    let in_flight = net.in_flight.iter().filter(|packet| packet.to.slot == 1 && with_entries(&packet.body)).count();
+    assert_eq!(in_flight, tuning().in_flight, "and so has what is on its way");
+    while !net.in_flight.is_empty() {
+        for packet in &net.in_flight {
+            if let Body::Append { entries, .. } = &packet.body {
                 assert!(entries.len() <= tuning().append_entries);
             }
         }
@@ -276,9 +276,9 @@ fn lost_messages_are_made_up_for() {
     for _ in 0..6 {
         net.propose(0).unwrap();
     }
-    net.flying.clear();
+    net.in_flight.clear();
     net.run(200);
-    assert_eq!(net.judge.committed(), 7);
+    assert_eq!(net.oracle.committed(), 7);
     net.assert_equal();
 }
 
@@ -316,7 +316,7 @@ fn a_snapshot_survives_lost_pages_crashes_and_a_new_leader() {
         net.step(|_| true);
     }
     net.step(|_| true);
-    net.lose(|letter| matches!(letter.body, Body::Page { .. }));
+    net.lose(|packet| matches!(packet.body, Body::Page { .. }));
     net.run(3);
     net.crash(2, 0);
     net.start(2);

@@ -1,7 +1,7 @@
 //! The first election after a restore.
 
 use crate::raft::net::{MS, Net, draw, member, tuning};
-use crate::raft::storm::interrupted;
+use crate::raft::random::interrupted;
 use consensus::planted::Planted;
 use consensus::raft::{Change, Entry, Hard, Payload, Position};
 use consensus::wal::message::Write;
@@ -154,7 +154,7 @@ fn next_commands(net: &mut Net) -> Option<Vec<u64>> {
         net.advance(50 * MS);
         net.settle();
         if net.leaders().iter().any(|n| net.core(*n).commit() == net.core(*n).last().index) {
-            return Some(net.judge.commands(u64::MAX));
+            return Some(net.oracle.commands(u64::MAX));
         }
     }
     None
@@ -167,15 +167,15 @@ fn a_restore_keeps_what_was_committed_and_nothing_that_a_lost_history_replaced()
         let machines = backup.nodes.len();
         let mut net = backup.clone();
         restore(&mut net, machines);
-        let restored = next_commands(&mut net).unwrap_or_else(|| panic!("storm {number} has no leader"));
-        assert!(net.judge.broken.is_empty(), "storm {number}: {:?}", net.judge.broken);
+        let restored = next_commands(&mut net).unwrap_or_else(|| panic!("schedule {number} has no leader"));
+        assert!(net.oracle.broken.is_empty(), "schedule {number}: {:?}", net.oracle.broken);
         for absent in 0..machines {
             let mut lost = backup.clone();
             for n in (0..machines).filter(|n| *n != absent) {
                 lost.start(n);
             }
             let commands = next_commands(&mut lost);
-            assert!(commands.is_none_or(|it| it.starts_with(&restored)), "storm {number} without {absent}");
+            assert!(commands.is_none_or(|it| it.starts_with(&restored)), "schedule {number} without {absent}");
         }
     }
 }

@@ -115,6 +115,6 @@ fn a_sync_that_hangs() {
 fn figure_8() {
     let net = figure_8_until_c(Planted::default(), true);
     let net = finish_figure_8(net);
-    assert!(net.marked("raft.truncated") > 0 && !net.flying.iter().any(|letter| letter.body == Body::TimeoutNow));
+    assert!(net.marked("raft.truncated") > 0 && !net.in_flight.iter().any(|packet| packet.body == Body::TimeoutNow));
     is_the_story("figure_8.txt", &net);
 }

@@ -88,7 +88,7 @@ impl Bench {
         self.asker.service.ticket
     }
 
-    /// Delivers a member's answer; returns the request that this ended, if any.
+    /// Delivers a member's reply; returns the request that this ended, if any.
     pub fn reply(&mut self, from: u32, id: u64, answer: Answer) -> Option<Ended> {
         self.deliver(from, Answered::<Ask> { id, answer });
         self.asker.service.ended.pop()

@@ -96,7 +96,7 @@ impl Rig {
         *held
     }
 
-    /// Sends a request in the session, a task under its own number. Returns the answers with their requests' numbers.
+    /// Sends a request in the session, a task under its own number. Returns the replies with their requests' numbers.
     pub fn ask(&mut self, ask: Ask) -> Result<Vec<(u64, Answer)>, String> {
         self.ask_as(if let Ask::Save { seq, .. } = ask { seq } else { 0 }, ask)
     }
@@ -130,7 +130,7 @@ impl Rig {
         self.write(seq, write)
     }
 
-    /// Lets time pass; returns the answers sent meanwhile.
+    /// Lets time pass; returns the replies sent meanwhile.
     pub fn wait(&mut self, span: Duration) -> Vec<(u64, Answer)> {
         let end = self.world.now + span;
         while let Some(alarm) = self.world.next_alarm(end) {

@@ -102,7 +102,7 @@ pub(crate) fn explain(error: &Error) -> String {
     format!("{cause}; {remedy}")
 }
 
-/// The status, code and message of the answer that an error quotes.
+/// The status, code and message of the reply that an error quotes.
 fn refusal(text: &str) -> Option<String> {
     let (_, answer) = text.split_once("status code: ")?;
     let (status, body) = answer.split_once(':').unwrap_or((answer, ""));

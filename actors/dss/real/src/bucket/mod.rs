@@ -54,7 +54,7 @@ pub struct Bucket {
     place: Place,
     /// What all keys begin with there.
     prefix: Path,
-    /// Keys in the answer to a listing, at most.
+    /// Keys in the reply to a listing, at most.
     page: usize,
     unfinished: Unfinished,
 }

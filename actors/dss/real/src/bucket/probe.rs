@@ -16,7 +16,7 @@ static OWN_PROBE: LazyLock<String> = LazyLock::new(|| {
 /// Cloudflare's R2 allows one write a second to a key.
 const REWRITE_AFTER: Duration = Duration::from_millis(1_100);
 /// How long a read may take before the store counts as down.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Why a store is refused on which a late request could replace a part that was verified.
 pub(crate) const OVERWRITES: &str = "the store ignores If-None-Match and overwrites objects, so no snapshot is stored in it; \
     upgrade the server, or check the proxy in front of it";
@@ -46,9 +46,9 @@ impl Bucket {
 
     /// The cheapest request that needs the server, the bucket and the key.
     pub(crate) async fn try_reading(&self) -> Result<(), String> {
-        let read = tokio::time::timeout(PATIENCE, self.serve(Ask::Get { key: PROBE.to_owned(), from: 0, len: 1 }));
+        let read = tokio::time::timeout(TIMEOUT, self.serve(Ask::Get { key: PROBE.to_owned(), from: 0, len: 1 }));
         let silent =
-            |_| format!("the store has not answered for {PATIENCE:?}; check that it is running, and the network");
+            |_| format!("the store has not answered for {TIMEOUT:?}; check that it is running, and the network");
         read.await.map_err(silent)?.map(drop).map_err(|error| explain(&error))
     }
 

@@ -43,7 +43,7 @@ impl Index {
         }
     }
 
-    /// The answer to a listing; `None` until the first scan has ended.
+    /// The reply to a listing; `None` until the first scan has ended.
     pub fn page(&self, bucket: &Bucket, after: &str, bytes_max: usize) -> Option<Answer> {
         let state = self.lock();
         state.is_complete.then(|| bucket.page(&state.keys, after, bytes_max))

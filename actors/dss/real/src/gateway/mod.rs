@@ -26,7 +26,7 @@ use watch::Watch;
 const OPEN_MAX: usize = 64;
 /// Writes that hang on a full store leave room for reads and deletions.
 const OPEN_PUTS_MAX: usize = 48;
-/// What an answer needs besides its keys or bytes, at most.
+/// What a reply needs besides its keys or bytes, at most.
 const ENVELOPE_BYTES: usize = 64;
 
 /// The blueprint of the process.
@@ -51,9 +51,9 @@ pub enum Done {
     Served {
         /// Who asked.
         reply_to: Addr<Answered<Ask>>,
-        /// The answer.
+        /// The reply.
         answered: Answered<Ask>,
-        /// What the judges have to know.
+        /// What the oracles have to know.
         stored: Option<String>,
         /// The same.
         deleted: Vec<String>,
@@ -99,7 +99,7 @@ struct Server {
     door: Door,
     index: Index,
     watch: Watch,
-    /// Room for keys or bytes in an answer.
+    /// Room for keys or bytes in a reply.
     payload_bytes: usize,
 }
 

@@ -1,4 +1,4 @@
-//! The judge of what the snapshot store promises.
+//! The oracle of what the snapshot store promises.
 
 use component::judge;
 use component::oracle::OracleKind;
@@ -9,7 +9,7 @@ pub mod snapshots;
 #[cfg(test)]
 mod tests;
 
-/// The judges that scenario files can name.
+/// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![judge::<snapshots::Snapshots>(), judge::<renewals::Renewals>()]
 }

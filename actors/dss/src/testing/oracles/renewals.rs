@@ -11,7 +11,7 @@ component::facts! {
     /// Facts about the leases of readers.
     pub enum Fact {
         /// No fault of this run delays a reader or its renewals.
-        Calm {} = "dss.calm",
+        NoDelays {} = "dss.calm",
         /// A reader begins to read under this lease.
         Reading { lease: u64 } = "dss.reading",
         /// It needs the lease no more.
@@ -24,7 +24,7 @@ component::facts! {
 /// Checks S5; see the module.
 #[derive(Clone, Debug, Default)]
 pub struct Renewals {
-    is_calm: bool,
+    has_no_delays: bool,
     /// By lease.
     readers: BTreeMap<u64, ProcessId>,
 }
@@ -37,11 +37,11 @@ impl Judge for Renewals {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::Calm {} => self.is_calm = true,
+            Fact::NoDelays {} => self.has_no_delays = true,
             Fact::Reading { lease } => _ = self.readers.insert(lease, seen.process),
             Fact::Released { lease } => _ = self.readers.remove(&lease),
             Fact::Ended { lease } => {
-                if let Some(reader) = self.readers.remove(&lease).filter(|_| self.is_calm) {
+                if let Some(reader) = self.readers.remove(&lease).filter(|_| self.has_no_delays) {
                     let facts = format!("lease {lease} ended while process {} still needed it", reader.0);
                     return Err(Self::broken("S5", "a reader lost its lease", facts));
                 }
@@ -51,7 +51,7 @@ impl Judge for Renewals {
     }
 
     fn counts(&self, fact: &Fact) -> bool {
-        self.is_calm && matches!(fact, Fact::Released { .. })
+        self.has_no_delays && matches!(fact, Fact::Released { .. })
     }
 
     fn ended(&mut self, process: ProcessId) {

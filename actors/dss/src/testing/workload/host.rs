@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Asks a host for a snapshot. The answer is the log entry up to which the territory is now covered.
+/// Asks a host for a snapshot. The reply is the log entry up to which the territory is now covered.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Take;
 component::question!(Take => u64 = "dss.take/1");

@@ -1,7 +1,7 @@
 //! The log of all territories, as far as snapshots need one: where it begins and ends. It never fails.
 //!
 //! It watches the records of the snapshots, and trims each territory's log up to what a recovery may still need. It
-//! states everything that it sees, in order and without gaps, which is what the judge knows of the records.
+//! states everything that it sees, in order and without gaps, which is what the oracle knows of the records.
 
 use crate::fact::Fact;
 use crate::records::{Listing, log_needed_from};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Appends entries to a territory's log. The answer is the number of its last entry, or `None` if the entries from
+/// Appends entries to a territory's log. The reply is the number of its last entry, or `None` if the entries from
 /// `from` on are not all there any more.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Follow {

@@ -9,10 +9,10 @@
 //!
 //! The log's entries are a simple sequence that everybody can compute ([`territory`]), so every state can be checked.
 
-pub(crate) mod calm;
 pub mod client;
 pub mod host;
 pub mod log;
 pub mod migrant;
+pub(crate) mod no_delays;
 pub mod territory;
 pub(crate) mod verify;

@@ -1,6 +1,6 @@
 //! At most one incarnation of a name acts (N1), and what it has answered stays true (N2).
 //!
-//! N1 goes by the revisions of the routing service, not by when a fact is stated: the answer to a commit that was in
+//! N1 goes by the revisions of the routing service, not by when a fact is stated: the reply to a commit that was in
 //! time may arrive long after the next claim. N2 rests on the word of clients alone.
 
 use crate::fact::Fact;
@@ -14,7 +14,7 @@ pub fn oracles() -> Vec<OracleKind> {
     vec![component::judge::<Names>()]
 }
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
     /// For each name and revision, the token that wrote then, and the event that said so.

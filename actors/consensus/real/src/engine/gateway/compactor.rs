@@ -71,7 +71,7 @@ impl Compactor {
         if self.history.defers(now) {
             return Ok(());
         }
-        let tended = status.and_then(|status| self.relieve(&status, now));
+        let tended = status.and_then(|status| self.free_space(&status, now));
         if let Err(EtcdError::Invalid(why)) = &tended {
             self.health.advise(format!("etcd fills up unless somebody compacts it, and {why}: {REMEDY}"));
         }
@@ -107,7 +107,7 @@ impl Compactor {
         Ok(false)
     }
 
-    fn relieve(&mut self, status: &Status, now: Instant) -> Result<(), EtcdError> {
+    fn free_space(&mut self, status: &Status, now: Instant) -> Result<(), EtcdError> {
         if !self.knows_rights {
             // No store reaches this revision, so the call only tests the right, long before it is needed.
             let tested = self.etcd.compact(u64::MAX);

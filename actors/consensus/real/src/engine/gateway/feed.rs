@@ -59,7 +59,7 @@ struct Poll {
     call: u64,
     reply_to: Addr<Answered<Ask>>,
     asked: Instant,
-    /// The store's revision when the poll arrived. The answer should cover everything up to it.
+    /// The store's revision when the poll arrived. The reply should cover everything up to it.
     reached: u64,
 }
 
@@ -94,7 +94,7 @@ impl Feed {
         Ok(feed)
     }
 
-    /// Answers a poll. `None` means that the answer comes later, through the door.
+    /// Answers a poll. `None` means that the reply comes later, through the door.
     pub fn ask(&self, watch: Watch, call: u64, reply_to: Addr<Answered<Ask>>) -> Option<Answer> {
         let reached = match self.reached(&watch) {
             Ok(reached) => reached,
@@ -235,7 +235,7 @@ impl Feed {
                 Told::Changes(_) | Told::Nothing(_) => return true,
                 Told::Past => Answer::Retry { leader: None },
             };
-            // If the answer is lost, the client retries.
+            // If the reply is lost, the client retries.
             self.door.put(Finished { reply_to: poll.reply_to, answered: Answered { id: poll.call, answer } });
             false
         });

@@ -90,7 +90,7 @@ pub struct Config {
     door: Door,
 }
 
-/// An answer that a worker thread passes to the process.
+/// A reply that a worker thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Finished {
     reply_to: Addr<Answered<Ask>>,
@@ -103,7 +103,7 @@ inbox! {
     pub enum Inbox {
         /// A client's request.
         Client(Asked<Ask>),
-        /// An answer from one of its own threads.
+        /// A reply from one of its own threads.
         Finished(Finished),
     }
 }
@@ -193,7 +193,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &D
             },
         };
         drop(permit);
-        // If the answer is lost, the client retries.
+        // If the reply is lost, the client retries.
         door.put(Finished { reply_to, answered: Answered { id: call, answer } });
     }
 }

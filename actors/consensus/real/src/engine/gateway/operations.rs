@@ -123,7 +123,7 @@ impl Service {
         Answer::Done { revision, done: Done::Transacted { held: inner.held, steps } }
     }
 
-    /// Repeats the answer of a transaction that was applied before.
+    /// Repeats the reply of a transaction that was applied before.
     fn transacted_before(&self, id: OperationId, wanted: &Transaction, found: &Found) -> Result<Answer, EtcdError> {
         match found {
             Found::Again(Outcome::Transacted { held }, revision) => {
@@ -133,7 +133,7 @@ impl Service {
                         let done = Done::Transacted { held: *held, steps };
                         Ok(Answer::Done { revision: *revision, done })
                     }
-                    // The state that it read was compacted, so its answer is lost.
+                    // The state that it read was compacted, so its reply is lost.
                     Err(EtcdError::Compacted(_)) => Ok(Answer::Refused(Refusal::NoSession)),
                     Err(error) => Err(error),
                 }

@@ -1,4 +1,4 @@
-//! Reconstructs the answer of an earlier transaction from the state of the store just before it.
+//! Reconstructs the reply of an earlier transaction from the state of the store just before it.
 
 use super::rows;
 use super::space::{Room, Space, rows_asked};
@@ -12,7 +12,7 @@ pub fn changed(step: Option<&StepDone>) -> bool {
     matches!(step, Some(StepDone::Put | StepDone::Deleted(1..)))
 }
 
-/// Reconstructs the answers to the steps of `branch`, which ran at `revision`.
+/// Reconstructs the replies to the steps of `branch`, which ran at `revision`.
 ///
 /// # Errors
 /// [`EtcdError::Compacted`] when the state before the transaction can no longer be read. Puts alone do not need it.

@@ -10,7 +10,7 @@ const FIRST_ROWS: u64 = 32;
 /// How many times more rows a batch may have than all before it, in case their values were smaller.
 const GROWTH: u64 = 8;
 
-/// Like [`Etcd::range`], but stops early once the rows fill an answer. The limit must not be 0.
+/// Like [`Etcd::range`], but stops early once the rows fill a reply. The limit must not be 0.
 pub fn page(etcd: &Etcd, wanted: &Read) -> Result<Range, EtcdError> {
     let mut read = Read { limit: wanted.limit.min(FIRST_ROWS), ..wanted.clone() };
     let mut page = etcd.range(&read)?;
@@ -23,7 +23,7 @@ pub fn page(etcd: &Etcd, wanted: &Read) -> Result<Range, EtcdError> {
         read.keys.first = behind(last);
         read.limit = (room * count / bytes + 1).min(count * GROWTH).min(wanted.limit - count);
         let batch = match etcd.range(&read) {
-            // The caller asked for the newest revision, so neither error is an answer. The rows so far are one.
+            // The caller asked for the newest revision, so neither error is a reply. The rows so far are one.
             Err(EtcdError::Compacted(_) | EtcdError::Future) if wanted.revision == 0 => break,
             batch => batch?,
         };

@@ -6,7 +6,7 @@ use host::gateway::etcd;
 
 /// The size counted for each row or change in addition to its key and value, in bytes.
 pub const ITEM_BYTES: usize = 64;
-/// The most bytes of rows or changes in one answer, so that it fits in a message.
+/// The most bytes of rows or changes in one reply, so that it fits in a message.
 pub const ANSWER_BYTES: usize = 256 << 10;
 /// The most rows requested from etcd at a time.
 pub const ROWS_MAX: u64 = 1_000;
@@ -115,12 +115,12 @@ impl Space {
     }
 }
 
-/// How many rows to request from etcd for a client's `limit`. A limit of 0 means as many as fit in an answer.
+/// How many rows to request from etcd for a client's `limit`. A limit of 0 means as many as fit in a reply.
 pub fn rows_asked(limit: u64) -> u64 {
     if limit == 0 { ROWS_MAX } else { limit.min(ROWS_MAX) }
 }
 
-/// The space left in an answer.
+/// The space left in a reply.
 #[derive(Clone)]
 pub struct Room(usize);
 

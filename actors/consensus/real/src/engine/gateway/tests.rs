@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A cluster and two gateways to it.
 struct Rig {
@@ -45,7 +45,7 @@ impl Rig {
         let space = Space::of("test");
         let connect = |first| Etcd::connect(&servers.addresses(), first).unwrap();
         let etcd = connect(0);
-        patiently(|| etcd.leader());
+        wait_for(|| etcd.leader());
         let gateways = [0, 1].map(|first| Service::new(connect(first), space.clone()));
         let feed = Feed::start(Arc::clone(&etcd), space, Door::default()).unwrap();
         Some(Rig { servers, etcd, gateways, feed, drawn: AtomicU64::new(1) })
@@ -53,7 +53,7 @@ impl Rig {
 
     /// Sends an operation to one gateway until it answers.
     fn ask(&self, gateway: usize, id: OperationId, operation: &Operation) -> Answer {
-        patiently(|| {
+        wait_for(|| {
             let random = self.drawn.fetch_add(2, Ordering::Relaxed) << 32;
             let answer = self.gateways[gateway].operate(id, operation, random);
             (!matches!(answer, Answer::Retry { .. })).then_some(answer)
@@ -83,9 +83,8 @@ impl Rig {
 
     fn rows(&self, keys: Keys) -> Vec<Row> {
         let read = Read { keys, revision: 0, limit: 0, linearizable: true, traced: 0 };
-        match patiently(|| {
-            Some(self.gateways[1].read(&read)).filter(|answer| *answer != Answer::Retry { leader: None })
-        }) {
+        match wait_for(|| Some(self.gateways[1].read(&read)).filter(|answer| *answer != Answer::Retry { leader: None }))
+        {
             Answer::Range(range) => range.rows,
             other => panic!("{other:?}"),
         }
@@ -94,7 +93,7 @@ impl Rig {
     /// Repeats a poll until it reports something.
     fn poll(&self, watch: &Watch) -> Answer {
         let nobody = Directory::known(ProcessId(0));
-        patiently(|| {
+        wait_for(|| {
             let told = self.feed.ask(watch.clone(), 1, nobody)?;
             let nothing = matches!(&told, Answer::Changes { changes, .. } if changes.is_empty());
             (!nothing && told != Answer::Retry { leader: None }).then_some(told)
@@ -103,13 +102,13 @@ impl Rig {
 }
 
 /// Calls `look` until it returns something.
-fn patiently<T>(mut look: impl FnMut() -> Option<T>) -> T {
+fn wait_for<T>(mut look: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "it does not come");
+        assert!(start.elapsed() < TIMEOUT, "it does not come");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -203,7 +202,7 @@ fn a_page_is_full_whatever_the_size_of_its_values() {
     }
     let all =
         etcd::Read { keys: etcd::Keys::beginning_with("test/k/b"), revision: 0, limit: 1_000, linearizable: true };
-    let fetched = patiently(|| super::rows::page(&rig.etcd, &all).ok());
+    let fetched = wait_for(|| super::rows::page(&rig.etcd, &all).ok());
     assert!(fetched.more && fetched.rows.len() < 40, "what no answer can hold is not fetched");
     assert_eq!(rig.rows(Keys::Prefix(blob("b"))).len(), 7);
     // The second answer is reconstructed from pages, and must equal the first.
@@ -223,7 +222,7 @@ fn a_lease_is_granted_once_ends_and_takes_its_keys_with_it() {
     let grant = session.id;
     rig.done(&mut session, &change(vec![put("lock", "me", lease)]));
     assert_eq!(rig.done(&mut session, &Operation::Renew { lease }).1, Done::Renewed { ttl_ms });
-    patiently(|| rig.rows(Keys::One(blob("lock"))).is_empty().then_some(()));
+    wait_for(|| rig.rows(Keys::One(blob("lock"))).is_empty().then_some(()));
     assert_eq!(rig.ask(0, grant, &Operation::Grant { ttl_ms: 1_500 }), Answer::Refused(Refusal::Overtaken));
     assert_eq!(rig.twice(&mut session, &change(vec![put("lock", "me", lease)])), Answer::Refused(Refusal::NoLease));
     session.id.number += 1;
@@ -278,7 +277,7 @@ fn polls_are_told_every_change_once_and_what_is_forgotten_is_said() {
 #[test]
 fn when_etcds_leader_dies_nothing_is_done_twice_and_no_change_is_missed() {
     let Some(mut rig) = Rig::start("killed", 3) else { return };
-    let leader = patiently(|| rig.etcd.leader());
+    let leader = wait_for(|| rig.etcd.leader());
     let mut session = rig.open();
     for n in 0..60 {
         if n == 20 {

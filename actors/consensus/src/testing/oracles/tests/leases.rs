@@ -1,4 +1,4 @@
-//! Leases (C2): what the judge must reject and accept. A line's number is its time in milliseconds.
+//! Leases (C2): what the oracle must reject and accept. A line's number is its time in milliseconds.
 
 use crate::testing::oracles::leases::Leases;
 use component::judge;

@@ -1,4 +1,4 @@
-//! What each judge must reject, what it must accept, and what it waits for.
+//! What each oracle must reject, what it must accept, and what it waits for.
 
 // Mutations may add or remove facts, so all of them take the vector.
 #![allow(clippy::ptr_arg)]

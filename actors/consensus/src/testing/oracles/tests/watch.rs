@@ -1,4 +1,4 @@
-//! The watch contract (C3): what the judge must reject and accept, and what it waits for.
+//! The watch contract (C3): what the oracle must reject and accept, and what it waits for.
 
 use crate::testing::oracles::watch::Watch;
 use component::judge;

@@ -1,4 +1,4 @@
-//! What the judge must reject and accept, and what it waits for.
+//! What the oracle must reject and accept, and what it waits for.
 
 mod renewals;
 mod snapshots;

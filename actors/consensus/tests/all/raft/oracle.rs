@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What has been seen so far.
 #[derive(Clone, Debug, Default)]
-pub struct Judge {
+pub struct Oracle {
     /// The leader of each term.
     leaders: BTreeMap<u64, MemberId>,
     /// Every entry seen so far, and the term of the one before it.
@@ -22,7 +22,7 @@ pub struct Judge {
     pub broken: BTreeSet<String>,
 }
 
-impl Judge {
+impl Oracle {
     fn demand(&mut self, holds: bool, said: impl FnOnce() -> String) {
         if !holds {
             self.broken.insert(said());

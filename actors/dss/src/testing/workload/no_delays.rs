@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 /// A process that states the promise, and does nothing else.
 #[derive(Clone, Debug)]
-pub(crate) struct Calm;
+pub(crate) struct NoDelays;
 
-impl Service for Calm {
+impl Service for NoDelays {
     type Config = ();
     type Heard = Answer<Take>;
     type Timer = ();
 
     fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.state(Fact::Calm {});
-        Ok(Calm)
+        ctx.state(Fact::NoDelays {});
+        Ok(NoDelays)
     }
 
     fn hear(&mut self, _: Answer<Take>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {

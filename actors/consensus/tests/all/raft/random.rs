@@ -7,7 +7,7 @@ use contract::Duration;
 
 /// The faults of a schedule, drawn from its seed; each schedule has only some of them.
 #[derive(Clone, Debug)]
-struct Weather {
+struct Faults {
     voters: usize,
     losses: u64,
     copies: u64,
@@ -32,7 +32,7 @@ fn below(seed: &mut u64, count: usize) -> usize {
     (draw(seed) % count.max(1) as u64) as usize
 }
 
-fn weather(seed: &mut u64) -> Weather {
+fn faults(seed: &mut u64) -> Faults {
     let mut some = |most: u64| if draw(seed).is_multiple_of(2) { 0 } else { draw(seed) % most + 1 };
     let (losses, copies, disorder) = (some(30), some(20), some(100));
     let (crashes, cuts, hangs, changes) = (some(3), some(3), some(3), some(4));
@@ -41,7 +41,7 @@ fn weather(seed: &mut u64) -> Weather {
     // A configuration that is losing voters tolerates no lost data.
     let rot = if changes > 0 { 0 } else { rot };
     let (pace, steps) = ([10, 50, 150][below(seed, 3)], 200 + draw(seed) % 400);
-    Weather { voters, losses, copies, disorder, crashes, cuts, hangs, changes, transfers, snapshots, rot, pace, steps }
+    Faults { voters, losses, copies, disorder, crashes, cuts, hangs, changes, transfers, snapshots, rot, pace, steps }
 }
 
 fn limits(seed: &mut u64) -> Tuning {
@@ -52,27 +52,27 @@ fn limits(seed: &mut u64) -> Tuning {
 }
 
 /// A running schedule.
-struct Storm {
+struct Schedule {
     net: Net,
-    weather: Weather,
+    faults: Faults,
     seed: u64,
     rotten: Vec<usize>,
 }
 
-impl Storm {
+impl Schedule {
     fn new(number: u64, planted: Planted) -> Self {
         let mut seed = number.wrapping_mul(0x5851_f42d_4c95_7f2d);
-        let weather = weather(&mut seed);
+        let faults = faults(&mut seed);
         let tuning = limits(&mut seed);
-        let extra = usize::from(weather.changes > 0);
-        let mut net = Net::new(weather.voters + extra, weather.voters, tuning, planted, draw(&mut seed));
+        let extra = usize::from(faults.changes > 0);
+        let mut net = Net::new(faults.voters + extra, faults.voters, tuning, planted, draw(&mut seed));
         net.choosy = chance(&mut seed, 50);
         let writes = [1, 2, 8][below(&mut seed, 3)];
         for node in &mut net.nodes {
             node.rate = 950_000 + draw(&mut seed) % 100_001;
             node.writes = writes;
         }
-        Storm { net, weather, seed, rotten: Vec::new() }
+        Schedule { net, faults, seed, rotten: Vec::new() }
     }
 
     fn node(&mut self) -> usize {
@@ -87,7 +87,7 @@ impl Storm {
         match draw(&mut self.seed) % 100 {
             0..55 => self.deliver(),
             55..70 => {
-                let most = if chance(&mut self.seed, 10) { 300 } else { self.weather.pace };
+                let most = if chance(&mut self.seed, 10) { 300 } else { self.faults.pace };
                 let span = draw(&mut self.seed) % (most * MS);
                 self.net.advance(span);
             }
@@ -102,28 +102,28 @@ impl Storm {
                 let n = self.node();
                 self.net.sync(n);
             }
-            _ => self.strike(),
+            _ => self.inject_fault(),
         }
-        while self.net.flying.len() > 400 {
-            self.net.flying.pop_front();
+        while self.net.in_flight.len() > 400 {
+            self.net.in_flight.pop_front();
         }
     }
 
     fn deliver(&mut self) {
         for _ in 0..3 {
-            let len = self.net.flying.len();
+            let len = self.net.in_flight.len();
             if len == 0 {
                 return;
             }
-            let at = if chance(&mut self.seed, self.weather.disorder) { below(&mut self.seed, len) } else { 0 };
-            let Some(letter) = self.net.flying.remove(at) else { return };
-            if chance(&mut self.seed, self.weather.losses) {
+            let at = if chance(&mut self.seed, self.faults.disorder) { below(&mut self.seed, len) } else { 0 };
+            let Some(packet) = self.net.in_flight.remove(at) else { return };
+            if chance(&mut self.seed, self.faults.losses) {
                 continue;
             }
-            if chance(&mut self.seed, self.weather.copies) {
-                self.net.flying.push_back(letter.clone());
+            if chance(&mut self.seed, self.faults.copies) {
+                self.net.in_flight.push_back(packet.clone());
             }
-            self.net.deliver(letter);
+            self.net.deliver(packet);
         }
     }
 
@@ -135,14 +135,14 @@ impl Storm {
         }
     }
 
-    fn strike(&mut self) {
+    fn inject_fault(&mut self) {
         let n = self.node();
-        let (weather, kind) = (self.weather.clone(), below(&mut self.seed, 8));
-        let strikes = |seed: &mut u64, weight: u64| chance(seed, weight * 25);
+        let (faults, kind) = (self.faults.clone(), below(&mut self.seed, 8));
+        let occurs = |seed: &mut u64, weight: u64| chance(seed, weight * 25);
         match kind {
-            0 if self.up(n) && strikes(&mut self.seed, weather.crashes) => self.crash(n),
+            0 if self.up(n) && occurs(&mut self.seed, faults.crashes) => self.crash(n),
             1 | 2 if !self.up(n) => self.net.start(n),
-            3 if strikes(&mut self.seed, weather.cuts) => {
+            3 if occurs(&mut self.seed, faults.cuts) => {
                 let other = self.node();
                 if chance(&mut self.seed, 30) {
                     self.net.cut.insert((n, other));
@@ -152,12 +152,12 @@ impl Storm {
             }
             4 if chance(&mut self.seed, 30) => self.net.cut.clear(),
             4 => {
-                self.net.nodes[n].disk.hangs = strikes(&mut self.seed, weather.hangs);
+                self.net.nodes[n].disk.hangs = occurs(&mut self.seed, faults.hangs);
                 self.net.sync(n);
             }
-            5 if strikes(&mut self.seed, weather.snapshots) => self.net.snapshot(n),
-            6 if strikes(&mut self.seed, weather.changes) => self.change(),
-            7 if strikes(&mut self.seed, weather.transfers) => {
+            5 if occurs(&mut self.seed, faults.snapshots) => self.net.snapshot(n),
+            6 if occurs(&mut self.seed, faults.changes) => self.change(),
+            7 if occurs(&mut self.seed, faults.transfers) => {
                 if let Some(&leader) = self.net.leaders().first() {
                     // The target may be unable to take over; it is fine if this is refused.
                     let _ = self.net.transfer(leader, n);
@@ -173,10 +173,10 @@ impl Storm {
         let n = leader.unwrap_or(n);
         let kept = below(&mut self.seed, 4);
         self.net.crash(n, kept);
-        let minority = (self.weather.voters - 1) / 2;
+        let minority = (self.faults.voters - 1) / 2;
         let may = self.rotten.contains(&n) || self.rotten.len() < minority;
         let (first, last) = (self.net.nodes[n].disk.uncovered(), self.net.nodes[n].disk.last().index);
-        if may && first <= last && chance(&mut self.seed, self.weather.rot) {
+        if may && first <= last && chance(&mut self.seed, self.faults.rot) {
             let index = first + draw(&mut self.seed) % (last - first + 1);
             self.net.nodes[n].disk.rot(index);
             if !self.rotten.contains(&n) {
@@ -218,47 +218,47 @@ impl Storm {
             }
         }
         let cores: Vec<&Raft> = (0..self.net.nodes.len()).map(|n| self.net.core(n)).collect();
-        panic!("no agreement 4 s after everything was healed, {:?}: {cores:#?}", self.weather);
+        panic!("no agreement 4 s after everything was healed, {:?}: {cores:#?}", self.faults);
     }
 
     fn converged(&self, leader: usize, index: u64) -> bool {
-        let judge = &self.net.judge;
-        let whole = judge.committed();
+        let oracle = &self.net.oracle;
+        let whole = oracle.committed();
         let configuration = self.net.core(leader).configuration();
         whole >= index
             && configuration
                 .all()
-                .all(|member| self.net.nodes[member.slot as usize].state == (whole, judge.commands(whole)))
+                .all(|member| self.net.nodes[member.slot as usize].state == (whole, oracle.commands(whole)))
     }
 }
 
 /// Runs schedule `number` to its end.
-pub fn storm(number: u64, planted: Planted) -> Net {
-    let mut storm = Storm::new(number, planted);
-    for _ in 0..storm.weather.steps {
-        storm.step();
-        if !storm.net.judge.broken.is_empty() {
-            return storm.net;
+pub fn run_schedule(number: u64, planted: Planted) -> Net {
+    let mut schedule = Schedule::new(number, planted);
+    for _ in 0..schedule.faults.steps {
+        schedule.step();
+        if !schedule.net.oracle.broken.is_empty() {
+            return schedule.net;
         }
     }
-    storm.heal();
-    storm.net
+    schedule.heal();
+    schedule.net
 }
 
 /// Runs schedule `number` with many failures and undamaged disks, and stops all machines before anything heals.
 pub fn interrupted(number: u64) -> Net {
-    let mut storm = Storm::new(number, Planted::default());
-    storm.weather = Weather { crashes: 3, cuts: 3, rot: 0, ..storm.weather };
-    for _ in 0..storm.weather.steps {
-        storm.step();
+    let mut schedule = Schedule::new(number, Planted::default());
+    schedule.faults = Faults { crashes: 3, cuts: 3, rot: 0, ..schedule.faults };
+    for _ in 0..schedule.faults.steps {
+        schedule.step();
     }
-    for n in 0..storm.net.nodes.len() {
-        storm.net.crash(n, 0);
-        storm.net.nodes[n].disk.hangs = false;
+    for n in 0..schedule.net.nodes.len() {
+        schedule.net.crash(n, 0);
+        schedule.net.nodes[n].disk.hangs = false;
     }
-    storm.net.cut.clear();
-    storm.net.flying.clear();
-    storm.net
+    schedule.net.cut.clear();
+    schedule.net.in_flight.clear();
+    schedule.net
 }
 
 /// The schedules to run, from `STORMPROOF_STORMS=from..to` if that is set.
@@ -269,12 +269,12 @@ fn numbers() -> std::ops::Range<u64> {
 }
 
 #[test]
-fn storms_break_nothing_and_heal() {
+fn random_schedules_break_nothing_and_converge() {
     let mut marks = std::collections::BTreeMap::new();
     for number in numbers() {
-        let run = std::panic::catch_unwind(|| storm(number, Planted::default()));
-        let Ok(net) = run else { panic!("storm {number} panicked: STORMPROOF_STORMS={number}..{}", number + 1) };
-        assert!(net.judge.broken.is_empty(), "storm {number}: {:#?}", net.judge.broken);
+        let run = std::panic::catch_unwind(|| run_schedule(number, Planted::default()));
+        let Ok(net) = run else { panic!("schedule {number} panicked: STORMPROOF_STORMS={number}..{}", number + 1) };
+        assert!(net.oracle.broken.is_empty(), "schedule {number}: {:#?}", net.oracle.broken);
         for (mark, count) in net.marks {
             *marks.entry(mark).or_insert(0) += count;
         }
