@@ -6,7 +6,9 @@ use super::log::Log;
 use super::planted::OldAnswers;
 use super::progress::LeaderState;
 use super::survey::Survey;
-use super::types::{Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot};
+use super::types::{
+    Appended, Body, Configuration, Entry, Envelope, Hard, MemberId, Payload, Position, Snapshot, SnapshotMeta,
+};
 use crate::planted::Planted;
 use contract::{Blob, Duration, Time, mark};
 use std::collections::BTreeSet;
@@ -19,10 +21,8 @@ pub struct Raft {
     pub(super) planted: Planted,
     pub(super) hard: Hard,
     pub(super) log: Log,
-    /// The log up to here is committed.
+    /// The log up to here is committed, and has been handed to the state machine.
     pub(super) commit_index: u64,
-    /// The log up to here has been handed out to be applied.
-    pub(super) handed: u64,
     pub(super) durable: Durable,
     pub(super) role: Role,
     /// The leader of this term, if known.
@@ -40,36 +40,37 @@ pub struct Raft {
 /// A member's role in its term.
 #[derive(Clone, Debug)]
 pub enum Role {
-    /// It follows the leader.
     Follower,
-    /// It asks for votes.
-    Candidate(Campaign),
-    /// It leads.
+    /// Asks whether it could win an election, without raising its term (thesis, section 9.6).
+    PreCandidate {
+        granted: BTreeSet<MemberId>,
+    },
+    Candidate {
+        granted: BTreeSet<MemberId>,
+        refused: BTreeSet<MemberId>,
+    },
     Leader(Box<LeaderState>),
 }
 
-/// An election in which this member is a candidate.
-#[derive(Clone, Debug)]
-pub struct Campaign {
-    /// Whether this is only a pre-vote.
-    pub(super) pre: bool,
-    pub(super) granted: BTreeSet<MemberId>,
-    pub(super) refused: BTreeSet<MemberId>,
-}
-
-/// What a follower knows about its leader's log. Reset when the term or the leader changes.
+/// A follower's volatile state. Reset when the term or the leader changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FollowerState {
-    /// The log matches the leader's up to here.
+    /// The log matches the leader's up to here, but may not be durable yet.
     pub(super) verified: u64,
-    /// It has acknowledged the log up to here.
+    /// The highest index that was reported to the leader as durable.
     pub(super) acknowledged: u64,
-    /// The last round that it heard of.
+    /// The leader's latest round.
     pub(super) round: u64,
-    /// A snapshot of which some pages have arrived.
-    pub(super) incoming: Option<(super::SnapshotMeta, Vec<Option<Blob>>)>,
-    /// Reads that were forwarded to the leader.
+    pub(super) incoming: Option<PartialSnapshot>,
+    /// The contexts of the reads that were forwarded to the leader.
     pub(super) reads: BTreeSet<u64>,
+}
+
+/// A snapshot of which some pages have arrived.
+#[derive(Clone, Debug)]
+pub(super) struct PartialSnapshot {
+    pub(super) meta: SnapshotMeta,
+    pub(super) pages: Vec<Option<Blob>>,
 }
 
 /// The state read back from a disk.
@@ -97,11 +98,12 @@ pub enum NotTaken {
 }
 
 impl Raft {
-    /// Starts a member from its recovered state, at `turn.now`.
+    /// Starts a member from its recovered state, at `io.now`.
     pub fn new(me: MemberId, recovered: Recovered, tuning: Tuning, planted: Planted, io: &mut Io<'_>) -> Self {
         assert!(tuning.election > tuning.round_interval(), "a leader is heard before its followers lose patience");
         assert!(tuning.longest_election() > tuning.election, "elections come at different times");
         let log = Log::new(recovered.snapshot, recovered.before, recovered.entries);
+        // The commit index is not stored. The snapshot is committed, and a leader will tell the rest.
         let covered = log.snapshot.meta.at.index;
         let mut core = Raft {
             me,
@@ -111,9 +113,9 @@ impl Raft {
             durable: Durable::new(recovered.hard, log.last().index),
             log,
             commit_index: covered,
-            handed: covered,
             role: Role::Follower,
             leader: None,
+            // Before the restart, this member may have answered a heartbeat on which a leader's lease rests.
             leader_heard_at: io.now,
             election_at: Time::MAX,
             follower: FollowerState::default(),
@@ -138,16 +140,17 @@ impl Raft {
 
     /// Handles the timeouts that are due.
     pub fn tick(&mut self, io: &mut Io<'_>) {
-        if matches!(self.role, Role::Leader(_)) {
+        if self.leads() {
             self.tick_leader(io);
         } else if io.now >= self.election_at {
-            self.campaign(true, false, io);
+            self.start_pre_vote(io);
         }
     }
 
     /// Handles a message. The caller has checked that it is for this cluster and this disk.
     pub fn receive(&mut self, from: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
         assert!(from != self.me, "a member sends itself nothing");
+        // These two carry a term that has not begun, so they must not reach the comparison of terms below.
         match body {
             Body::PreVote { last } => return self.on_pre_vote(from, term, last, io),
             Body::PreVoteReply { granted: true } => return self.on_pre_vote_granted(from, term, io),
@@ -155,8 +158,8 @@ impl Raft {
         }
         // A candidate that has lost contact must not unseat a leader that others still hear (thesis, section 4.2.3).
         // Leases rely on this even if something else has raised this member's term since it heard its leader.
-        let waits = matches!(body, Body::Vote { transfer: false, .. }) && self.hears_leader(io.now);
-        if waits && term >= self.hard.term {
+        let is_disruptive = matches!(body, Body::Vote { transfer: false, .. }) && self.hears_leader(io.now);
+        if is_disruptive && term >= self.hard.term {
             io.mark(mark!("raft.vote_ignored"));
             return;
         }
@@ -170,19 +173,23 @@ impl Raft {
         assert!(self.hard.term >= term, "terms never fall");
     }
 
+    /// Handles a message of the current term.
     fn dispatch(&mut self, from: MemberId, body: Body, io: &mut Io<'_>) {
         match body {
+            // A refused pre-vote matters only for its term.
             Body::PreVote { .. } | Body::PreVoteReply { .. } => {}
             Body::Vote { last, .. } => self.on_request_vote(from, last, io),
             Body::VoteReply { granted } => self.on_vote_reply(from, granted, io),
             Body::Append { previous, entries, commit, round } => {
-                self.on_append_entries(from, (previous, entries), commit, round, io);
+                self.accept_leader(from, round, io);
+                self.on_append_entries(previous, entries, commit, round, io);
             }
             Body::AppendReply { round, outcome } => self.on_append_reply(from, round, outcome, io),
             Body::Page { meta, page, pages, data, round } => {
-                self.on_install_snapshot(from, (meta, page, pages, data), round, io);
+                self.accept_leader(from, round, io);
+                self.on_install_snapshot(meta, page, pages, data, round, io);
             }
-            Body::PageReply { round, index, wanted } => self.on_page_reply(from, round, (index, wanted), io),
+            Body::PageReply { round, index, wanted } => self.on_page_reply(from, round, index, wanted, io),
             Body::TimeoutNow => self.on_timeout_now(from, io),
             Body::ReadIndex { context } => self.on_read_index(from, context, io),
             Body::ReadIndexReply { context, index } => self.on_read_index_reply(context, index, io),
@@ -191,44 +198,50 @@ impl Raft {
 
     /// Answers a message of an earlier term if its sender needs the current one.
     fn reply_to_stale(&mut self, from: MemberId, body: &Body, io: &mut Io<'_>) {
-        let answer = match body {
+        let reply = match body {
             Body::Append { .. } | Body::Page { .. } => Body::AppendReply { round: 0, outcome: Appended::Matched(0) },
             Body::Vote { .. } => Body::VoteReply { granted: false },
             _ => return,
         };
-        self.send(from, self.hard.term, answer, io);
+        self.send(from, reply, io);
     }
 
     /// Becomes a follower in `term`, which is the current term or a later one.
     pub(super) fn become_follower(&mut self, term: u64, leader: Option<MemberId>, io: &mut Io<'_>) {
         assert!(term >= self.hard.term, "terms never fall");
-        let led = matches!(self.role, Role::Leader(_));
-        if led {
+        let was_leader = self.leads();
+        if was_leader {
             io.mark(mark!("raft.stepped_down"));
             self.fail_pending_reads(io);
         }
-        let rose = term > self.hard.term;
-        if rose {
+        // Within a term the vote stays, or this member could vote twice.
+        let is_new_term = term > self.hard.term;
+        if is_new_term {
             self.hard = Hard { term, vote: None, ..self.hard };
         }
-        let news = led || rose || self.leader != leader;
         self.role = Role::Follower;
-        if news {
-            self.fail_forwarded_reads(io);
-            self.follower = FollowerState::default();
-            self.leader = leader;
-            io.effects.push(Effect::Leader { leader, term });
+        if was_leader || is_new_term || self.leader != leader {
+            self.change_leader(leader, io);
         }
         self.reset_election_timer(io);
         assert!(self.hard.term == term, "it follows in that term");
     }
 
-    /// Draws the time at which this member stands for election if it hears no leader.
+    /// Drops all state that refers to the previous leader, and reports the change.
+    pub(super) fn change_leader(&mut self, leader: Option<MemberId>, io: &mut Io<'_>) {
+        for context in std::mem::take(&mut self.follower).reads {
+            io.effects.push(Effect::ReadLost { context });
+        }
+        self.leader = leader;
+        io.effects.push(Effect::Leader { leader, term: self.hard.term });
+    }
+
+    /// Starts a new election timeout. It is random, so that split votes are rare (Raft, section 5.2).
     pub(super) fn reset_election_timer(&mut self, io: &mut Io<'_>) {
         self.set_election_timer(self.tuning.election, self.tuning.election_spread, io);
     }
 
-    /// Draws that time: after `least`, and at most `spread` later.
+    /// Starts an election timeout of `least` plus a random part of `spread`.
     pub(super) fn set_election_timer(&mut self, least: Duration, spread: Duration, io: &mut Io<'_>) {
         let later = (io.random)() % (contract::time::nanos(spread) + 1);
         self.election_at = io.now + least + Duration::from_nanos(later);
@@ -236,7 +249,7 @@ impl Raft {
 
     /// Whether this member leads, or heard a leader too recently to vote for another one.
     pub(crate) fn hears_leader(&self, now: Time) -> bool {
-        matches!(self.role, Role::Leader(_)) || now < self.leader_heard_at + self.tuning.election
+        self.leads() || now < self.leader_heard_at + self.tuning.election
     }
 
     /// Commits the log up to `index` and hands out the new entries to be applied.
@@ -245,13 +258,12 @@ impl Raft {
         if index <= self.commit_index {
             return;
         }
+        let first = self.commit_index + 1;
+        assert!(first >= self.log.first(), "what is not applied is kept");
+        let count = (index - self.commit_index) as usize;
         self.commit_index = index;
         self.note_progress(io.now);
-        let from = self.handed + 1;
-        assert!(from >= self.log.first(), "what is not applied is kept");
-        let count = (index - self.handed) as usize;
-        io.effects.push(Effect::Commit(self.log.slice(from, count, usize::MAX)));
-        self.handed = index;
+        io.effects.push(Effect::Commit(self.log.slice(first, count, usize::MAX)));
     }
 
     /// Takes a snapshot of the state machine as of `index`; entries that it covers may be dropped.
@@ -261,13 +273,13 @@ impl Raft {
 
     /// Like [`Raft::snapshot_taken`], and keeps `keep` of the entries that the snapshot covers.
     pub(crate) fn compact(&mut self, index: u64, pages: Vec<Blob>, keep: u64) {
-        assert!(index <= self.handed && !pages.is_empty(), "a snapshot shows what was applied");
+        assert!(index <= self.commit_index && !pages.is_empty(), "a snapshot shows what was applied");
         if index <= self.log.snapshot.meta.at.index {
             return;
         }
         let Some(term) = self.log.term_at(index) else { return };
         let configuration = self.log.configuration_at(index).clone();
-        let meta = super::SnapshotMeta { at: Position { term, index }, configuration };
+        let meta = SnapshotMeta { at: Position { term, index }, configuration };
         self.log.compact(Snapshot { meta, pages: pages.into() }, keep);
         self.durable.compacted(self.log.first());
     }
@@ -326,12 +338,12 @@ impl Raft {
 
     /// The configuration in force, committed or not.
     pub fn configuration(&self) -> &Configuration {
-        self.log.configuration().1
+        self.log.configuration()
     }
 
     /// Whether the configuration in force is committed.
     pub fn configuration_is_committed(&self) -> bool {
-        self.log.configuration().0 <= self.commit_index
+        self.log.configuration_index() <= self.commit_index
     }
 
     /// Whether it votes in both the committed and the newest configuration, and has no lost entries to fetch.

@@ -6,7 +6,7 @@
 
 use super::core::{Raft, Role};
 use super::effect::{Effect, Io};
-use super::types::{Appended, Body, Hard, MemberId, Snapshot, Write};
+use super::types::{Body, Hard, MemberId, Snapshot, Write};
 use crate::planted::Defect;
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 const HELD_MAX: usize = 256;
 
 /// Tracks writes, and the messages that wait for them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Durable {
     /// The log up to this index is durable.
     pub(super) index: u64,
@@ -25,34 +25,39 @@ pub(super) struct Durable {
     /// The number of the first write that contained them.
     hard_seq: u64,
     /// Whether a snapshot waits to be written.
-    pub(super) snapshot: bool,
+    snapshot: bool,
     /// The number of the last write with a snapshot.
     snapshot_seq: u64,
     /// The next write's number.
     next_seq: u64,
     /// Writes up to this number are durable.
     saved: u64,
-    /// Writes in flight: the number, and the last index of the log that each makes durable.
-    writes: VecDeque<(u64, u64)>,
-    /// Messages that are held back, each with the write that it waits for.
-    held: VecDeque<(u64, MemberId, u64, Body)>,
+    /// Oldest first.
+    writes: VecDeque<PendingWrite>,
+    held: VecDeque<HeldMessage>,
+}
+
+/// A write that the disk has not confirmed.
+#[derive(Clone, Debug)]
+struct PendingWrite {
+    seq: u64,
+    /// After this write, the log is durable up to here.
+    last_index: u64,
+}
+
+/// A message that is sent once write `seq` is durable.
+#[derive(Clone, Debug)]
+struct HeldMessage {
+    seq: u64,
+    to: MemberId,
+    term: u64,
+    body: Body,
 }
 
 impl Durable {
     /// Everything that was read back is durable; the writes of a session are numbered from 1.
     pub(super) fn new(hard: Hard, last_index: u64) -> Self {
-        Durable {
-            index: last_index,
-            submitted: last_index,
-            hard,
-            hard_seq: 0,
-            snapshot: false,
-            snapshot_seq: 0,
-            next_seq: 1,
-            saved: 0,
-            writes: VecDeque::new(),
-            held: VecDeque::new(),
-        }
+        Durable { index: last_index, submitted: last_index, hard, next_seq: 1, ..Durable::default() }
     }
 
     /// The log was truncated from `index` on: what was written of those entries no longer counts.
@@ -60,8 +65,9 @@ impl Durable {
         let last = index - 1;
         self.index = self.index.min(last);
         self.submitted = self.submitted.min(last);
-        for (_, written) in &mut self.writes {
-            *written = (*written).min(last);
+        // Writes in flight carry the old entries. Their completion must not count for new ones at the same indexes.
+        for write in &mut self.writes {
+            write.last_index = write.last_index.min(last);
         }
     }
 
@@ -85,29 +91,28 @@ impl Raft {
     /// The next write, with its number and the snapshot if there is a new one; `None` if everything has been written.
     pub fn next_write(&mut self) -> Option<(u64, Write, Option<Snapshot>)> {
         let last = self.log.last().index;
-        let durable = &self.durable;
+        let durable = &mut self.durable;
         if durable.hard == self.hard && durable.submitted == last && !durable.snapshot {
             return None;
         }
-        let from = durable.submitted + 1;
-        let entries =
-            if from <= last { self.log.slice(from, usize::MAX, self.tuning.append_bytes) } else { Vec::new() };
-        let snapshot = durable.snapshot.then(|| self.log.snapshot.clone());
-        let durable = &mut self.durable;
+        let seq = durable.next_seq;
+        durable.next_seq += 1;
+        let mut write = Write { hard: self.hard, keep_from: self.log.first(), ..Write::default() };
         if durable.hard != self.hard {
             durable.hard = self.hard;
-            durable.hard_seq = durable.next_seq;
+            durable.hard_seq = seq;
         }
-        durable.submitted += entries.len() as u64;
-        let seq = durable.next_seq;
-        if std::mem::take(&mut durable.snapshot) {
+        if durable.submitted < last {
+            write.entries = self.log.slice(durable.submitted + 1, usize::MAX, self.tuning.append_bytes);
+            durable.submitted += write.entries.len() as u64;
+        }
+        let snapshot = std::mem::take(&mut durable.snapshot).then(|| self.log.snapshot.clone());
+        if let Some(snapshot) = &snapshot {
+            write.snapshot = Some((snapshot.meta.clone(), snapshot.pages.len() as u32));
             durable.snapshot_seq = seq;
         }
-        durable.next_seq += 1;
-        durable.writes.push_back((seq, durable.submitted));
         assert!(durable.submitted <= last, "only entries of the log are written");
-        let named = snapshot.as_ref().map(|snapshot| (snapshot.meta.clone(), snapshot.pages.len() as u32));
-        let write = Write { hard: self.hard, entries, snapshot: named, keep_from: self.log.first() };
+        durable.writes.push_back(PendingWrite { seq, last_index: durable.submitted });
         Some((seq, write, snapshot))
     }
 
@@ -126,10 +131,9 @@ impl Raft {
         let durable = &mut self.durable;
         assert!(seq < durable.next_seq, "only what was written is durable");
         durable.saved = durable.saved.max(seq);
-        while let Some(&(written, last)) = durable.writes.front().filter(|(written, _)| *written <= seq) {
-            assert!(written <= durable.saved, "writes become durable in their order");
-            durable.index = durable.index.max(last);
-            durable.writes.pop_front();
+        while let Some(write) = durable.writes.pop_front_if(|write| write.seq <= seq) {
+            assert!(write.seq <= durable.saved, "writes become durable in their order");
+            durable.index = durable.index.max(write.last_index);
         }
         self.note_progress(io.now);
         self.send_held(io);
@@ -146,51 +150,44 @@ impl Raft {
         self.durable.hard == self.hard && self.durable.saved >= self.durable.hard_seq
     }
 
-    /// Sends a message as soon as this member's term and vote are durable.
-    pub(super) fn send(&mut self, to: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
+    /// Sends a message of the current term as soon as this member's term and vote are durable.
+    pub(super) fn send(&mut self, to: MemberId, body: Body, io: &mut Io<'_>) {
+        self.send_in_term(to, self.hard.term, body, io);
+    }
+
+    /// Like [`Raft::send`], for pre-votes, which name a future term.
+    pub(super) fn send_in_term(&mut self, to: MemberId, term: u64, body: Body, io: &mut Io<'_>) {
         assert!(to != self.me, "a member sends itself nothing");
         if self.planted.has(Defect::VoteBeforeSync) && matches!(body, Body::VoteReply { .. }) {
             return io.effects.push(Effect::Send { to, term, body });
         }
         if self.hard_is_durable() {
-            io.effects.push(Effect::Send { to, term, body });
-        } else {
-            let durable = &mut self.durable;
-            let gate = if durable.hard == self.hard { durable.hard_seq } else { durable.next_seq };
-            durable.held.push_back((gate, to, term, body));
-            if durable.held.len() > HELD_MAX {
-                durable.held.pop_front();
-            }
+            return io.effects.push(Effect::Send { to, term, body });
+        }
+        let durable = &mut self.durable;
+        // If no write has the current term and vote yet, the next one will.
+        let seq = if durable.hard == self.hard { durable.hard_seq } else { durable.next_seq };
+        durable.held.push_back(HeldMessage { seq, to, term, body });
+        if durable.held.len() > HELD_MAX {
+            durable.held.pop_front();
         }
     }
 
     fn send_held(&mut self, io: &mut Io<'_>) {
         let durable = &mut self.durable;
-        while let Some((_, to, term, body)) = durable.held.pop_front_if(|held| held.0 <= durable.saved) {
-            // Messages of earlier terms are dropped.
+        while let Some(HeldMessage { to, term, body, .. }) = durable.held.pop_front_if(|held| held.seq <= durable.saved)
+        {
+            // A vote of an earlier term may have been replaced before any write contained it.
             if term >= self.hard.term {
                 io.effects.push(Effect::Send { to, term, body });
             }
         }
     }
 
-    /// A follower tells its leader how much of the matching log is durable now.
-    fn acknowledge_durable(&mut self, io: &mut Io<'_>) {
-        let matched = self.durable.index.min(self.follower.verified);
-        let Some(leader) = self.leader.filter(|leader| *leader != self.me) else { return };
-        if matched > self.follower.acknowledged {
-            self.follower.acknowledged = matched;
-            let body = Body::AppendReply { round: self.follower.round, outcome: Appended::Matched(matched) };
-            self.send(leader, self.hard.term, body, io);
-        }
-    }
-
     /// Drops the claim once the durable log is at least as up to date as what was lost.
     pub(super) fn settle_claim(&mut self, io: &mut Io<'_>) {
         let Some(claim) = self.hard.claim else { return };
-        let index = self.durable.index;
-        let has = self.log.term_at(index).is_some_and(|term| super::Position { term, index } >= claim);
-        if has {
+        if self.log.position(self.durable.index).is_some_and(|durable_end| durable_end >= claim) {
             self.hard.claim = None;
             io.mark(contract::mark!("raft.claim_settled"));
         }

@@ -1,6 +1,6 @@
 //! The follower's side of replication: entries, conflicts, and snapshots page by page.
 
-use super::core::Raft;
+use super::core::{PartialSnapshot, Raft};
 use super::effect::{Effect, Io};
 use super::types::{Appended, Body, Entry, MemberId, Position, Snapshot, SnapshotMeta};
 use contract::{Blob, mark};
@@ -10,7 +10,7 @@ const PAGES_MAX: u32 = 1 << 20;
 
 impl Raft {
     /// Notes a message from this term's leader.
-    fn accept_leader(&mut self, from: MemberId, round: u64, io: &mut Io<'_>) {
+    pub(super) fn accept_leader(&mut self, from: MemberId, round: u64, io: &mut Io<'_>) {
         assert!(self.leader.is_none_or(|leader| leader == from), "a term has one leader (Election Safety)");
         self.become_follower(self.hard.term, Some(from), io);
         self.leader_heard_at = io.now;
@@ -19,61 +19,71 @@ impl Raft {
         self.follower.verified = self.follower.verified.max(self.commit_index);
     }
 
+    /// The receiver's steps of AppendEntries (Raft, figure 2).
     pub(super) fn on_append_entries(
         &mut self,
-        from: MemberId,
-        (previous, entries): (Position, Vec<Entry>),
-        commit: u64,
+        mut previous: Position,
+        mut entries: Vec<Entry>,
+        leader_commit: u64,
         round: u64,
         io: &mut Io<'_>,
     ) {
-        self.accept_leader(from, round, io);
         if !are_consecutive(previous, &entries) {
-            io.mark(mark!("raft.malformed"));
-            return;
+            return io.mark(mark!("raft.malformed"));
         }
-        let (previous, entries) = self.skip_committed(previous, entries);
-        if self.log.term_at(previous.index) != Some(previous.term) {
+        // The committed prefix is the same everywhere. It is skipped before the check, because it may be compacted.
+        if previous.index < self.commit_index {
+            entries.retain(|entry| entry.at.index > self.commit_index);
+            let committed = self.log.position(self.commit_index);
+            previous = committed.unwrap_or_else(|| unreachable!("the end of the committed prefix is kept"));
+        }
+        // The consistency check: logs that share an entry are equal up to it (Log Matching).
+        if !self.log.holds(previous) {
             io.mark(mark!("raft.conflict"));
-            let common = self.log.last_possible_match(previous.index, previous.term);
-            let Some(hint) = common else { unreachable!("the committed prefix is common, and its end is kept") };
+            let hint = self.log.last_possible_match(previous);
+            let Some(hint) = hint else { unreachable!("the committed prefix is common, and its end is kept") };
             assert!(hint.index >= self.commit_index, "the committed prefix is common");
-            let body = Body::AppendReply { round, outcome: Appended::Conflict(hint) };
-            return self.send(from, self.hard.term, body, io);
+            return self.send_to_leader(Body::AppendReply { round, outcome: Appended::Conflict(hint) }, io);
         }
         let end = previous.index + entries.len() as u64;
         for entry in entries {
             self.append_from_leader(entry, io);
         }
         self.follower.verified = self.follower.verified.max(end);
-        self.commit_to(commit.min(self.follower.verified), io);
-        self.acknowledge(from, round, io);
+        // Entries beyond the verified ones may be left over from an earlier leader, so they must not commit.
+        self.commit_to(leader_commit.min(self.follower.verified), io);
+        // This reply confirms the round at once. Another one follows when the new entries are durable.
+        self.acknowledge(round, io);
     }
 
-    fn acknowledge(&mut self, leader: MemberId, round: u64, io: &mut Io<'_>) {
-        let matched = self.durable.index.min(self.follower.verified);
-        self.follower.acknowledged = self.follower.acknowledged.max(matched);
-        let body = Body::AppendReply { round, outcome: Appended::Matched(matched) };
-        self.send(leader, self.hard.term, body, io);
-    }
-
-    /// Drops the part of a message that is in the committed prefix, which is the same everywhere.
-    fn skip_committed(&self, previous: Position, mut entries: Vec<Entry>) -> (Position, Vec<Entry>) {
-        if previous.index >= self.commit_index {
-            return (previous, entries);
+    /// Tells the leader of entries that have become durable since the last reply.
+    pub(super) fn acknowledge_durable(&mut self, io: &mut Io<'_>) {
+        if self.leader.is_some() && self.match_index() > self.follower.acknowledged {
+            self.acknowledge(self.follower.round, io);
         }
-        let known = (self.commit_index - previous.index).min(entries.len() as u64);
-        entries.drain(..known as usize);
-        let Some(term) = self.log.term_at(self.commit_index) else {
-            unreachable!("the end of the committed prefix is kept")
-        };
-        (Position { term, index: self.commit_index }, entries)
+    }
+
+    fn acknowledge(&mut self, round: u64, io: &mut Io<'_>) {
+        let match_index = self.match_index();
+        self.follower.acknowledged = self.follower.acknowledged.max(match_index);
+        self.send_to_leader(Body::AppendReply { round, outcome: Appended::Matched(match_index) }, io);
+    }
+
+    /// The leader may count this member's copy up to here.
+    fn match_index(&self) -> u64 {
+        self.durable.index.min(self.follower.verified)
+    }
+
+    fn send_to_leader(&mut self, body: Body, io: &mut Io<'_>) {
+        let Some(leader) = self.leader else { unreachable!("a follower replies only to a known leader") };
+        self.send(leader, body, io);
     }
 
     /// Appends an entry unless the log has it. A conflicting entry is removed first, with everything after it.
     fn append_from_leader(&mut self, entry: Entry, io: &mut Io<'_>) {
         let index = entry.at.index;
         match self.log.term_at(index) {
+            // A delayed message must not truncate the entries that arrived after it.
             Some(term) if term == entry.at.term => return,
             Some(_) => {
                 assert!(index > self.commit_index, "a committed entry is never overwritten");
@@ -87,50 +97,48 @@ impl Raft {
         self.log.push(entry);
     }
 
+    /// The receiver's steps of InstallSnapshot (Raft, figure 13), for page number `page` of `pages`.
     pub(super) fn on_install_snapshot(
         &mut self,
-        from: MemberId,
-        (meta, page, pages, data): (SnapshotMeta, u32, u32, Blob),
+        meta: SnapshotMeta,
+        page: u32,
+        pages: u32,
+        data: Blob,
         round: u64,
         io: &mut Io<'_>,
     ) {
-        self.accept_leader(from, round, io);
-        if meta.at.index <= self.commit_index {
-            return self.acknowledge(from, round, io);
+        let index = meta.at.index;
+        if index <= self.commit_index {
+            return self.acknowledge(round, io);
         }
         if page >= pages || pages > PAGES_MAX {
-            io.mark(mark!("raft.malformed"));
-            return;
+            return io.mark(mark!("raft.malformed"));
         }
-        let index = meta.at.index;
-        let same = |(known, held): &(SnapshotMeta, Vec<_>)| *known == meta && held.len() == pages as usize;
-        if !self.follower.incoming.as_ref().is_some_and(same) {
-            self.follower.incoming = Some((meta, vec![None; pages as usize]));
-        }
-        let Some((_, held)) = &mut self.follower.incoming else { unreachable!("it was just set") };
-        held[page as usize] = Some(data);
-        let wanted = held.iter().position(Option::is_none).unwrap_or(held.len()) as u32;
+        let mut partial = match self.follower.incoming.take() {
+            Some(partial) if partial.meta == meta && partial.pages.len() == pages as usize => partial,
+            _ => PartialSnapshot { meta, pages: vec![None; pages as usize] },
+        };
+        partial.pages[page as usize] = Some(data);
+        let wanted = partial.pages.iter().position(Option::is_none).map_or(pages, |missing| missing as u32);
         if wanted == pages {
-            self.install(io);
+            self.install(Snapshot { meta: partial.meta, pages: partial.pages.into_iter().flatten().collect() }, io);
+        } else {
+            self.follower.incoming = Some(partial);
         }
-        self.send(from, self.hard.term, Body::PageReply { round, index, wanted }, io);
+        self.send_to_leader(Body::PageReply { round, index, wanted }, io);
     }
 
     /// All pages have arrived: the snapshot replaces the log, unless the log contains its last entry (Raft, section 7).
-    fn install(&mut self, io: &mut Io<'_>) {
-        let Some((meta, held)) = self.follower.incoming.take() else { return };
-        let at = meta.at;
+    fn install(&mut self, snapshot: Snapshot, io: &mut Io<'_>) {
+        let at = snapshot.meta.at;
         assert!(at.index > self.commit_index, "a snapshot brings something new");
-        if self.log.term_at(at.index) == Some(at.term) {
+        if self.log.holds(at) {
             self.follower.verified = self.follower.verified.max(at.index);
             return self.commit_to(at.index, io);
         }
-        let pages: Vec<Blob> = held.into_iter().flatten().collect();
-        let snapshot = Snapshot { meta, pages: pages.into() };
         self.log.restore(&snapshot);
         self.durable.restored(at.index);
         self.commit_index = at.index;
-        self.handed = at.index;
         self.follower.verified = at.index;
         self.follower.acknowledged = 0;
         io.mark(mark!("raft.snapshot_installed"));
@@ -139,11 +147,12 @@ impl Raft {
 }
 
 /// Whether the entries follow `previous` and one another without a gap.
-fn are_consecutive(previous: Position, entries: &[Entry]) -> bool {
-    let mut last = previous;
-    entries.iter().all(|entry| {
-        let follows = entry.at.index == last.index + 1 && entry.at.term >= last.term;
-        last = entry.at;
-        follows
-    })
+fn are_consecutive(mut previous: Position, entries: &[Entry]) -> bool {
+    for entry in entries {
+        if entry.at.index != previous.index + 1 || entry.at.term < previous.term {
+            return false;
+        }
+        previous = entry.at;
+    }
+    true
 }

@@ -8,10 +8,15 @@ use super::types::{Appended, Body, Entry, MemberId, Payload, Position};
 use crate::planted::Defect;
 use contract::{Blob, Duration, Time, mark};
 
-/// For how many of the longest election timeouts a leader stays in office while its disk hangs or answers come late.
+/// A leader whose disk hangs, or whose replies come late, steps down after this many of the longest election timeouts.
 const STALL_TIMEOUTS: u32 = 4;
-/// How many start times of rounds are kept.
-const ROUNDS_KEPT: usize = 64;
+
+impl Role {
+    fn progress_of(&mut self, follower: MemberId) -> Option<&mut Progress> {
+        let Role::Leader(leadership) = self else { return None };
+        leadership.progress.get_mut(&follower)
+    }
+}
 
 impl Raft {
     /// Appends a command to the log. It is committed when [`super::Effect::Commit`] contains it at this position. It
@@ -20,12 +25,13 @@ impl Raft {
     /// # Errors
     /// If the command is not accepted now.
     pub fn propose(&mut self, command: Blob, io: &mut Io<'_>) -> Result<Position, NotTaken> {
-        let waiting = self.log.last().index - self.commit_index;
+        let uncommitted = self.log.last().index - self.commit_index;
         let Role::Leader(leadership) = &self.role else { return Err(NotTaken::NotLeader) };
-        if leadership.transfer.is_some() || waiting >= self.tuning.uncommitted as u64 {
+        if leadership.transfer.is_some() || uncommitted >= self.tuning.uncommitted as u64 {
             return Err(NotTaken::NotNow);
         }
         let at = self.append_as_leader(Payload::Command(command), io);
+        // The leader writes in parallel with its followers (thesis, section 10.2.1).
         self.replicate_all(io);
         Ok(at)
     }
@@ -44,6 +50,7 @@ impl Raft {
     pub(super) fn append_as_leader(&mut self, payload: Payload, io: &mut Io<'_>) -> Position {
         assert!(self.leads(), "only a leader appends of its own");
         let at = Position { term: self.hard.term, index: self.log.last().index + 1 };
+        // The time without anything to commit was no stall.
         if self.commit_index + 1 == at.index {
             self.note_progress(io.now);
         }
@@ -54,50 +61,35 @@ impl Raft {
 
     /// Tracks exactly the members of the configuration in force.
     fn track_members(&mut self, now: Time) {
-        let ((_, members), me, last) = (self.log.configuration(), self.me, self.log.last().index);
+        let members = self.log.configuration();
         let Role::Leader(leadership) = &mut self.role else { return };
         leadership.progress.retain(|member, _| members.has(*member));
-        for member in members.all().filter(|member| *member != me) {
-            leadership.progress.entry(member).or_insert_with(|| Progress::new(last, now));
+        for member in members.all().filter(|member| *member != self.me) {
+            leadership.progress.entry(member).or_insert_with(|| Progress::new(self.log.last().index, now));
         }
     }
 
     pub(super) fn replicate_all(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &self.role else { return };
-        let members: Vec<MemberId> = leadership.progress.keys().copied().collect();
-        for member in members {
-            self.replicate(member, io);
+        for follower in leadership.followers() {
+            self.replicate(follower, io);
         }
     }
 
-    /// Sends `member` the entries that it lacks, as far as flow control allows.
-    fn replicate(&mut self, member: MemberId, io: &mut Io<'_>) {
-        let last = self.log.last().index;
-        loop {
-            let Some((progress, round)) = self.progress_of(member) else { return };
-            let full = match &progress.state {
-                State::Probe { waiting } => *waiting,
-                State::Replicate => false,
-                State::Snapshot { .. } => true,
-            };
-            let (next, flying) = (progress.next_index, progress.in_flight.len());
-            if full || next > last || flying >= self.tuning.in_flight {
+    /// Sends a follower the entries that it lacks, as far as flow control allows.
+    fn replicate(&mut self, follower: MemberId, io: &mut Io<'_>) {
+        while let Some(progress) = self.role.progress_of(follower) {
+            let next_index = progress.next_index;
+            if next_index > self.log.last().index || !progress.may_send(self.tuning.in_flight) {
                 return;
             }
-            if next < self.log.first() {
-                return self.begin_snapshot(member, io);
+            if next_index < self.log.first() {
+                return self.begin_snapshot(follower, io);
             }
             let count = if (io.choose)("raft.single_entry") { 1 } else { self.tuning.append_entries };
-            let entries = self.log.slice(next, count, self.tuning.append_bytes);
-            let end = next + entries.len() as u64 - 1;
-            self.send_append(member, next, entries, round, io);
-            let Some((progress, _)) = self.progress_of(member) else { return };
-            if let State::Probe { waiting } = &mut progress.state {
-                *waiting = true;
-            } else {
-                progress.next_index = end + 1;
-                progress.in_flight.push_back(end);
-            }
+            let entries = self.log.slice(next_index, count, self.tuning.append_bytes);
+            progress.on_sent(next_index + entries.len() as u64 - 1);
+            self.send_append(follower, next_index, entries, io);
         }
     }
 
@@ -111,110 +103,88 @@ impl Raft {
     /// Like [`Self::hears`] for the member in `slot`, but also true while it has had no time to answer.
     pub(crate) fn hears_slot(&self, slot: u32, now: Time) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
-        let timeout = self.tuning.longest_election();
-        leadership.progress.iter().any(|(member, progress)| member.slot == slot && progress.is_responsive(now, timeout))
+        let mut in_slot = leadership.progress.iter().filter(|(member, _)| member.slot == slot);
+        in_slot.any(|(_, progress)| progress.is_responsive(now, self.tuning.longest_election()))
     }
 
-    fn progress_of(&mut self, member: MemberId) -> Option<(&mut Progress, u64)> {
-        let Role::Leader(leadership) = &mut self.role else { return None };
-        let round = leadership.round;
-        leadership.progress.get_mut(&member).map(|progress| (progress, round))
+    fn send_append(&mut self, follower: MemberId, next_index: u64, entries: Vec<Entry>, io: &mut Io<'_>) {
+        let Role::Leader(leadership) = &self.role else { return };
+        let previous = self.log.position(next_index - 1);
+        let Some(previous) = previous else { unreachable!("the entry before a kept one has its term") };
+        self.send(follower, Body::Append { previous, entries, commit: self.commit_index, round: leadership.round }, io);
     }
 
-    fn send_append(&mut self, to: MemberId, next: u64, entries: Vec<Entry>, round: u64, io: &mut Io<'_>) {
-        let index = next - 1;
-        let Some(term) = self.log.term_at(index) else { unreachable!("the entry before a kept one has its term") };
-        let previous = Position { term, index };
-        let body = Body::Append { previous, entries, commit: self.commit_index, round };
-        self.send(to, self.hard.term, body, io);
-    }
-
-    fn begin_snapshot(&mut self, member: MemberId, io: &mut Io<'_>) {
-        let snapshot = self.log.snapshot.clone();
-        assert!(!snapshot.pages.is_empty(), "what is not kept is in a snapshot");
+    fn begin_snapshot(&mut self, follower: MemberId, io: &mut Io<'_>) {
+        let Some(progress) = self.role.progress_of(follower) else { return };
+        assert!(!self.log.snapshot.pages.is_empty(), "what is not kept is in a snapshot");
         io.mark(mark!("raft.snapshot_sent"));
-        let Some((progress, round)) = self.progress_of(member) else { return };
         progress.in_flight.clear();
-        progress.state = State::Snapshot { snapshot, wanted: 0 };
-        self.send_page(member, round, io);
+        // The transfer keeps its snapshot, so that a newer one does not restart it.
+        progress.state = State::Snapshot { snapshot: self.log.snapshot.clone(), wanted: 0 };
+        self.send_page(follower, io);
     }
 
-    fn send_page(&mut self, member: MemberId, round: u64, io: &mut Io<'_>) {
-        let Some((progress, _)) = self.progress_of(member) else { return };
-        let State::Snapshot { snapshot, wanted } = &progress.state else { return };
-        let (page, pages) = (*wanted, snapshot.pages.len() as u32);
-        // All pages have arrived; only the confirmation that they are durable is missing.
-        let page = page.min(pages - 1);
-        let (meta, data) = (snapshot.meta.clone(), snapshot.pages[page as usize].clone());
-        self.send(member, self.hard.term, Body::Page { meta, page, pages, data, round }, io);
+    fn send_page(&mut self, follower: MemberId, io: &mut Io<'_>) {
+        let Role::Leader(leadership) = &self.role else { return };
+        let State::Snapshot { snapshot, wanted } = &leadership.progress[&follower].state else { return };
+        let pages = snapshot.pages.len() as u32;
+        // While the follower makes the complete snapshot durable, the last page serves as its heartbeat.
+        let page = (*wanted).min(pages - 1);
+        let data = snapshot.pages[page as usize].clone();
+        self.send(follower, Body::Page { meta: snapshot.meta.clone(), page, pages, data, round: leadership.round }, io);
     }
 
-    /// Begins a round: tells every member that this leader still leads.
+    /// Begins a round of heartbeats.
     pub(super) fn begin_round(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
-        leadership.round += 1;
-        let round = leadership.round;
-        leadership.rounds.push_back((round, io.now));
-        while leadership.rounds.len() > ROUNDS_KEPT {
-            leadership.rounds.pop_front();
+        leadership.next_round(io.now, self.tuning.round_interval());
+        for follower in leadership.followers() {
+            self.send_heartbeat(follower, io);
         }
-        leadership.heartbeat_at = io.now + self.tuning.round_interval();
-        for read in leadership.reads.iter_mut().filter(|read| read.round.is_none()) {
-            read.round = Some(round);
-        }
-        let members: Vec<MemberId> = leadership.progress.keys().copied().collect();
-        for member in members {
-            self.send_heartbeat(member, round, io);
-        }
+        // A lone voter needs no reply.
         self.confirm_reads(io);
     }
 
-    /// Sends `member` at least one message.
-    fn send_heartbeat(&mut self, member: MemberId, round: u64, io: &mut Io<'_>) {
-        let first = self.log.first();
-        let Some((progress, _)) = self.progress_of(member) else { return };
-        match &mut progress.state {
-            State::Snapshot { .. } => self.send_page(member, round, io),
-            state => {
-                if let State::Probe { waiting } = state {
-                    *waiting = false;
-                }
-                let next = progress.next_index;
-                if next < first {
-                    return self.begin_snapshot(member, io);
-                }
-                self.send_append(member, next, Vec::new(), round, io);
-                self.replicate(member, io);
-            }
+    /// Sends a follower at least one message. This also repeats a probe or a page that was lost.
+    fn send_heartbeat(&mut self, follower: MemberId, io: &mut Io<'_>) {
+        let Some(progress) = self.role.progress_of(follower) else { return };
+        match progress.state {
+            State::Snapshot { .. } => return self.send_page(follower, io),
+            State::ProbeSent => progress.state = State::Probe,
+            State::Probe | State::Replicate => {}
         }
+        let next_index = progress.next_index;
+        if next_index < self.log.first() {
+            return self.begin_snapshot(follower, io);
+        }
+        self.send_append(follower, next_index, Vec::new(), io);
+        self.replicate(follower, io);
     }
 
     /// Handles a leader's timeouts: the next round, the end of a transfer, and the loss of its majority.
     pub(super) fn tick_leader(&mut self, io: &mut Io<'_>) {
-        let (me, timeout) = (self.me, self.tuning.longest_election());
-        let (_, configuration) = self.log.configuration();
         let Role::Leader(leadership) = &mut self.role else { return };
         if leadership.transfer.is_some_and(|transfer| io.now >= transfer.until) {
             leadership.transfer = None;
             io.mark(mark!("raft.transfer_failed"));
         }
-        let answers_within = |timeout: Duration| {
-            let there = |member: &&MemberId| {
-                **member == me || leadership.progress.get(member).is_some_and(|p| p.is_responsive(io.now, timeout))
-            };
-            configuration.voters.iter().filter(there).count() >= configuration.majority()
+        // A leader that cannot commit steps down (thesis, section 6.2). Both checks come before the heartbeats,
+        // which would keep the healthy members from electing another one.
+        let majority_replies_within = |timeout: Duration| {
+            self.log
+                .configuration()
+                .has_majority(|voter| voter == self.me || leadership.progress[&voter].is_responsive(io.now, timeout))
         };
-        if !answers_within(timeout) {
+        if !majority_replies_within(self.tuning.longest_election()) {
             io.mark(mark!("raft.majority_lost"));
             return self.become_follower(self.hard.term, None, io);
         }
-        if answers_within(self.tuning.election / 2) {
+        if majority_replies_within(self.tuning.election / 2) {
             leadership.prompt_majority_at = io.now;
         }
-        let waits = self.durable.index < self.log.last().index && self.commit_index < self.log.last().index;
-        let limps_since = |last: Time| io.now >= last + timeout * STALL_TIMEOUTS;
-        if (waits && limps_since(leadership.progressed_at)) || limps_since(leadership.prompt_majority_at) {
-            // Its heartbeats keep the others from standing for election, and one of them may be healthy.
+        let is_long_ago = |time: Time| io.now >= time + self.tuning.longest_election() * STALL_TIMEOUTS;
+        let awaits_disk = self.durable.index.max(self.commit_index) < self.log.last().index;
+        if (awaits_disk && is_long_ago(leadership.progressed_at)) || is_long_ago(leadership.prompt_majority_at) {
             io.mark(mark!("raft.limping_leader_gave_up"));
             return self.become_follower(self.hard.term, None, io);
         }
@@ -231,75 +201,53 @@ impl Raft {
         }
     }
 
-    /// Notes that `from` answered a message of round `round`.
-    fn note_reply(&mut self, from: MemberId, round: u64) -> Option<&mut Progress> {
-        let Role::Leader(leadership) = &mut self.role else { return None };
-        let began = leadership.rounds.iter().find(|(number, _)| *number == round).map(|(_, began)| *began);
-        let progress = leadership.progress.get_mut(&from)?;
-        if round > progress.round && round <= leadership.round {
-            progress.round = round;
-            progress.round_at = began.unwrap_or(progress.round_at);
-        }
-        Some(progress)
-    }
-
     pub(super) fn on_append_reply(&mut self, from: MemberId, round: u64, outcome: Appended, io: &mut Io<'_>) {
-        let last = self.log.last().index;
-        let common = match outcome {
-            // If the log no longer reaches back that far, the snapshot must be sent.
-            Appended::Conflict(hint) => self.log.last_possible_match(hint.index, hint.term).map_or(0, |at| at.index),
-            Appended::Matched(_) => 0,
-        };
-        let Some(progress) = self.note_reply(from, round) else { return };
+        let Role::Leader(leadership) = &mut self.role else { return };
+        // A conflict confirms the round too: the follower still accepts this leader.
+        let Some(progress) = leadership.note_reply(from, round) else { return };
         match outcome {
-            Appended::Matched(matched) if matched > last => {
-                io.mark(mark!("raft.malformed"));
-                return;
+            Appended::Matched(index) if index > self.log.last().index => return io.mark(mark!("raft.malformed")),
+            Appended::Matched(index) => progress.on_match(index),
+            // If the log no longer reaches back that far, index 0 makes the leader send its snapshot.
+            Appended::Conflict(hint) => {
+                progress.on_conflict(self.log.last_possible_match(hint).map_or(0, |at| at.index))
             }
-            Appended::Matched(matched) => progress.on_match(matched),
-            Appended::Conflict(_) => progress.on_conflict(common),
         }
+        // The commit comes first, so that the next messages carry the new commit index.
         self.advance_commit(io);
         self.confirm_reads(io);
         self.continue_transfer(io);
         self.replicate(from, io);
     }
 
-    pub(super) fn on_page_reply(&mut self, from: MemberId, round: u64, page: (u64, u32), io: &mut Io<'_>) {
-        let (index, asked) = page;
-        let Some(progress) = self.note_reply(from, round) else { return };
-        let mut more = false;
+    pub(super) fn on_page_reply(&mut self, from: MemberId, round: u64, index: u64, missing: u32, io: &mut Io<'_>) {
+        let Role::Leader(leadership) = &mut self.role else { return };
+        let Some(progress) = leadership.note_reply(from, round) else { return };
         if let State::Snapshot { snapshot, wanted } = &mut progress.state
             && snapshot.meta.at.index == index
         {
-            more = asked > *wanted && (asked as usize) < snapshot.pages.len();
-            *wanted = asked;
-        }
-        if more && let Some((_, round)) = self.progress_of(from) {
-            self.send_page(from, round, io);
+            // Only progress triggers the next page. Otherwise each duplicate would start another stream of pages.
+            let has_advanced = *wanted < missing;
+            *wanted = missing;
+            if has_advanced && (missing as usize) < snapshot.pages.len() {
+                self.send_page(from, io);
+            }
         }
         self.confirm_reads(io);
     }
 
-    /// Commits what a majority has, if that is an entry of this term (Raft, section 5.4.2 and figure 8).
+    /// Commits the entries that are durable on a majority.
     pub(super) fn advance_commit(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &self.role else { return };
-        let configuration = self.configuration();
-        let have = |member: &MemberId| {
-            if *member == self.me {
-                self.durable.index
-            } else {
-                leadership.progress.get(member).map_or(0, |p| p.match_index)
-            }
+        let match_index = |voter: MemberId| {
+            if voter == self.me { self.durable.index } else { leadership.progress[&voter].match_index }
         };
-        let mut copies: Vec<u64> = configuration.voters.iter().map(have).collect();
-        copies.sort_unstable_by(|a, b| b.cmp(a));
-        let Some(&index) = copies.get(configuration.majority() - 1) else { return };
+        let Some(index) = self.configuration().reached_by_majority(match_index) else { return };
         if self.planted.has(Defect::CommitsEarlierTerm) {
             return planted::commit_any_term(self, index, io);
         }
-        let of_this_term = index >= leadership.term_start;
-        if index > self.commit_index && of_this_term {
+        // An entry of an earlier term can be overwritten although a majority has it (Raft, figure 8).
+        if index > self.commit_index && index >= leadership.term_start {
             self.commit_to(index, io);
             self.replicate_all(io);
             self.leave_if_removed(io);

@@ -54,7 +54,7 @@ impl Log {
         assert!(index > self.snapshot.meta.at.index, "what a snapshot covers is committed");
         let Some(previous) = self.position(index - 1) else { unreachable!("what a snapshot covers is before it") };
         self.kept.replace_after(previous, &[]);
-        drop(self.configurations.split_off(&index));
+        self.configurations.retain(|at, _| *at < index);
     }
 
     /// Takes a newer snapshot of this log and drops entries that are more than `keep` before its end.
@@ -72,12 +72,14 @@ impl Log {
         *self = Log::new(snapshot.clone(), snapshot.meta.at, Vec::new());
     }
 
-    /// The latest configuration, and the index of the entry that contains it.
-    pub(super) fn configuration(&self) -> (u64, &Configuration) {
-        match self.configurations.last_key_value() {
-            Some((&index, configuration)) => (index, configuration),
-            None => (self.snapshot.meta.at.index, &self.snapshot.meta.configuration),
-        }
+    /// The latest configuration, committed or not.
+    pub(super) fn configuration(&self) -> &Configuration {
+        self.configurations.values().next_back().unwrap_or(&self.snapshot.meta.configuration)
+    }
+
+    /// The index of the entry with the latest configuration, or the snapshot's end if no later entry has one.
+    pub(super) fn configuration_index(&self) -> u64 {
+        self.configurations.keys().next_back().copied().unwrap_or(self.snapshot.meta.at.index)
     }
 
     /// The configuration that applies again if the entry with the latest one is lost.
@@ -93,16 +95,13 @@ impl Log {
         newest.map_or(&self.snapshot.meta.configuration, |(_, configuration)| configuration)
     }
 
-    /// The last position at or before `index` whose term is at most `term`: where two logs may still agree. `None` if
-    /// no kept entry qualifies.
-    pub(super) fn last_possible_match(&self, index: u64, term: u64) -> Option<Position> {
-        let mut index = index.min(self.last().index);
-        loop {
-            let found = self.position(index)?;
-            if found.term <= term {
-                return Some(found);
-            }
-            index = index.checked_sub(1)?;
+    /// The last position at which this log may agree with one that contains `other`. Terms never fall along a log, so
+    /// entries of later terms cannot. `None` if no kept entry qualifies.
+    pub(super) fn last_possible_match(&self, other: Position) -> Option<Position> {
+        let mut found = self.position(other.index.min(self.last().index))?;
+        while found.term > other.term {
+            found = self.position(found.index.checked_sub(1)?)?;
         }
+        Some(found)
     }
 }

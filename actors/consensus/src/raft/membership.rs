@@ -33,18 +33,19 @@ impl Raft {
     /// to single-server changes), or while the learner has not caught up.
     pub fn change(&mut self, change: Change, io: &mut Io<'_>) -> Result<Position, NotTaken> {
         let Role::Leader(leadership) = &self.role else { return Err(NotTaken::NotLeader) };
-        let caught_up =
-            |member: MemberId| leadership.progress.get(&member).is_some_and(|p| p.match_index >= self.commit_index);
         if !self.is_settled() || leadership.transfer.is_some() {
             return Err(NotTaken::NotNow);
         }
+        // A voter that lags would hold up commits (thesis, section 4.2.1).
         if let Change::Promote(member) = change
-            && !caught_up(member)
+            && leadership.progress.get(&member).is_none_or(|progress| progress.match_index < self.commit_index)
         {
             return Err(NotTaken::NotNow);
         }
         let next = changed(self.configuration(), change).ok_or(NotTaken::Pointless)?;
-        assert!(differs_by_one(self.configuration(), &next), "one voter changes at a time");
+        // Every old majority then overlaps every new one, so no joint consensus is needed.
+        let changed_voters = self.configuration().voters.symmetric_difference(&next.voters).count();
+        assert!(changed_voters <= 1, "one voter changes at a time");
         io.mark(mark!("raft.configuration_changed"));
         let at = self.append_as_leader(Payload::Configure(next), io);
         self.replicate_all(io);
@@ -83,42 +84,22 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else { return };
         let Some(Transfer { to, .. }) = leadership.transfer else { return };
         if leadership.progress.get(&to).is_some_and(|progress| progress.match_index == last) {
+            // This holds even if the transfer times out, because the message may still arrive.
             leadership.handed_over = true;
-            self.send(to, self.hard.term, Body::TimeoutNow, io);
+            self.send(to, Body::TimeoutNow, io);
         }
     }
 }
 
 /// The configuration after a step; `None` if the step is invalid, changes nothing or leaves no voter.
-fn changed(now: &Configuration, change: Change) -> Option<Configuration> {
-    let mut next = now.clone();
-    match change {
-        Change::AddLearner(member) => {
-            let taken = now.all().any(|other| other.slot == member.slot);
-            if taken || !next.learners.insert(member) {
-                return None;
-            }
-        }
-        Change::Promote(member) => {
-            if !next.learners.remove(&member) || !next.voters.insert(member) {
-                return None;
-            }
-        }
-        Change::Remove(member) => {
-            if !next.learners.remove(&member) && !next.voters.remove(&member) {
-                return None;
-            }
-        }
-        Change::Replace { old, new } => {
-            let same_place = old.slot == new.slot && old != new;
-            if !same_place || !(next.learners.remove(&old) || next.voters.remove(&old)) || !next.learners.insert(new) {
-                return None;
-            }
-        }
-    }
-    (!next.voters.is_empty()).then_some(next)
-}
-
-fn differs_by_one(now: &Configuration, next: &Configuration) -> bool {
-    now.voters.symmetric_difference(&next.voters).count() <= 1
+fn changed(current: &Configuration, change: Change) -> Option<Configuration> {
+    let mut next = current.clone();
+    let mut remove = |member| next.learners.remove(&member) || next.voters.remove(&member);
+    let is_valid = match change {
+        Change::AddLearner(new) => current.all().all(|other| other.slot != new.slot) && next.learners.insert(new),
+        Change::Promote(member) => next.learners.remove(&member) && next.voters.insert(member),
+        Change::Remove(member) => remove(member),
+        Change::Replace { old, new } => old.slot == new.slot && old != new && remove(old) && next.learners.insert(new),
+    };
+    (is_valid && !next.voters.is_empty()).then_some(next)
 }

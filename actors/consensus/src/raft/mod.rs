@@ -11,6 +11,22 @@
 //!
 //! [`Raft`] is told about messages, time, proposals and completed writes, and pushes the actions that it needs into
 //! [`Io::effects`]. [`Raft::next_write`] returns what to write next.
+//!
+//! | in the paper | here | file |
+//! |---|---|---|
+//! | rules for all servers | [`Raft::receive`]; a server is a *member* | `core.rs` |
+//! | `currentTerm`, `votedFor` | [`Hard`] | `durable.rs` |
+//! | `nextIndex`, `matchIndex` | `Progress` | `progress.rs` |
+//! | RequestVote | [`Body::Vote`] | `election.rs` |
+//! | AppendEntries | [`Body::Append`] | `leader.rs`, `follower.rs` |
+//! | InstallSnapshot | [`Body::Page`]; a chunk is a *page* | `leader.rs`, `follower.rs` |
+//!
+//! Four things differ from the paper:
+//!
+//! - Writes are asynchronous. A message waits in a queue for the write that it depends on (`durable.rs`).
+//! - Heartbeats are numbered by *round*, and replies repeat the number. That confirms reads (`reads.rs`).
+//! - A member whose disk has lost entries keeps a [claim](Hard::claim) to them.
+//! - A restored backup raises the term (`restore.rs`), and may lose its uncommitted entries (`survey.rs`).
 
 mod core;
 mod durable;

@@ -1,4 +1,4 @@
-//! What Raft's planted defects do and remember. Nothing here is correct.
+//! The code and state of Raft's planted defects. Nothing here is correct.
 
 use super::core::Raft;
 use super::effect::{Effect, Io};

@@ -1,4 +1,7 @@
 //! Linearizable reads without a log entry (thesis, section 6.4): ReadIndex and leases.
+//!
+//! A leader may have been deposed without knowing it. So it notes its commit index, and then waits until a majority
+//! replies to a new round of heartbeats. No later leader can have committed anything before that round began.
 
 use super::core::{Raft, Role};
 use super::effect::{Effect, Io};
@@ -21,7 +24,7 @@ impl Raft {
             (Role::Leader(_), _) => self.queue_read(context, None, io),
             (_, Some(leader)) => {
                 self.follower.reads.insert(context);
-                self.send(leader, self.hard.term, Body::ReadIndex { context }, io);
+                self.send(leader, Body::ReadIndex { context }, io);
             }
             _ => io.effects.push(Effect::ReadLost { context }),
         }
@@ -37,16 +40,16 @@ impl Raft {
 
     fn queue_read(&mut self, context: u64, follower: Option<MemberId>, io: &mut Io<'_>) {
         let leased = self.has_lease(io.now);
-        let commit = self.commit_index;
         let Role::Leader(leadership) = &mut self.role else { return };
         // Everything that was committed in earlier terms is before this term's first entry.
-        let read = PendingRead { context, follower, index: commit.max(leadership.term_start), round: None };
+        let read = PendingRead { context, follower, index: self.commit_index.max(leadership.term_start), round: None };
         if leased {
             assert!(self.tuning.lease_reads, "lease reads rely on clocks, so they are opt-in");
             assert!(!leadership.handed_over, "a successor does not wait for the lease to end");
             io.mark(mark!("raft.lease_read"));
             return self.finish_read(read, io);
         }
+        // Reads that arrive during a round share the next one.
         let idle = leadership.reads.is_empty();
         leadership.reads.push_back(read);
         if idle {
@@ -61,43 +64,30 @@ impl Raft {
         if !self.tuning.lease_reads || leadership.handed_over {
             return false;
         }
-        let configuration = self.configuration();
-        let began = |member: &MemberId| {
-            if *member == self.me { now } else { leadership.progress.get(member).map_or(Time::ZERO, |p| p.round_at) }
-        };
-        let mut rounds: Vec<Time> = configuration.voters.iter().map(began).collect();
-        rounds.sort_unstable_by(|a, b| b.cmp(a));
-        let Some(&since) = rounds.get(configuration.majority() - 1) else { return false };
+        let asked_at = |voter: MemberId| if voter == self.me { now } else { leadership.progress[&voter].round_at };
+        let Some(since) = self.configuration().reached_by_majority(asked_at) else { return false };
         let promised = nanos(self.tuning.election);
         let margin = (u128::from(promised) * u128::from(self.tuning.drift_ppm) * 2 / 1_000_000) as u64;
         since > Time::ZERO && now < since + Duration::from_nanos(promised.saturating_sub(margin))
     }
 
-    /// Answers the reads that a majority has confirmed since they arrived.
+    /// Finishes the reads whose round a majority has replied to, and begins a round if the next read has none.
     pub(super) fn confirm_reads(&mut self, io: &mut Io<'_>) {
-        let (me, (_, configuration)) = (self.me, self.log.configuration());
-        let mut confirmed = Vec::new();
-        let Role::Leader(leadership) = &mut self.role else { return };
-        while let Some(read) = leadership.reads.front().copied() {
-            let Some(round) = read.round else { break };
-            let heard = |member: &&MemberId| {
-                if self.planted.has(Defect::OldAnswersConfirmReads) && self.old_answers.confirm(**member, round) {
+        loop {
+            let Role::Leader(leadership) = &mut self.role else { return };
+            let Some(&read) = leadership.reads.front() else { return };
+            let Some(round) = read.round else { return self.begin_round(io) };
+            let has_replied = |voter: MemberId| {
+                if self.planted.has(Defect::OldAnswersConfirmReads) && self.old_answers.confirm(voter, round) {
                     return true;
                 }
-                **member == me || leadership.progress.get(member).map_or(0, |progress| progress.round) >= round
+                voter == self.me || leadership.progress[&voter].round >= round
             };
-            if configuration.voters.iter().filter(heard).count() < configuration.majority() {
-                break;
+            if !self.log.configuration().has_majority(has_replied) {
+                return;
             }
             leadership.reads.pop_front();
-            confirmed.push(read);
-        }
-        let more = leadership.reads.front().is_some_and(|read| read.round.is_none());
-        for read in confirmed {
             self.finish_read(read, io);
-        }
-        if more {
-            self.begin_round(io);
         }
     }
 
@@ -105,7 +95,7 @@ impl Raft {
         let PendingRead { context, follower, index, .. } = read;
         match follower {
             None => io.effects.push(Effect::ReadAt { context, index }),
-            Some(follower) => self.send(follower, self.hard.term, Body::ReadIndexReply { context, index }, io),
+            Some(follower) => self.send(follower, Body::ReadIndexReply { context, index }, io),
         }
     }
 
@@ -129,13 +119,6 @@ impl Raft {
         }
         for read in leadership.reads.drain(..).filter(|read| read.follower.is_none()) {
             io.effects.push(Effect::ReadLost { context: read.context });
-        }
-    }
-
-    /// Drops the reads that were forwarded, because their leader no longer leads.
-    pub(super) fn fail_forwarded_reads(&mut self, io: &mut Io<'_>) {
-        for context in std::mem::take(&mut self.follower.reads) {
-            io.effects.push(Effect::ReadLost { context });
         }
     }
 }

@@ -53,13 +53,14 @@ impl Raft {
         term > self.log.last().term && !is_jump(term, self.hard.term) && !is_jump(self.hard.term, term)
     }
 
-    /// What to send with each pre-vote and each reply to one; `None` except before the first leader after a restore.
+    /// The outline to send with each pre-vote and its reply; `None` except before the first leader after a restore.
     pub fn outline(&self) -> Option<Outline> {
         // A damaged log lacks entries that its member has acknowledged.
         if !self.is_restored() || !self.hard_is_durable() || self.hard.claim.is_some() {
             return None;
         }
-        let (mut end, mut earlier) = (self.log.last(), Vec::new());
+        let mut end = self.log.last();
+        let mut earlier = Vec::new();
         while earlier.len() < TERMS_MAX
             && let Some(before) = self.log.last_before_term(end.term)
         {
@@ -148,6 +149,7 @@ impl Raft {
         }
         let since = *self.survey.since.get_or_insert(now);
         let kept = self.last_to_keep(true);
+        // The result depends on the logs that are still unknown.
         if kept != self.last_to_keep(false) {
             return now < since + SURVEY_TIMEOUT;
         }
@@ -161,7 +163,8 @@ impl Raft {
         if !self.is_restored() {
             return;
         }
-        let (kept, last) = (self.last_to_keep(true).index, self.log.last().index);
+        let kept = self.last_to_keep(true).index;
+        let last = self.log.last().index;
         assert!(kept >= self.commit_index, "a committed entry is never dropped");
         if kept == last {
             return;

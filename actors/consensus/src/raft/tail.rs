@@ -85,12 +85,16 @@ impl Tail {
 
 /// As many of the entries as fit into about `bytes` bytes, but at least one.
 pub fn fitting<'e>(entries: impl Iterator<Item = &'e Entry>, bytes: usize) -> Vec<Entry> {
+    let mut batch = Vec::new();
     let mut size = 0;
-    let fits = entries.enumerate().take_while(|(nth, entry)| {
+    for entry in entries {
         size += entry.weight();
-        *nth == 0 || size <= bytes
-    });
-    fits.map(|(_, entry)| entry.clone()).collect()
+        if size > bytes && !batch.is_empty() {
+            break;
+        }
+        batch.push(entry.clone());
+    }
+    batch
 }
 
 impl Entry {

@@ -80,7 +80,7 @@ pub struct SnapshotMeta {
 /// A state machine's state, in pages that each fit into a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// What it covers.
+    /// The prefix of the log that it replaces.
     pub meta: SnapshotMeta,
     /// The state, in pages of at most [`crate::raft::Tuning::page_bytes`]; empty only before the first snapshot.
     pub pages: Arc<[Blob]>,
@@ -142,7 +142,7 @@ pub enum Body {
     },
     /// AppendEntries; without entries it is a heartbeat.
     Append {
-        /// The position before the first entry.
+        /// The position before the first entry: `prevLogTerm` and `prevLogIndex`.
         previous: Position,
         /// In order, without gaps.
         entries: Vec<Entry>,
@@ -158,9 +158,9 @@ pub enum Body {
         /// How far its log matches.
         outcome: Appended,
     },
-    /// A page of a snapshot.
+    /// InstallSnapshot: one page of a snapshot.
     Page {
-        /// What the snapshot covers.
+        /// The prefix of the log that the snapshot replaces.
         meta: SnapshotMeta,
         /// Which page, from 0.
         page: u32,
@@ -210,6 +210,18 @@ impl Configuration {
     /// The number of votes that a decision needs.
     pub fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
+    }
+
+    /// Whether a majority of the voters passes the test.
+    pub(crate) fn has_majority(&self, test: impl Fn(MemberId) -> bool) -> bool {
+        self.voters.iter().filter(|voter| test(**voter)).count() >= self.majority()
+    }
+
+    /// The highest value that a majority of the voters has reached; `None` if there are no voters.
+    pub(super) fn reached_by_majority<T: Copy + Ord>(&self, value: impl Fn(MemberId) -> T) -> Option<T> {
+        let mut values: Vec<T> = self.voters.iter().copied().map(value).collect();
+        values.sort_unstable_by(|a, b| b.cmp(a));
+        values.get(self.majority() - 1).copied()
     }
 
     /// Whether `member` is a voter or a learner.
