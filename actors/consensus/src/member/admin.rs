@@ -40,7 +40,7 @@ component::question!(Ask => Answer = "consensus.admin/2");
 /// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// What this member knows.
+    /// The member's view of its cluster.
     Status(Status),
     /// The leader has started the change; the status shows when it is done.
     Accepted,
@@ -84,7 +84,7 @@ pub struct Status {
 }
 
 /// A change that was accepted without a ticket.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Received {
     from: ProcessId,
     call: u64,
@@ -93,7 +93,8 @@ pub(super) struct Received {
 
 impl MemberV2 {
     pub(super) fn on_admin(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.received.iter().any(|it| (it.from, it.call, it.ask) == (call.from, call.id, ask)) {
+        let request = Received { from: call.from, call: call.id, ask };
+        if self.received.contains(&request) {
             call.answer(Answer::Accepted, ctx);
             return Ok(());
         }
@@ -106,7 +107,7 @@ impl MemberV2 {
             if self.received.len() == RECEIVED_MAX {
                 self.received.pop_front();
             }
-            self.received.push_back(Received { from: call.from, call: call.id, ask });
+            self.received.push_back(request);
         }
         call.answer(answer, ctx);
         Ok(())
@@ -141,6 +142,7 @@ impl Serving {
                 return Ok(self.reply_to_change(done));
             }
         };
+        // The ticket's holder decided on a configuration that may change now.
         self.ticket = None;
         let done = self.step(ctx, |raft, io| raft.change(change, io))?;
         Ok(self.reply_to_change(done.map(drop)))
@@ -148,10 +150,10 @@ impl Serving {
 
     /// Whether this leader would have no majority without that voter, so that the removal could not even be undone.
     fn is_needed_for_majority(&self, member: MemberId, now: Time) -> bool {
-        let raft = &self.raft;
-        let mut rest = raft.configuration().clone();
-        let answers = |voter: &&MemberId| **voter == raft.me() || raft.hears(**voter, now);
-        raft.leads() && rest.voters.remove(&member) && rest.voters.iter().filter(answers).count() < rest.majority()
+        let mut rest = self.raft.configuration().clone();
+        let is_voter = rest.voters.remove(&member);
+        let replies = |voter| voter == self.raft.me() || self.raft.hears(voter, now);
+        self.raft.leads() && is_voter && !rest.has_majority(replies)
     }
 
     fn lease_status(&self, number: u64, now: Time) -> Option<LeaseStatus> {

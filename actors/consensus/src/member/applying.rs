@@ -19,6 +19,7 @@ use std::fmt::{Display, Write};
 const PAUSE: Duration = Duration::from_micros(200);
 
 impl Serving {
+    /// Queues committed entries. Behind a backlog they wait for the next slice, which is already scheduled.
     pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         let was_behind = self.backlog.is_behind();
         self.backlog.entries.extend(entries);
@@ -55,6 +56,7 @@ impl Serving {
         }
     }
 
+    /// Does one slice of the backlog, in the order of the log: a snapshot, a partly applied command, further entries.
     fn catch_up(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         if let Some(mut loading) = self.backlog.loading.take() {
             if !loading.loader.load(slice(ctx)).map_err(unreadable)? {
@@ -98,7 +100,8 @@ impl Serving {
             .map_err(|error| Halt::new(format!("entry {} is not a command of this version: {error}", at.index)))?;
         self.snapshots.note_entry(if let Payload::Command(bytes) = &entry.payload { bytes.len() } else { 0 });
         assert!(at.index == self.applied + 1, "entries are applied in order, each once");
-        if is_jump(std::mem::replace(&mut self.applied_term, at.term), at.term) {
+        let previous_term = std::mem::replace(&mut self.applied_term, at.term);
+        if is_jump(previous_term, at.term) {
             self.jump(at.term, ctx);
         }
         self.mark_committed(entry, logged.as_ref(), ctx);
@@ -111,7 +114,7 @@ impl Serving {
         match limits {
             Some(limits) => self.set_limits(limits, ctx),
             // A log of 0.1.0 does not record its limits. A snapshot does, so the settings can be changed once there is one.
-            None => self.snapshots.due |= self.store.applied() == 0,
+            None => self.snapshots.is_due |= self.store.applied() == 0,
         }
         let limits = *self.store.limits();
         let (limits, slice) = if is_wide { (limits.wide(), slice(ctx)) } else { (limits, SLICE) };
@@ -132,9 +135,14 @@ impl Serving {
         self.note_lease(&applied, ctx);
         self.space.note_applied(at, &applied);
         if let Some(proposal) = self.proposals.remove(&at.index) {
-            let answer = applied.answer.filter(|_| proposal.term == at.term);
-            let answer = answer.map_or(Answer::Retry { leader: None }, explained);
-            proposal.callers.into_iter().for_each(|caller| self.transfers.answer(caller, answer.clone(), ctx));
+            let answer = match applied.answer {
+                // In another term, the entry at this index is not the one that was proposed.
+                Some(answer) if proposal.term == at.term => explained(answer),
+                _ => Answer::Retry { leader: None },
+            };
+            for caller in proposal.callers {
+                self.transfers.answer(caller, answer.clone(), ctx);
+            }
         }
     }
 
@@ -142,11 +150,13 @@ impl Serving {
     fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, MemberV2>) {
         self.store.jump_to(term);
         // 0.1.0 would replay the log without the jump, but refuses the snapshot.
-        self.snapshots.due = true;
+        self.snapshots.is_due = true;
         let revision = self.store.revision();
         ctx.mark(mark!("rcs.restored", revision = revision));
         ctx.mark(mark!("store.compacted", revision = revision));
-        self.store.leases().for_each(|(lease, _)| ctx.mark(mark!("lease.given_up", lease = lease)));
+        for (lease, _) in self.store.leases() {
+            ctx.mark(mark!("lease.given_up", lease = lease));
+        }
     }
 
     /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
@@ -190,8 +200,10 @@ impl Serving {
             }
         }
         // The jump compacts these changes before any watcher can see them.
-        for (revision, key) in applied.changed.iter().filter(|_| !self.awaits_jump()) {
-            ctx.mark(mark!("store.changed", revision = *revision, key = text(key)));
+        if !self.awaits_jump() {
+            for (revision, key) in &applied.changed {
+                ctx.mark(mark!("store.changed", revision = *revision, key = text(key)));
+            }
         }
         if let Some(revision) = applied.compacted {
             ctx.mark(mark!("store.compacted", revision = revision));

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 /// With this slice, the small stores of simulated runs take several too.
 const SMALL_SLICE: usize = 16;
 
-/// What the store has yet to do, in that order.
+/// The store's outstanding work, in the order of the fields.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backlog {
     pub(super) loading: Option<Loading>,

@@ -37,7 +37,7 @@ component::question!(Request => Reply = "consensus.change/1");
 pub enum Reply {
     /// The reply to [`Request::Prepare`].
     Prepared {
-        /// What this member knows.
+        /// The member's view of its cluster.
         status: Status,
         /// `None` if it does not lead, or an earlier change is not committed yet.
         ticket: Option<u64>,

@@ -1,4 +1,4 @@
-//! The member as the role `rcs` runs it, with what [`Config`] has no place for.
+//! The member as the role `rcs` runs it, with settings that the released [`Config`] cannot gain.
 
 use super::{Config, Input, MemberV2, Timer};
 use crate::planted::storage::Planted;

@@ -15,11 +15,11 @@ pub(super) struct Disk {
     retry: Retry,
     /// 0 until the session is open.
     session: u64,
-    /// What has been loaded, until that is complete.
+    /// `Some` from the start of a session until the whole disk is read.
     loading: Option<Box<Loading>>,
 }
 
-/// What has been loaded so far.
+/// The part of the disk's contents that has arrived.
 #[derive(Clone, Debug)]
 struct Loading {
     held: Held,
@@ -27,13 +27,13 @@ struct Loading {
     entries: Vec<Entry>,
 }
 
-/// What a reply means for the member.
+/// The meaning of a reply from the append process.
 #[derive(Debug)]
 pub(super) enum Event {
     /// Nothing to do.
     None,
     /// Loading is complete: the disk's identity and its contents.
-    Loaded(Box<(Held, Recovered)>),
+    Loaded { disk: u64, founding: Option<Founding>, recovered: Box<Recovered> },
     /// The disk now belongs to a cluster: load it again.
     Founded,
     /// The core's writes up to this number are durable.
@@ -87,7 +87,7 @@ impl Disk {
         }
         let Loading { held, pages, entries } = *loading;
         let recovered = recovered(&held, pages, entries);
-        Event::Loaded(Box::new((held, recovered)))
+        Event::Loaded { disk: held.disk, founding: held.founding, recovered: Box::new(recovered) }
     }
 
     /// Makes the founding durable. It is the session's only task: the member then opens the disk again.
@@ -104,9 +104,10 @@ impl Disk {
     /// Sends the core's next write.
     pub(super) fn write(&self, seq: u64, write: Write, snapshot: Option<&Snapshot>, ctx: &mut Ctx<'_, MemberV2>) {
         assert!(self.session != 0 && self.loading.is_none(), "a disk is read before it is written");
-        let pages = snapshot.into_iter().flat_map(|snapshot| snapshot.pages.iter().cloned());
-        for (page, data) in (0..).zip(pages) {
-            self.ask(Ask::Stage { seq, page, data }, ctx);
+        if let Some(snapshot) = snapshot {
+            for (page, data) in (0..).zip(snapshot.pages.iter().cloned()) {
+                self.ask(Ask::Stage { seq, page, data }, ctx);
+            }
         }
         self.ask(Ask::Save { seq, task: Task::Write(write) }, ctx);
     }
@@ -129,8 +130,10 @@ impl Loading {
 /// first kept entry if the snapshot covers that.
 fn recovered(held: &Held, pages: Vec<Blob>, mut entries: Vec<Entry>) -> Recovered {
     let genesis = held.founding.as_ref().map(|founding| founding.genesis.clone()).unwrap_or_default();
-    let none = SnapshotMeta { configuration: genesis, ..SnapshotMeta::default() };
-    let meta = held.snapshot.as_ref().map_or(none, |(meta, _)| meta.clone());
+    let meta = match &held.snapshot {
+        Some((meta, _)) => meta.clone(),
+        None => SnapshotMeta { configuration: genesis, ..SnapshotMeta::default() },
+    };
     let before = match entries.first() {
         Some(first) if first.at.index <= meta.at.index => entries.remove(0).at,
         _ => meta.at,

@@ -50,12 +50,22 @@ pub(super) struct Bootstrap {
     chosen: Option<Founding>,
 }
 
-/// What another replica's last hello said.
+/// Another replica, as its hellos describe it.
 #[derive(Clone, Debug, Default)]
 struct Peer {
+    /// The nonce of its last hello, which this replica repeats.
     nonce: u64,
-    /// Once it has repeated this replica's nonce: its identity, and which replicas it knows under which nonce of its own.
-    confirmed: Option<(MemberId, u64, BTreeSet<MemberId>)>,
+    /// Its last hello that repeated this replica's nonce.
+    confirmed: Option<Hello>,
+}
+
+/// The effect of a hello on a [`Bootstrap`].
+#[derive(Debug, PartialEq, Eq)]
+struct Receipt {
+    /// The hello repeats the current nonce, so it is recent enough to trust.
+    counts: bool,
+    /// This replica's own hellos have changed, and should be sent at once.
+    is_news: bool,
 }
 
 impl Bootstrap {
@@ -66,7 +76,7 @@ impl Bootstrap {
     /// All replicas whose hellos count, including this one.
     fn known(&self) -> BTreeSet<MemberId> {
         let others = self.peers.values().filter_map(|peer| peer.confirmed.as_ref());
-        others.map(|(member, ..)| *member).chain([self.me]).collect()
+        others.map(|hello| hello.from).chain([self.me]).collect()
     }
 
     fn hello(&self, to: u32) -> Hello {
@@ -74,49 +84,35 @@ impl Bootstrap {
         Hello { from: self.me, nonce: self.nonce, answers, knows: self.known(), founding: None }
     }
 
-    /// What the others must know as soon as the founding is durable here: with this replica, they would lose the cluster.
-    fn founded(&self) -> impl Iterator<Item = (u32, Hello)> {
-        let hello = |peer: &Peer| {
-            let founding = self.chosen.clone();
-            Hello { from: self.me, nonce: 0, answers: peer.nonce, knows: BTreeSet::new(), founding }
-        };
-        self.peers.iter().map(move |(slot, peer)| (*slot, hello(peer)))
-    }
-
-    /// Records another replica's hello. Returns whether it counts, and whether it brought news.
-    fn hear(&mut self, hello: &Hello, nonce: u64) -> (bool, bool) {
+    /// Records another replica's hello. `next_nonce` replaces the nonce if the hello shows that a disk was lost.
+    fn hear(&mut self, hello: &Hello, next_nonce: u64) -> Receipt {
         let peer = self.peers.entry(hello.from.slot).or_default();
-        let news = peer.nonce != hello.nonce;
+        let has_new_nonce = peer.nonce != hello.nonce;
         peer.nonce = hello.nonce;
         if hello.answers != self.nonce {
-            return (false, news);
+            return Receipt { counts: false, is_news: has_new_nonce };
         }
+        let is_news = has_new_nonce || peer.confirmed.is_none();
         match &mut peer.confirmed {
-            Some((member, ..)) if *member != hello.from => {
+            Some(earlier) if earlier.from != hello.from => {
                 // One of the two disks is gone, and earlier hellos may be from it: all replicas must confirm theirs.
-                self.nonce = nonce;
+                self.nonce = next_nonce;
                 self.peers.clear();
-                (false, true)
+                return Receipt { counts: false, is_news: true };
             }
-            // Until it draws another nonce, a replica only gets to know more. So an older hello that arrives late adds nothing.
-            Some((_, nonce, knows)) if *nonce == hello.nonce => {
-                knows.extend(&hello.knows);
-                (true, news)
-            }
-            known => {
-                let news = news || known.is_none();
-                *known = Some((hello.from, hello.nonce, hello.knows.clone()));
-                (true, news)
-            }
+            // Under one nonce a replica forgets nobody, so a delayed hello must not shrink the set.
+            Some(earlier) if earlier.nonce == hello.nonce => earlier.knows.extend(&hello.knows),
+            _ => peer.confirmed = Some(hello.clone()),
         }
+        Receipt { counts: true, is_news }
     }
 
     /// The first configuration, if this replica is the founder and all know the same disks.
     fn genesis(&self, count: usize) -> Option<Configuration> {
         let voters = self.known();
-        let agree = self.peers.values().all(|peer| peer.confirmed.as_ref().is_some_and(|(.., knows)| *knows == voters));
-        (self.me.slot == 0 && voters.len() == count && agree)
-            .then(|| Configuration { voters, learners: Default::default() })
+        let agrees = |peer: &Peer| peer.confirmed.as_ref().is_some_and(|hello| hello.knows == voters);
+        let is_ready = self.me.slot == 0 && voters.len() == count && self.peers.values().all(agrees);
+        is_ready.then(|| Configuration { voters, learners: BTreeSet::new() })
     }
 }
 
@@ -158,10 +154,15 @@ impl MemberV2 {
         self.try_bootstrap(ctx);
     }
 
-    /// This replica belongs to the cluster for good. Tells those who wait for it.
+    /// The founding is durable. The others are told only now, since a crash could have taken it back, and at once,
+    /// since this disk may be its only record.
     pub(super) fn on_founded(&mut self, ctx: &mut Ctx<'_, Self>) {
         if let Phase::Founding(bootstrap) = &self.phase {
-            bootstrap.founded().for_each(|(slot, hello)| self.send_hello(slot, hello, ctx));
+            for &slot in bootstrap.peers.keys() {
+                let founding = bootstrap.chosen.clone();
+                let hello = Hello { nonce: 0, knows: BTreeSet::new(), founding, ..bootstrap.hello(slot) };
+                self.send_hello(slot, hello, ctx);
+            }
         }
         self.disk = Disk::open(&self.config, ctx);
     }
@@ -185,7 +186,7 @@ impl MemberV2 {
                 }
             }
             Phase::Founding(bootstrap) if bootstrap.chosen.is_none() => {
-                let (counts, news) = bootstrap.hear(&hello, ctx.random().max(1));
+                let Receipt { counts, is_news } = bootstrap.hear(&hello, ctx.random().max(1));
                 match hello.founding {
                     Some(founding) if counts => {
                         let founder = founding.genesis.voters.contains(&bootstrap.me);
@@ -193,7 +194,7 @@ impl MemberV2 {
                         bootstrap.chosen = Some(founding.clone());
                         self.disk.found(founding, ctx);
                     }
-                    _ if news => self.broadcast_hello(ctx),
+                    _ if is_news => self.broadcast_hello(ctx),
                     _ => self.try_bootstrap(ctx),
                 }
             }
@@ -219,8 +220,8 @@ impl MemberV2 {
 impl Serving {
     /// A hello that repeats the listener's nonce, `answers`.
     pub(super) fn hello(&self, answers: u64) -> Hello {
-        let (from, founding) = (self.raft.me(), Some(self.founding.clone()));
-        Hello { from, nonce: 0, answers, knows: Default::default(), founding }
+        let founding = Some(self.founding.clone());
+        Hello { from: self.raft.me(), nonce: 0, answers, knows: BTreeSet::new(), founding }
     }
 
     /// Remembers a replica that said hello and is not in the configuration.
@@ -273,9 +274,9 @@ mod tests {
             knows: knows.iter().copied().collect(),
             founding: None,
         };
-        assert_eq!(founder.hear(&hello(&members), 1), (true, true));
+        assert_eq!(founder.hear(&hello(&members), 1), Receipt { counts: true, is_news: true });
         assert!(founder.genesis(2).is_some());
-        assert_eq!(founder.hear(&hello(&members[1..]), 1), (true, false));
+        assert_eq!(founder.hear(&hello(&members[1..]), 1), Receipt { counts: true, is_news: false });
         assert!(founder.genesis(2).is_some());
         // With another nonce, the replica has begun anew, and may have lost what it knew.
         let anew = Hello { nonce: 201, ..hello(&members[1..]) };

@@ -1,4 +1,4 @@
-//! The leader's timing of leases.
+//! The leader times the clients' leases. A lease ends only through the log, so no other member needs a clock for it.
 
 use super::serving::{Serving, Width};
 use super::{MemberV2, Timer};
@@ -23,7 +23,9 @@ impl Serving {
                 self.leases.insert(lease, ctx.now() + self.config.lease_timeout(ttl_ms));
                 self.schedule_leases(ctx);
             }
-            Some(LeaseEvent::Ended { lease }) => drop(self.leases.remove(&lease)),
+            Some(LeaseEvent::Ended { lease }) => {
+                self.leases.remove(&lease);
+            }
             _ => {}
         }
     }
@@ -42,6 +44,7 @@ impl Serving {
                 self.leases.remove(&lease);
                 continue;
             };
+            // A renewal that commits first raises the count, and the store then ignores this entry.
             self.propose(&Command::Expire { lease, renewals }, Width::Plain, ctx)?;
             // Proposes it again later in case this entry is lost.
             if let Some(at) = self.leases.get_mut(&lease) {

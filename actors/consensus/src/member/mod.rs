@@ -4,11 +4,14 @@
 //!            the disk is read        the disk belongs to a cluster
 //!   Opening ------------------> Founding ------------------------> Serving
 //!      ^                                                              |
-//!      +--------------------- the append process began anew ----------+
+//!      +--------------------- the append process restarted -----------+
 //! ```
 //!
 //! A member never syncs the disk. It sends writes to the append process of its node, so heartbeats continue while a
 //! sync hangs. If that process restarts, the member starts over from what the disk then holds.
+//!
+//! To follow a write: `requests.rs` proposes it to Raft, `serving.rs` sends Raft's messages, and `disk.rs` its writes.
+//! Once the entry is committed, `applying.rs` applies it to the store and replies. Reads and watches are in `waiting.rs`.
 
 pub mod admin;
 pub mod change;
@@ -40,7 +43,7 @@ use crate::raft::{Envelope, Tuning};
 use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Ask};
 use crate::rcs::{Limits, bulk};
-use crate::wal::message::{Held, Request};
+use crate::wal::message::Request;
 use component::{Ctx, Service, To};
 use contract::{Addr, Duration, Halt, mark};
 pub(crate) use deployed::Deployed;
@@ -221,11 +224,10 @@ impl Service for MemberV2 {
 impl MemberV2 {
     fn on_disk(&mut self, answer: component::Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (self.disk.hear(answer, ctx), &mut self.phase) {
-            (Event::Loaded(read), _) => {
-                let (Held { disk, founding, .. }, recovered) = *read;
+            (Event::Loaded { disk, founding, recovered }, _) => {
                 self.phase = match founding {
                     Some(founding) => {
-                        let serving = Serving::new(&self.config, self.extras.clone(), disk, founding, recovered, ctx)?;
+                        let serving = Serving::new(&self.config, self.extras.clone(), disk, founding, *recovered, ctx)?;
                         Phase::Serving(Box::new(serving))
                     }
                     None => {
@@ -244,7 +246,8 @@ impl MemberV2 {
         Ok(())
     }
 
-    /// The append process has ended the session: drops all state and reads the disk again.
+    /// The append process has ended the session. It is unknown which writes in flight are durable, so the member drops
+    /// its state and reads the disk again, as after a crash.
     fn restart_from_disk(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(mark!("member.began_anew"));
         for timer in [Timer::Raft, Timer::Hello, Timer::Lease, Timer::Wait] {
@@ -259,9 +262,11 @@ impl MemberV2 {
         let Phase::Serving(serving) = &mut self.phase else { return Ok(()) };
         serving.check_space(ctx)?;
         serving.report_readiness(ctx);
+        // This may complete a snapshot, which the writes below then include.
         if let Some(page) = serving.next_page(ctx) {
             self.disk.stage(page, ctx);
         }
+        // While the disk is busy, entries collect in Raft's log and then share one sync.
         while let Some((seq, write, snapshot)) = serving.next_write() {
             let unwritten = snapshot.filter(|snapshot| !serving.snapshots.is_written(snapshot.meta.at.index));
             self.disk.write(seq, write, unwritten.as_ref(), ctx);

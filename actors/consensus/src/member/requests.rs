@@ -5,7 +5,7 @@ use super::serving::{Proposal, Serving, Width};
 use super::space::growth;
 use super::transfers::Caller;
 use super::{MemberV2, logged};
-use crate::raft::{NotTaken, Position};
+use crate::raft::Position;
 use crate::rcs::bulk::{Part, Progress, Reply, Request, Step};
 use crate::rcs::limits::WIDE_REQUEST_BYTES;
 use crate::rcs::message::{Answer, Ask, Operation, OperationId, Refusal};
@@ -33,9 +33,7 @@ impl Serving {
                 let roles = if self.extras.is_guarded { self.extras.roles.to_vec() } else { Vec::new() };
                 self.transfers.reply(caller, Reply::Roles(roles), ctx);
             }
-            _ if !self.is_readable() => {
-                self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
-            }
+            _ if !self.is_readable() => self.transfers.retry(caller, self.other_leader(), ctx),
             Request::Plain(Ask::Watch(watch)) => self.on_watch(caller, watch, ctx),
             read => return self.on_read(caller, read, ctx),
         }
@@ -56,6 +54,7 @@ impl Serving {
             }
         };
         let whole = match part {
+            // Too large to buffer. An empty request does not decode, and so is refused below.
             Part { total, .. } if total > 2 * WIDE_REQUEST_BYTES as u64 => Ok(&[][..]),
             Part { offset: 0, .. } if part.is_last() => Ok(&*part.bytes),
             _ if self.raft.leads() => self.transfers.receive(request, &part, ctx),
@@ -100,9 +99,7 @@ impl Serving {
         if !self.raft.leads() {
             match caller {
                 Caller::Plain(call) => self.forward_to_leader(call, Ask::Do { id, operation }, ctx),
-                Caller::Bulk { .. } => {
-                    self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
-                }
+                Caller::Bulk { .. } => self.transfers.retry(caller, self.other_leader(), ctx),
             }
             return Ok(());
         }
@@ -121,7 +118,7 @@ impl Serving {
         let is_unreadable = width == Width::Wide && !self.versions.are_new;
         let lacks_room = !self.has_room_for(&operation, ctx);
         if (is_unreadable && self.versions.are_awaited()) || (lacks_room && self.can_compact()) {
-            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+            self.transfers.retry(caller, None, ctx);
             return Ok(());
         }
         let (operation, width) = if is_unreadable {
@@ -137,7 +134,7 @@ impl Serving {
             Some(at) => {
                 self.proposals.insert(at.index, Proposal { id, term: at.term, growth, callers: vec![caller] });
             }
-            None => self.transfers.answer(caller, Answer::Retry { leader: None }, ctx),
+            None => self.transfers.retry(caller, None, ctx),
         }
         Ok(())
     }
@@ -158,14 +155,12 @@ impl Serving {
         }
         let attached = (may_attach && (is_first || limits != *self.store.limits())).then_some(limits);
         let entries = match width {
-            Width::Plain => logged::encode(attached, command).map(|entry| (entry, Vec::new())),
-            Width::Wide => {
-                logged::encode_wide(attached, command, limits.request_bytes).map(|mut all| (all.remove(0), all))
-            }
+            Width::Plain => logged::encode(attached, command).map(|entry| vec![entry]),
+            Width::Wide => logged::encode_wide(attached, command, limits.request_bytes),
         };
-        let (first, rest) = entries.map_err(|error| Halt::new(format!("a command that passed its limits: {error}")))?;
-        let taken = self.step(ctx, |raft, io| raft.propose_all(first, rest, io))?;
-        if let Err(NotTaken::NotLeader | NotTaken::NotNow | NotTaken::Pointless) = taken {
+        let entries = entries.map_err(|error| Halt::new(format!("a command that passed its limits: {error}")))?;
+        let taken = self.step(ctx, |raft, io| raft.propose_all(entries, io))?;
+        if taken.is_err() {
             ctx.mark(mark!("member.busy"));
         }
         Ok(taken.ok())
@@ -177,9 +172,12 @@ impl Serving {
         let leader = self.other_leader();
         // Requests from other members are not forwarded again: with outdated views of the leader they could go in
         // circles.
-        let of_client = self.config.peers.iter().all(|peer| peer.process() != call.from);
+        let is_from_client = self.config.peers.iter().all(|peer| peer.process() != call.from);
         let peer = leader.and_then(|slot| self.config.peers.get(slot as usize));
-        if let Some(peer) = peer.filter(|_| of_client && self.relayed.len() < self.config.reads) {
+        if let Some(peer) = peer
+            && is_from_client
+            && self.relayed.len() < self.config.reads
+        {
             // The client retries if it is still waiting.
             let timeout = once(self.config.tuning.longest_election());
             let id = ctx.ask(Directory::known(peer.process()), ask, timeout);

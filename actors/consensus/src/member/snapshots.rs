@@ -11,7 +11,7 @@ use crate::wal::SMALL_SNAPSHOT_BYTES;
 use component::Ctx;
 use contract::{Blob, mark};
 
-/// What an entry costs in memory and at a start, beside its command, in bytes of a snapshot.
+/// The cost of an entry in memory and at a start, beside its command, in bytes of a snapshot.
 const ENTRY_BYTES: usize = 256;
 
 /// Pages grow beyond `page_bytes` to stay near this number. By default, members before 0.1.1 take twice as many.
@@ -20,16 +20,16 @@ const PAGES: usize = 1 << 15;
 /// When the next snapshot is taken, and how far it has come.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Snapshots {
-    /// Whether to take one as soon as possible, however short the log is.
-    pub(super) due: bool,
-    /// By how much the latest one is larger than a small one, in bytes.
+    /// Whether to take a snapshot as soon as possible, however short the log is.
+    pub(super) is_due: bool,
+    /// By how much the latest snapshot is larger than a small one, in bytes.
     excess: usize,
     /// The size of the entries since then, in bytes.
     logged: usize,
-    /// The size of the latest one and of the entries that are kept behind it, in bytes.
+    /// The size of the latest snapshot and of the entries that are kept behind it, in bytes.
     stored: usize,
     taking: Option<Taking>,
-    /// The index of the latest one whose pages were written before it was complete.
+    /// The index of the latest snapshot whose pages were written before it was complete.
     written_ahead: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ struct Taking {
     page_bytes: usize,
     pages: Vec<Blob>,
     /// Whether the last page is not durable yet.
-    waits: bool,
+    awaits_disk: bool,
 }
 
 /// A page for the append process.
@@ -52,17 +52,17 @@ pub(super) struct Page {
 }
 
 impl Snapshots {
-    /// Drops the unfinished one, because a newer one has arrived.
+    /// Drops the unfinished snapshot, because a newer one has arrived.
     pub(super) fn abandon(&mut self) {
         self.taking = None;
     }
 
-    /// The approximate size of the latest one and the log, in bytes.
+    /// The approximate size of the latest snapshot and the log, in bytes.
     pub(super) fn bytes_on_disk(&self) -> usize {
         self.stored.saturating_add(self.logged)
     }
 
-    /// How much of the unfinished one is written, in bytes.
+    /// How much of the unfinished snapshot is written, in bytes.
     pub(super) fn bytes_ahead(&self) -> usize {
         self.taking.as_ref().map_or(0, |taking| taking.pages.len() * taking.page_bytes)
     }
@@ -74,7 +74,7 @@ impl Snapshots {
     /// The page that was sent last of the snapshot up to `index` is durable.
     pub(super) fn note_staged(&mut self, index: u64) {
         if let Some(taking) = self.taking.as_mut().filter(|taking| taking.index == index) {
-            taking.waits = false;
+            taking.awaits_disk = false;
         }
     }
 
@@ -91,7 +91,8 @@ fn excess(pages: &[Blob]) -> usize {
 impl Serving {
     pub(super) fn note_installed(&mut self, pages: &[Blob]) {
         let stored = self.store.bytes() + self.raft.covered_bytes();
-        self.snapshots = Snapshots { due: self.snapshots.due, excess: excess(pages), stored, ..Snapshots::default() };
+        self.snapshots =
+            Snapshots { is_due: self.snapshots.is_due, excess: excess(pages), stored, ..Snapshots::default() };
     }
 
     /// Takes or starts a snapshot, if it is time.
@@ -100,7 +101,8 @@ impl Serving {
         if self.reader.is_within_command() || self.store.is_unfinished() || self.backlog.is_loading() {
             return;
         }
-        if self.snapshots.due && self.snapshots.taking.take().is_some() {
+        // An unfinished snapshot may be older than the entry that made a new one due.
+        if self.snapshots.is_due && self.snapshots.taking.take().is_some() {
             self.store.unpin();
         }
         // The append process keeps one unfinished snapshot, so the previous one must be durable first.
@@ -110,29 +112,31 @@ impl Serving {
         if is_busy || !self.wants_snapshot() || !self.has_room_for_snapshot(ctx) {
             return;
         }
-        (self.snapshots.due, self.snapshots.logged, self.snapshots.stored) = (false, 0, self.store.bytes());
+        self.snapshots.is_due = false;
+        self.snapshots.logged = 0;
+        self.snapshots.stored = self.store.bytes();
         let page_bytes = self.config.tuning.page_bytes.max(self.store.bytes() / PAGES).min(payload_max(ctx));
         let (index, mut encoder) = (self.applied, self.store.pin());
         if encoder.fill(&self.store, SMALL_SNAPSHOT_BYTES) || is_saving {
             let pages = encoder.rest(&self.store, page_bytes);
             self.finish_snapshot(index, pages);
         } else {
-            self.snapshots.taking = Some(Taking { index, encoder, page_bytes, pages: Vec::new(), waits: false });
+            self.snapshots.taking = Some(Taking { index, encoder, page_bytes, pages: Vec::new(), awaits_disk: false });
         }
     }
 
     fn wants_snapshot(&self) -> bool {
-        let Snapshots { due, excess, logged, .. } = self.snapshots;
+        let Snapshots { is_due, excess, logged, .. } = self.snapshots;
         let entries = self.applied.saturating_sub(self.raft.snapshot_index());
         // Replacing large files stalls a disk. If members do it at different times, the others keep committing.
         let threshold = excess + excess / 5 * (self.config.me as usize % 5);
         let is_time = entries >= self.config.snapshot_entries && logged >= threshold;
-        entries > 0 && (due || is_time || self.snapshot_frees_space())
+        entries > 0 && (is_due || is_time || self.snapshot_frees_space())
     }
 
     /// Encodes the next page if it is its turn. After the last one, the snapshot replaces the log before it.
     pub(super) fn next_page(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Option<Page> {
-        let mut taking = self.snapshots.taking.take_if(|taking| !taking.waits)?;
+        let mut taking = self.snapshots.taking.take_if(|taking| !taking.awaits_disk)?;
         let Some(data) = taking.encoder.page(&self.store, taking.page_bytes) else {
             ctx.mark(mark!("member.large_snapshot", pages = taking.pages.len(), entries = self.applied - taking.index));
             self.snapshots.written_ahead = Some(taking.index);
@@ -141,7 +145,7 @@ impl Serving {
         };
         let page = Page { index: taking.index, number: taking.pages.len() as u32, data: data.clone() };
         taking.pages.push(data);
-        self.snapshots.taking = Some(Taking { waits: true, ..taking });
+        self.snapshots.taking = Some(Taking { awaits_disk: true, ..taking });
         Some(page)
     }
 

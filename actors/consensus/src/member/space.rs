@@ -51,10 +51,12 @@ pub(super) struct Space {
     free: u64,
     check_at: Time,
     is_tight: bool,
+    /// Until when another member's disk counts as full.
     peer_full_until: Time,
     /// Until when another disk counts as nearly full, and the smallest reserve that such a disk has reported.
     peer_short_until: Time,
     peer_reserved: Option<u64>,
+    /// After a refused write, the member frees space until this time.
     refusing_until: Time,
     /// The last operation of the session in which this member compacts.
     session: Option<OperationId>,
@@ -90,8 +92,10 @@ impl Space {
 }
 
 fn steps(operation: &Operation) -> impl Iterator<Item = &Step> {
-    let transaction = if let Operation::Transact(transaction) = operation { Some(transaction) } else { None };
-    transaction.into_iter().flat_map(|it| it.then.iter().chain(&it.otherwise))
+    match operation {
+        Operation::Transact(transaction) => transaction.then.iter().chain(transaction.otherwise.iter()),
+        _ => [].iter().chain([].iter()),
+    }
 }
 
 /// The most bytes that an operation's puts add to the store.
@@ -113,7 +117,7 @@ impl Serving {
         ctx.disk().space().map_or(u64::MAX, |space| space.free)
     }
 
-    /// What the next snapshot has yet to write, in bytes.
+    /// The bytes that the next snapshot has yet to write.
     fn snapshot_bytes(&self) -> u64 {
         self.store.bytes().saturating_sub(self.snapshots.bytes_ahead()) as u64
     }
@@ -201,7 +205,8 @@ impl Serving {
         let files = needed.max(self.snapshots.bytes_on_disk() as u64);
         let margin = reserved.min(WIDE_REQUEST_BYTES as u64);
         let is_tight = free < files + reserved + 2 * margin;
-        (self.space.free, self.space.reserved) = (free, reserved);
+        self.space.free = free;
+        self.space.reserved = reserved;
         self.space.is_tight = is_tight || now < self.space.refusing_until;
         self.take_snapshot(ctx);
         self.space.check_at = now + CHECK_EVERY;

@@ -15,7 +15,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Once the transfers of one direction have this size together, in bytes, new ones must wait.
 const BYTES_MAX: usize = 256 << 20;
 
-/// Who waits for a reply.
+/// A client that waits for a reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Caller {
     Plain(Call<Ask>),
@@ -62,6 +62,11 @@ impl Transfers {
     pub(super) fn forget_idle(&mut self, now: Time) {
         self.requests.retain(|_, kept| now < kept.until);
         self.replies.retain(|_, kept| now < kept.until);
+    }
+
+    /// Tells the client to repeat its request, at the member in slot `leader` if that is given.
+    pub(super) fn retry(&mut self, caller: Caller, leader: Option<u32>, ctx: &mut Ctx<'_, MemberV2>) {
+        self.answer(caller, Answer::Retry { leader }, ctx);
     }
 
     pub(super) fn answer(&mut self, caller: Caller, answer: Answer, ctx: &mut Ctx<'_, MemberV2>) {
@@ -156,7 +161,7 @@ impl Transfers {
     }
 }
 
-/// What is sent of a reply in one message. It can be too large for one only after a wide transaction.
+/// Cuts a reply down to one message. It can be too large only after a wide transaction.
 fn fitted(mut answer: Answer, ctx: &mut Ctx<'_, MemberV2>) -> Answer {
     let fits = |bytes: Vec<u8>| bytes.len() + HEADER_BYTES <= ctx.message_bytes_max();
     if answer.bytes() <= payload_max(ctx) || codec::encode(&answer).is_ok_and(fits) {

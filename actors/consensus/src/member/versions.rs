@@ -20,7 +20,7 @@ const MARKER: &str = "members-upgraded";
 /// Probes that a leader sends with its heartbeats, before it takes silence for an old version.
 const ROUNDS: u32 = 20;
 
-/// What a member knows of the others' versions.
+/// The results of probing the other members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Versions {
     /// Whether every member can read every kind of entry.

@@ -5,7 +5,7 @@
 
 use super::marks::linearization_point;
 use super::serving::Serving;
-use super::transfers::Caller;
+use super::transfers::{Caller, Transfers};
 use super::{MemberV2, Timer};
 use crate::rcs::Store;
 use crate::rcs::bulk::{Reply, Request};
@@ -51,6 +51,28 @@ fn reply(request: &Request, store: &Store) -> Reply {
     }
 }
 
+impl Wait {
+    /// Replies from the store. Returns `false` for a watch that goes on waiting for changes.
+    fn serve(&self, store: &Store, transfers: &mut Transfers, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+        if let Request::Plain(Ask::Watch(watch)) = &self.request {
+            match store.changes_within(watch, ctx.message_bytes_max()) {
+                Ok(answer) if self.stage == Stage::Watching && !is_news(&answer) => return false,
+                Ok(answer) => transfers.answer(self.caller, answer, ctx),
+                Err(revision) => transfers.answer_in_slices(self.caller, watch.clone(), revision, ctx),
+            }
+            return true;
+        }
+        let reply = reply(&self.request, store);
+        if let Request::Plain(Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. })) = &self.request
+            && let Reply::Plain(Answer::Range(_)) = reply
+        {
+            ctx.mark(linearization_point(*op, key, store.stamp(key), store));
+        }
+        transfers.reply(self.caller, reply, ctx);
+        true
+    }
+}
+
 impl Serving {
     pub(super) fn on_read(
         &mut self,
@@ -78,12 +100,12 @@ impl Serving {
         } else if self.raft.leader().is_none() {
             // This member may lag forever; the watcher should ask another one.
             ctx.mark(mark!("member.poll_without_leader"));
-            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+            self.transfers.retry(caller, None, ctx);
         } else if quiet().any(|wait| wait.caller.repeats(caller)) {
             // Repeating a request does not extend its wait.
         } else if quiet().count() >= self.config.polls {
             ctx.mark(mark!("member.polls_full"));
-            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+            self.transfers.retry(caller, None, ctx);
         } else {
             let (request, until) = (Request::Plain(Ask::Watch(watch)), ctx.now() + self.config.poll);
             self.waits.insert(ctx.random(), Wait { caller, request, until, stage: Stage::Watching });
@@ -95,10 +117,11 @@ impl Serving {
     fn begin_read_index(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
         if self.waits.values().filter(|wait| wait.stage != Stage::Watching).count() >= self.config.reads {
             ctx.mark(mark!("member.reads_full"));
-            self.transfers.answer(caller, Answer::Retry { leader: None }, ctx);
+            self.transfers.retry(caller, None, ctx);
             return Ok(());
         }
         let (context, until) = (ctx.random(), ctx.now() + self.config.tuning.longest_election());
+        // The read is registered first, because Raft may confirm it within the call.
         self.waits.insert(context, Wait { caller, request, until, stage: Stage::Confirming });
         self.schedule_waits(ctx);
         self.step(ctx, |raft, io| raft.read(context, io))
@@ -113,40 +136,20 @@ impl Serving {
 
     pub(super) fn read_lost(&mut self, context: u64, ctx: &mut Ctx<'_, MemberV2>) {
         if let Some(wait) = self.waits.remove(&context) {
-            self.transfers.answer(wait.caller, Answer::Retry { leader: self.other_leader() }, ctx);
+            self.transfers.retry(wait.caller, self.other_leader(), ctx);
         }
     }
 
     /// Answers the reads whose index has been applied, and the watches that have changes to report.
     pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
-        let Serving { store, applied, waits, transfers, .. } = self;
-        waits.retain(|_, Wait { caller, request, stage, .. }| {
-            let ready = match stage {
+        self.waits.retain(|_, wait| {
+            let is_ready = match wait.stage {
                 Stage::Watching => true,
                 Stage::Confirming => false,
-                Stage::Applying(index) => index <= applied,
+                Stage::Applying(index) => index <= self.applied,
             };
-            let reply = match &*request {
-                _ if !ready => return true,
-                Request::Plain(Ask::Watch(watch)) => match store.changes_within(watch, ctx.message_bytes_max()) {
-                    Ok(answer) => Reply::Plain(answer),
-                    Err(revision) => {
-                        transfers.answer_in_slices(*caller, watch.clone(), revision, ctx);
-                        return false;
-                    }
-                },
-                request => reply(request, store),
-            };
-            match (request, &reply) {
-                (_, Reply::Plain(answer)) if *stage == Stage::Watching && !is_news(answer) => return true,
-                (
-                    Request::Plain(Ask::Read(Read { traced: op @ 1.., keys: Keys::One(key), .. })),
-                    Reply::Plain(Answer::Range(_)),
-                ) => ctx.mark(linearization_point(*op, key, store.stamp(key), store)),
-                _ => {}
-            }
-            transfers.reply(*caller, reply, ctx);
-            false
+            let is_served = is_ready && wait.serve(&self.store, &mut self.transfers, ctx);
+            !is_served
         });
     }
 
@@ -160,7 +163,7 @@ impl Serving {
                 self.begin_read_index(caller, request, ctx)?;
             } else {
                 self.raft.forget_read(context);
-                self.transfers.answer(caller, Answer::Retry { leader: self.other_leader() }, ctx);
+                self.transfers.retry(caller, self.other_leader(), ctx);
             }
         }
         self.schedule_waits(ctx);

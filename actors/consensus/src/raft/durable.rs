@@ -177,7 +177,7 @@ impl Raft {
         let durable = &mut self.durable;
         while let Some(HeldMessage { to, term, body, .. }) = durable.held.pop_front_if(|held| held.seq <= durable.saved)
         {
-            // A vote of an earlier term may have been replaced before any write contained it.
+            // The term may have risen while the message waited, which makes it obsolete.
             if term >= self.hard.term {
                 io.effects.push(Effect::Send { to, term, body });
             }

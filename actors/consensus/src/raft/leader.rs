@@ -25,25 +25,26 @@ impl Raft {
     /// # Errors
     /// If the command is not accepted now.
     pub fn propose(&mut self, command: Blob, io: &mut Io<'_>) -> Result<Position, NotTaken> {
+        self.propose_all([command], io)
+    }
+
+    /// Like [`Raft::propose`], for commands that must be consecutive. Returns the position of the last.
+    pub(crate) fn propose_all(
+        &mut self,
+        commands: impl IntoIterator<Item = Blob>,
+        io: &mut Io<'_>,
+    ) -> Result<Position, NotTaken> {
         let uncommitted = self.log.last().index - self.commit_index;
         let Role::Leader(leadership) = &self.role else { return Err(NotTaken::NotLeader) };
         if leadership.transfer.is_some() || uncommitted >= self.tuning.uncommitted as u64 {
             return Err(NotTaken::NotNow);
         }
-        let at = self.append_as_leader(Payload::Command(command), io);
-        // The leader writes in parallel with its followers (thesis, section 10.2.1).
-        self.replicate_all(io);
-        Ok(at)
-    }
-
-    /// Like [`Raft::propose`], for commands that must be consecutive. Returns the position of the last.
-    pub(crate) fn propose_all(&mut self, first: Blob, rest: Vec<Blob>, io: &mut Io<'_>) -> Result<Position, NotTaken> {
-        let mut at = self.propose(first, io)?;
-        for command in rest {
-            at = self.append_as_leader(Payload::Command(command), io);
+        for command in commands {
+            self.append_as_leader(Payload::Command(command), io);
+            // The leader writes in parallel with its followers (thesis, section 10.2.1).
             self.replicate_all(io);
         }
-        Ok(at)
+        Ok(self.log.last())
     }
 
     /// Appends an entry to the leader's own log (Leader Append-Only).
@@ -210,7 +211,7 @@ impl Raft {
             Appended::Matched(index) => progress.on_match(index),
             // If the log no longer reaches back that far, index 0 makes the leader send its snapshot.
             Appended::Conflict(hint) => {
-                progress.on_conflict(self.log.last_possible_match(hint).map_or(0, |at| at.index))
+                progress.on_conflict(self.log.last_possible_match(hint).map_or(0, |at| at.index));
             }
         }
         // The commit comes first, so that the next messages carry the new commit index.

@@ -48,9 +48,10 @@ impl Ahead {
 
     /// The snapshot that this write names, if all of it is here.
     pub(super) fn named_by(&self, write: &Write) -> Option<Snapshot> {
-        let ((meta, count), Partial { index, pages, file }) = (write.snapshot.as_ref()?, self.0.as_ref()?);
-        let is_it = meta.at.index == *index && *count as usize == pages.len();
-        is_it.then(|| Snapshot { meta: meta.clone(), pages: pages.clone(), name: *file.name() })
+        let (meta, page_count) = write.snapshot.as_ref()?;
+        let Partial { index, pages, file } = self.0.as_ref()?;
+        let is_complete = meta.at.index == *index && *page_count as usize == pages.len();
+        is_complete.then(|| Snapshot { meta: meta.clone(), pages: pages.clone(), name: *file.name() })
     }
 
     /// The log file names `snapshot` now, so this one is either in use or outdated, unless it is newer.

@@ -9,7 +9,7 @@ use journal::Name;
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// What it covers.
+    /// The prefix of the log that it replaces.
     pub meta: SnapshotMeta,
     /// Its pages.
     pub pages: Vec<Blob>,
@@ -46,6 +46,11 @@ impl Kept {
         self.snapshot.as_ref().map_or(Position::default(), |snapshot| snapshot.meta.at)
     }
 
+    /// The snapshot's pages; empty if there is no snapshot.
+    pub(super) fn pages(&self) -> &[Blob] {
+        self.snapshot.as_ref().map_or(&[], |snapshot| &snapshot.pages)
+    }
+
     /// The head for a log file.
     pub fn head(&self) -> Head {
         let file =
@@ -74,7 +79,7 @@ impl Kept {
         self.snapshot = Some(snapshot);
     }
 
-    /// What a write adds to the log: the position before its first new entry, and the entries that the snapshot does
+    /// Checks a write. Returns the position before its first new entry, and the entries that the snapshot does
     /// not cover. If the write also has a snapshot, that must be installed first.
     ///
     /// # Errors

@@ -82,7 +82,7 @@ pub enum Answer {
     Opened {
         /// Its number.
         session: u64,
-        /// What the disk holds.
+        /// A summary of the disk's contents.
         held: Box<Held>,
     },
     /// Consecutive entries from the requested index on, as many as fit; empty at the end of the log.
@@ -97,7 +97,7 @@ pub enum Answer {
     Ended,
 }
 
-/// What a disk holds.
+/// A summary of a disk's contents. Entries and pages are read separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
     /// The disk's id; never zero.

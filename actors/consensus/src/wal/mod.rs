@@ -1,4 +1,4 @@
-//! The append process of a node: the only writer of its log, its votes and its snapshot.
+//! Raft's write-ahead log. A node's *append process* is the only writer of its entries, its votes and its snapshot.
 //!
 //! | file | contents |
 //! |---|---|
@@ -11,6 +11,8 @@
 //! A write is one append and one sync, and is confirmed after that. A write with a snapshot, or to a file that has
 //! grown long, creates a new log file with everything that is still needed. The kept entries are also in memory and are
 //! served from there, as the members of a cluster hold them in memory anyway.
+//!
+//! **Seals.** When writes pause, one more record follows the last. Damage before it is corruption, not a torn write.
 //!
 //! **Errors.** A failed append (no space, a device error) is cut off and retried after [`Config::retry_after`]; to the
 //! member the disk looks slow. After a failed sync or rename it is unknown what is durable, so the process halts, and
@@ -40,7 +42,7 @@ use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
 use record::{Says, Step};
 use recovery::Verdict;
 use segment::{LOG, SNAPSHOT};
-use session::Session;
+use session::{Queued, Session};
 use spare::Spare;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -118,6 +120,7 @@ impl Service for Log {
         let mut snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
         mark_recovery(&recovered.verdict, &recovered.kept, ctx);
+        // Damaged files get a second name before the old names are removed below.
         recovery::keep_evidence(&logs, &snapshots, &recovered, &mut ctx.disk())?;
         let mut kept = recovered.kept;
         if let Some(at) = restored {
@@ -130,6 +133,7 @@ impl Service for Log {
                 let _ = ctx.disk().unlink(&name.to_string());
             }
         }
+        // The log is copied before any request is served: what was read may exist only in the page cache.
         let mut file = segment::create(names.next(LOG), &kept, config.sector_bytes, &mut ctx.disk());
         if let (Err(Failure::Refused(DiskError::NoSpace)), Verdict::Whole { torn }) = (&file, recovered.verdict)
             && let Some(newest) = logs.pop()
@@ -138,6 +142,7 @@ impl Service for Log {
             ctx.mark(mark!("wal.no_room_for_copy"));
         }
         let file = file.map_err(halt)?;
+        // The old files go last, so that a crash at any point leaves a complete log.
         for name in logs.iter().chain(&snapshots).filter(|name| Some(**name) != snapshot) {
             if let Err(error) = ctx.disk().unlink(&name.to_string()) {
                 // The next boot removes files that are left over.
@@ -171,6 +176,7 @@ impl Service for Log {
         match ask {
             Ask::Open => unreachable!("it needs no session"),
             Ask::Entries { from } => {
+                // A reply starts at `from` or is empty.
                 let asked = if from < self.kept.log.first() { u64::MAX } else { from };
                 let entries = fitting(self.kept.log.from(asked), self.config.reply_bytes);
                 call.answer(Answer::Entries(entries), ctx);
@@ -178,8 +184,9 @@ impl Service for Log {
             Ask::Page { page } => {
                 // A missing page is requested only by a late duplicate, after the snapshot was replaced: nobody waits
                 // for it.
-                let pages = self.kept.snapshot.iter().flat_map(|snapshot| &snapshot.pages);
-                pages.skip(page as usize).take(1).for_each(|data| call.answer(Answer::Page(data.clone()), ctx));
+                if let Some(data) = self.kept.pages().get(page as usize) {
+                    call.answer(Answer::Page(data.clone()), ctx);
+                }
             }
             Ask::Stage { seq: seq @ AHEAD.., page, data } => {
                 return self.write_ahead(call, seq - AHEAD, page, data, ctx);
@@ -232,13 +239,16 @@ fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
 impl Log {
     /// Opens a session. A repeated request gets the same session.
     fn open(&mut self, call: Call<Request>, ctx: &mut Ctx<'_, Self>) {
-        let same = self.session.as_ref().filter(|session| session.opened_by == call.id && session.done() == 0);
-        let session = same.map_or_else(|| ctx.random().max(1), |session| session.id);
-        if same.is_none() {
-            ctx.mark(mark!("wal.session", id = session));
-            self.session = Some(Session::new(session, call.id));
-            self.ahead.remove(&mut ctx.disk());
-        }
+        let session = match &self.session {
+            Some(session) if session.opened_by == call.id && session.done() == 0 => session.id,
+            _ => {
+                let id = ctx.random().max(1);
+                ctx.mark(mark!("wal.session", id = id));
+                self.session = Some(Session::new(id, call.id));
+                self.ahead.remove(&mut ctx.disk());
+                id
+            }
+        };
         call.answer(Answer::Opened { session, held: Box::new(self.kept.held()) }, ctx);
     }
 
@@ -267,7 +277,7 @@ impl Log {
     fn advance(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         while !ctx.timer_is_set(Timer::Retry) {
             let next = self.session.as_mut().and_then(|session| session.take_next(&self.ahead));
-            let Some((task, call, pages)) = next else { break };
+            let Some((Queued { task, call }, pages)) = next else { break };
             let done = match &task {
                 Task::Found(founding) => self.found(founding, &mut ctx.disk()),
                 Task::Write(write) => self.write(write, pages, ctx),
@@ -319,10 +329,12 @@ impl Log {
             previous,
             says: Says::Entries(Cow::Borrowed(entries)),
         };
+        // The spare file grows first: after a crash on a full disk, recovery needs its room to copy this append.
         let needed = spare::start_bytes(entries, self.config.sector_bytes);
         self.spare.grow_to(needed, &mut ctx.disk());
         self.file.append(&[step], &mut ctx.disk())?;
         self.spare.shrink_to(needed, &mut ctx.disk());
+        // Memory changes only after the sync, so that a failed append can be retried.
         self.kept.apply(write, (previous, entries));
         Ok(())
     }
@@ -330,7 +342,7 @@ impl Log {
     /// Whether the file exceeds its limit and has more than doubled since it was created. Behind a large snapshot the log
     /// grows as large before the next one, and a rewrite would free nothing.
     fn is_long(&self) -> bool {
-        let pages = self.kept.snapshot.as_ref().map_or(&[][..], |snapshot| &snapshot.pages);
+        let pages = self.kept.pages();
         let needed = pages.len().saturating_sub(1) * pages.first().map_or(0, |page| page.len());
         let slack = needed.saturating_sub(SMALL_SNAPSHOT_BYTES) as u64;
         self.file.len() > self.config.file_bytes + slack && self.file.len() / 2 > self.initial_len
@@ -338,33 +350,43 @@ impl Log {
 
     /// Does a write by creating a new log file, and removes the files that this replaces.
     fn rewrite(&mut self, write: &Write, pages: Vec<Blob>, disk: &mut Disk<'_>) -> Result<(), TaskError> {
-        let (mut next, ahead, mut new_file) = (self.kept.clone(), self.ahead.named_by(write), None);
-        if let Some((meta, count)) = &write.snapshot {
-            if *count == 0 || meta.at.index < next.covered().index {
+        // The new state is built on a copy, so that a failure leaves the old one intact.
+        let mut next = self.kept.clone();
+        let mut unwritten_snapshot = None;
+        if let Some((meta, page_count)) = &write.snapshot {
+            if *page_count == 0 || meta.at.index < next.covered().index {
                 return Err(TaskError::Invalid("a snapshot has pages and goes forward"));
             }
-            next.install(ahead.unwrap_or_else(|| Snapshot {
-                meta: meta.clone(),
-                pages,
-                name: *new_file.insert(self.names.next(SNAPSHOT)),
-            }));
+            if let Some(written) = self.ahead.named_by(write) {
+                next.install(written);
+            } else {
+                let name = self.names.next(SNAPSHOT);
+                next.install(Snapshot { meta: meta.clone(), pages, name });
+                unwritten_snapshot = Some(name);
+            }
         }
-        let added = next.fit(write).map_err(TaskError::Invalid)?;
-        next.apply(write, added);
-        if let (Some(name), Some(snapshot)) = (new_file, &next.snapshot) {
-            segment::write_snapshot(name, &snapshot.pages, disk)?;
+        let addition = next.fit(write).map_err(TaskError::Invalid)?;
+        next.apply(write, addition);
+
+        // The snapshot is durable before the log file that names it. Creating that file is the commit point.
+        if let Some(name) = unwritten_snapshot {
+            segment::write_snapshot(name, next.pages(), disk)?;
         }
-        let made = segment::create(self.names.next(LOG), &next, self.config.sector_bytes, disk);
-        if let (Err(Failure::Refused(_)), Some(name)) = (&made, new_file) {
+        let created = segment::create(self.names.next(LOG), &next, self.config.sector_bytes, disk);
+        // After any other failure the log file may exist, and then needs its snapshot.
+        if let (Err(Failure::Refused(_)), Some(name)) = (&created, unwritten_snapshot) {
             let _ = disk.unlink(&name.to_string());
         }
-        let file = made?;
-        self.initial_len = file.len();
-        // The next boot removes files that are left over.
-        let _ = std::mem::replace(&mut self.file, file).remove(disk);
-        let old = std::mem::replace(&mut self.kept, next).snapshot;
-        if let Some(old) = old.filter(|_| write.snapshot.is_some()) {
-            let _ = disk.unlink(&old.name.to_string());
+        let old_file = std::mem::replace(&mut self.file, created?);
+        let old = std::mem::replace(&mut self.kept, next);
+        self.initial_len = self.file.len();
+
+        // Errors do not matter from here on: the next boot removes files that are left over.
+        let _ = old_file.remove(disk);
+        if write.snapshot.is_some()
+            && let Some(replaced) = old.snapshot
+        {
+            let _ = disk.unlink(&replaced.name.to_string());
         }
         if let Some(snapshot) = &self.kept.snapshot {
             self.ahead.settle(snapshot, disk);

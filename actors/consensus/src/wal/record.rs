@@ -43,7 +43,7 @@ pub struct Head {
 /// Where a snapshot is: a file with one page per record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotFile {
-    /// What it covers.
+    /// The prefix of the log that it replaces.
     pub meta: SnapshotMeta,
     /// The file's number.
     pub file: u64,

@@ -25,12 +25,12 @@ use crate::raft::{Position, Tail};
 use contract::{Disk, DiskError};
 use journal::{Contents, Name, Segment};
 
-/// What a boot found.
+/// The condition of a disk at boot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// No log file: the disk is new.
     Fresh,
-    /// Everything that was acknowledged.
+    /// Every acknowledged write is intact.
     Whole {
         /// Bytes after the last whole step, which are cut off.
         torn: u64,
@@ -47,9 +47,9 @@ pub enum Verdict {
 /// The result of reading a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// What is kept.
+    /// The contents that can be trusted.
     pub kept: Kept,
-    /// What was found.
+    /// Whether anything was lost.
     pub verdict: Verdict,
 }
 
@@ -84,8 +84,8 @@ fn newest_head(contents: &Contents<Step<'static>>) -> Option<Head> {
     if contents.end_is_lost {
         return None;
     }
-    let steps = contents.groups.iter().rev().flat_map(|group| &group.entries);
-    steps.filter_map(|step| if let Says::Head(head) = &step.says { Some(head.clone()) } else { None }).next()
+    let mut steps = contents.groups.iter().rev().flat_map(|group| &group.entries);
+    steps.find_map(|step| if let Says::Head(head) = &step.says { Some(head.clone()) } else { None })
 }
 
 /// The snapshot's pages; `None` if any of them is damaged or missing.
@@ -117,7 +117,10 @@ fn replay(mut kept: Kept, steps: &[Step<'_>], torn: u64) -> Recovered {
     let mut end = Position::default();
     for step in steps {
         replay_step(&mut kept.log, covered, step);
-        (kept.hard, kept.keep_from, end) = (step.hard, step.keep_from, step.end());
+        // These count even behind a gap in the entries: the member has acted on them.
+        kept.hard = step.hard;
+        kept.keep_from = step.keep_from;
+        end = step.end();
     }
     if kept.log.last().index < covered.index {
         kept.log = Tail::behind(covered);
@@ -128,6 +131,7 @@ fn replay(mut kept: Kept, steps: &[Step<'_>], torn: u64) -> Recovered {
     if kept.log.last() == end {
         return Recovered { kept, verdict: Verdict::Whole { torn } };
     }
+    // A leader may have counted the lost entries, so this member must not elect a candidate that lacks them.
     let claim = kept.hard.claim.map_or(end, |earlier| earlier.max(end));
     kept.hard.claim = Some(claim);
     Recovered { kept, verdict: Verdict::Rotten { claim } }
@@ -158,6 +162,11 @@ pub fn keep_evidence(
         return Ok(());
     }
     let whole = found.kept.snapshot.as_ref().map(|snapshot| snapshot.name);
-    let snapshots = snapshots.iter().filter(|name| Some(**name) != whole);
-    logs.last().into_iter().chain(snapshots).try_for_each(|name| name.set_aside(disk))
+    if let Some(newest) = logs.last() {
+        newest.set_aside(disk)?;
+    }
+    for name in snapshots.iter().filter(|name| Some(**name) != whole) {
+        name.set_aside(disk)?;
+    }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! A member's session: its writes may arrive in any order and more than once, and are done once, in order.
 
 use super::ahead::Ahead;
-use super::message::{Request, Task, Write};
+use super::message::{Request, Task};
 use component::Call;
 use contract::Blob;
 use std::collections::BTreeMap;
@@ -16,9 +16,16 @@ pub struct Session {
     /// The number of the last durable write.
     done: u64,
     /// Tasks that have arrived and are not done, by number.
-    tasks: BTreeMap<u64, (Task, Call<Request>)>,
+    tasks: BTreeMap<u64, Queued>,
     /// Pages of snapshots, by the number of the write that names them.
     staged: BTreeMap<u64, BTreeMap<u32, Blob>>,
+}
+
+/// A task, and the call to reply to once it is durable.
+#[derive(Clone, Debug)]
+pub(super) struct Queued {
+    pub(super) task: Task,
+    pub(super) call: Call<Request>,
 }
 
 impl Session {
@@ -40,7 +47,7 @@ impl Session {
     /// Stores a task under its number; a repeated one is ignored.
     pub fn add(&mut self, seq: u64, task: Task, call: Call<Request>) {
         assert!(seq > self.done, "what is done is not done again");
-        self.tasks.entry(seq).or_insert((task, call));
+        self.tasks.entry(seq).or_insert(Queued { task, call });
     }
 
     /// Stores a page for the write with this number.
@@ -50,25 +57,23 @@ impl Session {
     }
 
     /// Takes the next task and the pages that it names, if all of that has arrived. Pages that came `ahead` are left there.
-    pub(super) fn take_next(&mut self, ahead: &Ahead) -> Option<(Task, Call<Request>, Vec<Blob>)> {
+    pub(super) fn take_next(&mut self, ahead: &Ahead) -> Option<(Queued, Vec<Blob>)> {
         let seq = self.done + 1;
         let mut pages = Vec::new();
-        if let (Task::Write(write @ Write { snapshot: Some((_, count)), .. }), _) = self.tasks.get(&seq)?
+        if let Task::Write(write) = &self.tasks.get(&seq)?.task
+            && let Some((_, page_count)) = write.snapshot
             && ahead.named_by(write).is_none()
         {
-            let staged = self.staged.get(&seq);
-            pages.extend((0..*count).map_while(|page| staged?.get(&page).cloned()));
-            if pages.len() != *count as usize {
-                return None;
+            for page in 0..page_count {
+                pages.push(self.staged.get(&seq)?.get(&page)?.clone());
             }
         }
-        let (task, call) = self.tasks.remove(&seq)?;
-        Some((task, call, pages))
+        Some((self.tasks.remove(&seq)?, pages))
     }
 
     /// Puts the task that was taken back, to be tried again.
     pub fn put_back(&mut self, task: Task, call: Call<Request>) {
-        let before = self.tasks.insert(self.done + 1, (task, call));
+        let before = self.tasks.insert(self.done + 1, Queued { task, call });
         assert!(before.is_none(), "a task is taken before it is put back");
     }
 
