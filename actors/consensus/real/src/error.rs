@@ -1,30 +1,41 @@
 //! What went wrong, by what the caller can do next.
 
 use client::AskError;
+use consensus::rcs::InvalidKind;
 use consensus::rcs::message::{Answer, Refusal};
-use std::fmt;
 
-/// Why a revision is invalid that does not exist yet.
+/// The text of [`Error::Invalid`] for a revision that does not exist yet.
 pub(crate) const FUTURE: &str = "the store has not reached that revision";
 
 /// Why a request to the service did not succeed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing was changed: the service could not be reached, or had no leader, until the deadline. Try again later.
+    #[error("the routing service is not available: {0}")]
     Unavailable(String),
     /// A write was sent, but its outcome is unknown: it may have been done, or may still be until this client's next
     /// write. Read the current state before you decide what to do.
+    #[error("it is unknown whether this was done: {0}")]
     Unknown(String),
     /// The request is malformed or exceeds a limit. Change it.
+    #[error("the request is refused: {0}")]
     Invalid(String),
     /// Everything before this revision is forgotten. Read all keys again, and go on from there.
+    #[error("the changes before revision {0} are no longer stored")]
     Compacted(u64),
     /// The lease has ended, and its keys are deleted. Nothing was changed. Take a new lease.
+    #[error("the lease has ended")]
     LeaseEnded,
 }
 
 impl Error {
-    /// What a reply means that is not the hoped-for one.
+    /// The kind of an [`Error::Invalid`]; `None` for other errors.
+    pub fn invalid_kind(&self) -> Option<InvalidKind> {
+        let Error::Invalid(why) = self else { return None };
+        Some(InvalidKind::of(why))
+    }
+
+    /// Converts a refusal or an unexpected reply.
     pub(crate) fn of(answer: Answer) -> Error {
         match answer {
             Answer::Refused(Refusal::Compacted(revision)) => Error::Compacted(revision),
@@ -55,17 +66,3 @@ impl From<AskError> for Error {
         }
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Unavailable(why) => write!(f, "the routing service is not available: {why}"),
-            Error::Unknown(why) => write!(f, "it is unknown whether this was done: {why}"),
-            Error::Invalid(why) => write!(f, "the request is refused: {why}"),
-            Error::Compacted(revision) => write!(f, "the changes before revision {revision} are no longer stored"),
-            Error::LeaseEnded => f.write_str("the lease has ended"),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

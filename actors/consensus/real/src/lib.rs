@@ -42,6 +42,7 @@ pub mod status;
 pub mod watch;
 
 pub use client::{Cluster, ClusterError};
+pub use consensus::rcs::InvalidKind;
 pub use consensus::rcs::message::{Change, Compare, Keys, Range, Relation, Row, Step, StepDone, Target, Transaction};
 pub use error::Error;
 pub use lease::Lease;
@@ -49,7 +50,7 @@ pub use lock::Lock;
 pub use watch::Watch;
 
 use client::AskError;
-use consensus::rcs::bulk::{Reply, Request, TOO_LARGE};
+use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::message::{Answer, Ask, Done, Operation, Read, Refusal};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, Wall};
@@ -61,8 +62,6 @@ use std::sync::Arc;
 pub const ROLE: &str = "rcs";
 /// How long a request is tried, unless [`Client::with_deadline`] says otherwise.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// How the members' refusal of too many changes begins.
-const TOO_MANY_CHANGES: &str = "it changes more than";
 
 /// A client of the service. Clones share connections and sessions; any number of requests can be open at a time.
 #[derive(Clone, Debug)]
@@ -178,7 +177,9 @@ impl Client {
     pub async fn delete(&self, keys: Keys) -> Result<u64, Error> {
         let transaction = Transaction { then: vec![Step::Delete(keys)], ..Transaction::default() };
         let done = match self.transact(transaction.clone()).await {
-            Err(Error::Invalid(why)) if why.starts_with(TOO_MANY_CHANGES) => self.transact_wide(&transaction).await?,
+            Err(error) if error.invalid_kind() == Some(InvalidKind::TooManyChanges) => {
+                self.transact_wide(&transaction).await?
+            }
             done => done?,
         };
         Ok(done.steps.iter().map(|step| if let StepDone::Deleted(count) = step { *count } else { 0 }).sum())
@@ -213,7 +214,7 @@ impl Client {
         loop {
             match asking.next().await? {
                 Answer::Retry { leader } => asking.elsewhere(leader.map(member).as_deref()),
-                Answer::Refused(Refusal::Invalid(why)) if why == TOO_LARGE => break,
+                Answer::Refused(Refusal::Invalid(why)) if InvalidKind::of(&why) == InvalidKind::ReplyTooLarge => break,
                 answer => return Ok((answer, asking.attempts())),
             }
         }

@@ -1,7 +1,7 @@
 //! What each member of the service knows: who leads, in which term, and how far it has come.
 
 use crate::{Client, ROLE};
-use client::Node;
+use client::{AskError, Node};
 use consensus::member::admin;
 use consensus::raft::MemberId;
 use consensus::rcs::message::{Answer, Ask, Keys, Read};
@@ -39,11 +39,24 @@ pub struct State {
     pub learners: Vec<String>,
 }
 
+/// Why a member reported no state. The text follows the member's name.
+#[derive(Debug, thiserror::Error)]
+enum NoState {
+    #[error("{}", .0.of_one_node())]
+    Silent(#[from] AskError),
+    #[error("it has just started and does not know its cluster yet")]
+    Starting,
+    #[error("it has not caught up with a leader")]
+    Behind,
+    #[error("it cannot read its store: {0:?}")]
+    Unreadable(Answer),
+}
+
 impl Client {
     /// Asks every node for its view, all at once; takes about a second if one is down.
     pub async fn status(&self) -> Vec<Member> {
         let members = self.asks.each(state).await;
-        members.into_iter().map(|(node, state)| Member { node, state }).collect()
+        members.into_iter().map(|(node, state)| Member { node, state: state.map_err(|why| why.to_string()) }).collect()
     }
 
     /// Checks that the service keeps its data and a majority if `node`, which may be down, loses its disk now.
@@ -72,31 +85,31 @@ impl Client {
     }
 }
 
-async fn status(member: &client::Client) -> Result<admin::Status, String> {
-    match member.ask(admin::Ask::Status, RETRY).await.map_err(|error| error.of_one_node())? {
+async fn status(member: &client::Client) -> Result<admin::Status, NoState> {
+    match member.ask(admin::Ask::Status, RETRY).await? {
         admin::Answer::Status(status) => Ok(status),
-        _ => Err("it has just started and does not know its cluster yet".to_owned()),
+        _ => Err(NoState::Starting),
     }
 }
 
-async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, String> {
+async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, NoState> {
     // Any key will do: the reply says which revision was read.
     let keys = Keys::One(b"status".as_slice().into());
     let read = Read { keys, revision: 0, limit: 1, linearizable, traced: 0 };
-    match member.ask(Ask::Read(read), RETRY).await.map_err(|error| error.of_one_node())? {
+    match member.ask(Ask::Read(read), RETRY).await? {
         Answer::Range(range) => Ok(range.revision),
-        Answer::Retry { .. } => Err("it has not caught up with a leader".to_owned()),
-        other => Err(format!("it cannot read its store: {other:?}")),
+        Answer::Retry { .. } => Err(NoState::Behind),
+        other => Err(NoState::Unreadable(other)),
     }
 }
 
 /// The status of a member that has applied everything committed so far, as a linearizable read proves.
-async fn confirmed_status(member: client::Client) -> Result<admin::Status, String> {
+async fn confirmed_status(member: client::Client) -> Result<admin::Status, NoState> {
     revision(&member, true).await?;
     status(&member).await
 }
 
-async fn state(member: client::Client) -> Result<State, String> {
+async fn state(member: client::Client) -> Result<State, NoState> {
     let admin::Status { me, term, leader, mut configuration, commit } = status(&member).await?;
     let revision = revision(&member, false).await?;
     // The node's lost disk has the same name.

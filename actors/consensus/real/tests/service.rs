@@ -109,6 +109,23 @@ fn only_the_leader_describes_leases() {
     });
 }
 
+#[test]
+fn a_refused_change_has_a_typed_reason() {
+    use consensus::member::admin::{Ask, Refusal};
+    in_system(async {
+        let rig = three();
+        let cluster = rig.cluster();
+        let client = Client::new(&cluster).unwrap();
+        client.put("key", "value").await.unwrap();
+        let leader = client::Client::new(&cluster.alone(&cluster.nodes()[leader(&client).await]));
+        let stranger = consensus::raft::MemberId { slot: 9, disk: 9 };
+        let wait = Duration::from_secs(60);
+        let retry = contract::calls::Retry { first: wait, longest: wait, deadline: None };
+        let reply = leader.ask(Ask::Transfer(stranger), retry).await.unwrap();
+        assert_eq!(reply.refusal(), Some(Refusal::NotApplicable), "{reply:?}");
+    });
+}
+
 /// Passes bytes on to a node. When `cut` is set, it swallows the next answer and breaks the connection.
 async fn cutting_proxy(to: SocketAddr, cut: Arc<AtomicBool>) -> SocketAddr {
     /// Length of a heartbeat, which is no reply.
@@ -382,7 +399,8 @@ fn a_lock_waits_for_an_older_client_of_etcd() {
 #[test]
 fn a_watch_notices_that_the_store_went_back() {
     in_system(async {
-        let dir = std::env::temp_dir().join(format!("stormproof-rcs-watch-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("nodes");
         let mut rig = Rig::plan(&consensus::roles(), &[("rcs", 1)], &[("poll", 100_000_000)], dir.clone());
         rig.start_node(0);
         let client = Client::new(&rig.cluster()).unwrap();

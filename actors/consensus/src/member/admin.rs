@@ -13,6 +13,7 @@ use crate::rcs::limits::ITEM_BYTES;
 use component::{Call, Ctx};
 use contract::{Blob, Halt, ProcessId, Time, mark};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// How many changes a member remembers.
 const RECEIVED_MAX: usize = 1_024;
@@ -44,7 +45,7 @@ pub enum Answer {
     Status(Status),
     /// The leader has started the change; the status shows when it is done.
     Accepted,
-    /// The change is not possible, or not now. The text says why.
+    /// The change is not possible, or not now. [`Answer::refusal`] says why.
     Refused(String),
     /// This member does not lead: ask the leader.
     NotLeader {
@@ -55,6 +56,52 @@ pub enum Answer {
     Leases(Vec<u64>),
     /// The lease, if it is running.
     Lease(Option<LeaseStatus>),
+}
+
+/// Why a leader has refused a change. It displays as a message for operators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// The change may be accepted later.
+    Busy,
+    /// The change does not fit the current configuration.
+    NotApplicable,
+    /// The removal would leave no working majority.
+    NoMajority,
+}
+
+impl Refusal {
+    /// The text in [`Answer::Refused`], which is the same in every release.
+    fn wire_text(self) -> &'static str {
+        match self {
+            Refusal::Busy => "another change is under way, or the learner has not caught up: ask again",
+            Refusal::NotApplicable => "it is so already, or it would leave nobody",
+            Refusal::NoMajority => "no majority of the other voters answers: start or remove the silent ones first",
+        }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Refusal::NotApplicable => {
+                "the change is already in effect, names the wrong member, or would leave no voter: check the status"
+            }
+            Refusal::Busy | Refusal::NoMajority => self.wire_text(),
+        })
+    }
+}
+
+impl Answer {
+    /// The reason for [`Answer::Refused`]; `None` for other replies, and for reasons of later releases.
+    pub fn refusal(&self) -> Option<Refusal> {
+        let Answer::Refused(text) = self else { return None };
+        [Refusal::Busy, Refusal::NotApplicable, Refusal::NoMajority].into_iter().find(|it| it.wire_text() == text)
+    }
+
+    fn refused(refusal: Refusal) -> Answer {
+        Answer::Refused(refusal.wire_text().to_owned())
+    }
 }
 
 /// A leader's view of a lease.
@@ -133,8 +180,7 @@ impl Serving {
             Ask::Promote(member) => Change::Promote(member),
             Ask::Remove(member) if self.is_needed_for_majority(member, ctx.now()) => {
                 ctx.mark(mark!("member.removal_refused"));
-                let why = "no majority of the other voters answers: start or remove the silent ones first";
-                return Ok(Answer::Refused(why.to_owned()));
+                return Ok(Answer::refused(Refusal::NoMajority));
             }
             Ask::Remove(member) => Change::Remove(member),
             Ask::Transfer(member) => {
@@ -169,14 +215,11 @@ impl Serving {
     }
 
     fn reply_to_change(&self, done: Result<(), NotTaken>) -> Answer {
-        let refused = |why: &str| Answer::Refused(why.to_owned());
         match done {
             Ok(()) => Answer::Accepted,
             Err(NotTaken::NotLeader) => Answer::NotLeader { leader: self.other_leader() },
-            Err(NotTaken::NotNow) => {
-                refused("another change is under way, or the learner has not caught up: ask again")
-            }
-            Err(NotTaken::Pointless) => refused("it is so already, or it would leave nobody"),
+            Err(NotTaken::NotNow) => Answer::refused(Refusal::Busy),
+            Err(NotTaken::Pointless) => Answer::refused(Refusal::NotApplicable),
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::rcs::bulk::Part;
 use crate::rcs::{Command, Limits};
 use contract::Blob;
 use contract::codec::{self, CodecError};
+use std::fmt;
 
 /// The first byte of an entry with limits. A plain command starts with the number of its variant.
 const WITH_LIMITS: u8 = 128;
@@ -30,6 +31,24 @@ pub(super) struct Logged {
     pub(super) is_wide: bool,
 }
 
+/// Why an entry cannot be decoded.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum BadEntry {
+    Codec(CodecError),
+    StrayPart,
+    Limits(Limits),
+}
+
+impl fmt::Display for BadEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BadEntry::Codec(error) => error.fmt(f),
+            BadEntry::StrayPart => f.write_str("it is a part of a transaction, and does not follow the previous one"),
+            BadEntry::Limits(limits) => write!(f, "its limits are inconsistent: {limits:?}"),
+        }
+    }
+}
+
 /// Decodes the committed entries, in order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reader {
@@ -39,19 +58,19 @@ pub(super) struct Reader {
 
 impl Reader {
     /// The command that ends with this entry, if one does.
-    pub(super) fn read(&mut self, payload: &Payload) -> Result<Option<Logged>, String> {
+    pub(super) fn read(&mut self, payload: &Payload) -> Result<Option<Logged>, BadEntry> {
         let mut parts = std::mem::take(&mut self.parts);
         let Payload::Command(bytes) = payload else { return Ok(None) };
         let [WIDE, rest @ ..] = &**bytes else { return decode(bytes).map(Some) };
-        let part: Part = codec::decode(rest).map_err(|error| error.to_string())?;
+        let part: Part = codec::decode(rest).map_err(BadEntry::Codec)?;
         if !part.add_to(&mut parts) {
-            return Err("it is a part of a transaction, and does not follow the previous one".to_owned());
+            return Err(BadEntry::StrayPart);
         }
         if !part.is_last() {
             self.parts = parts;
             return Ok(None);
         }
-        let (limits, command) = codec::decode_large(&parts).map_err(|error| error.to_string())?;
+        let (limits, command) = codec::decode_large(&parts).map_err(BadEntry::Codec)?;
         Logged { limits, command, is_wide: true }.checked().map(Some)
     }
 
@@ -61,9 +80,9 @@ impl Reader {
 }
 
 impl Logged {
-    fn checked(self) -> Result<Logged, String> {
+    fn checked(self) -> Result<Logged, BadEntry> {
         match self.limits {
-            Some(limits) if !limits.are_sound() => Err(format!("its limits are inconsistent: {limits:?}")),
+            Some(limits) if !limits.are_sound() => Err(BadEntry::Limits(limits)),
             _ => Ok(self),
         }
     }
@@ -87,12 +106,12 @@ pub(super) fn encode(limits: Option<Limits>, command: &Command) -> Result<Blob, 
     }
 }
 
-fn decode(bytes: &[u8]) -> Result<Logged, String> {
+fn decode(bytes: &[u8]) -> Result<Logged, BadEntry> {
     let decoded = match bytes {
         [WITH_LIMITS, rest @ ..] => codec::decode(rest).map(|(limits, command)| (Some(limits), command)),
         _ => Command::decode(bytes).map(|command| (None, command)),
     };
-    let (limits, command) = decoded.map_err(|error| error.to_string())?;
+    let (limits, command) = decoded.map_err(BadEntry::Codec)?;
     Logged { limits, command, is_wide: false }.checked()
 }
 

@@ -181,7 +181,7 @@ fn changed_once(branch: &[Step]) -> Result<(), Refusal> {
     for step in branch {
         let Step::Put { key, .. } = step else { continue };
         if !written.insert(key) || deleted.iter().any(|keys| keys.contains(key)) {
-            return Err(Refusal::Invalid(format!("the key {} is changed twice", key.escape_ascii())));
+            return Err(Refusal::duplicate_key(key));
         }
     }
     Ok(())

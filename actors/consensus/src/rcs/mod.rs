@@ -4,6 +4,7 @@ pub mod bulk;
 pub mod cache;
 pub mod client;
 pub mod command;
+mod invalid;
 pub mod lease;
 pub mod limits;
 pub mod members;
@@ -13,5 +14,6 @@ pub mod span;
 pub mod store;
 
 pub use command::Command;
+pub use invalid::InvalidKind;
 pub use limits::Limits;
 pub use store::Store;

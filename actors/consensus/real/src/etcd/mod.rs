@@ -20,9 +20,8 @@ pub use server::{Config, Limits, Server};
 
 use crate::error::FUTURE;
 use crate::owners::Owners;
-use crate::{Client, Error, Keys, Range, Transacted, Transaction, Written};
+use crate::{Client, ClusterError, Error, InvalidKind, Keys, Range, Transacted, Transaction, Written};
 use consensus::rcs::bulk::{Reply, Request};
-use consensus::rcs::limits::NO_SPACE;
 use consensus::rcs::message::{Answer, Ask, Operation, Read};
 use contract::Duration;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -60,14 +59,17 @@ struct Gateway {
 }
 
 impl Gateway {
-    fn new(config: Config, is_guarded: bool) -> Result<Gateway, String> {
-        let rcs = Client::unguarded(&config.cluster).map_err(|error| error.0)?.with_deadline(DEADLINE);
+    fn new(config: Config, is_guarded: bool) -> Result<Gateway, ClusterError> {
+        let rcs = Client::unguarded(&config.cluster)?.with_deadline(DEADLINE);
         let cluster = rcs.asks.cluster();
         let slot = cluster.nodes().iter().position(|node| node.name == config.node);
+        let Some(slot) = slot else {
+            return Err(ClusterError(format!("{} is not a member of the routing service", config.node)));
+        };
         let mut owners = Owners::of(&config.cluster);
         owners.is_complete = true;
         Ok(Gateway {
-            slot: slot.ok_or_else(|| format!("{} is not a member of the routing service", config.node))? as u32,
+            slot: slot as u32,
             members: cluster.nodes().iter().map(|node| client::Client::new(&cluster.alone(node))).collect(),
             term: AtomicU64::new(0),
             leaderless: AtomicU32::new(0),
@@ -132,7 +134,9 @@ impl Gateway {
         }
         let _permit = admit(&self.writes).await?;
         match self.rcs.transact(transaction.clone()).await {
-            Err(Error::Invalid(why)) if why != NO_SPACE && Box::pin(self.finds_member()).await => {
+            Err(Error::Invalid(why))
+                if InvalidKind::of(&why) != InvalidKind::NoSpace && Box::pin(self.finds_member()).await =>
+            {
                 check_wide(transaction.clone())?;
             }
             done => return Ok(done?),
@@ -179,13 +183,11 @@ impl From<Error> for Status {
             Error::Invalid(why) if why == FUTURE => {
                 Status::out_of_range("etcdserver: mvcc: required revision is a future revision")
             }
-            Error::Invalid(why) if why == NO_SPACE => {
-                Status::resource_exhausted("etcdserver: mvcc: database space exceeded")
-            }
-            Error::Invalid(why) if why.ends_with("is changed twice") => {
-                Status::invalid_argument("etcdserver: duplicate key given in txn request")
-            }
-            Error::Invalid(why) => Status::invalid_argument(why),
+            Error::Invalid(why) => match InvalidKind::of(&why) {
+                InvalidKind::NoSpace => Status::resource_exhausted("etcdserver: mvcc: database space exceeded"),
+                InvalidKind::DuplicateKey => Status::invalid_argument("etcdserver: duplicate key given in txn request"),
+                _ => Status::invalid_argument(why),
+            },
         }
     }
 }

@@ -99,11 +99,12 @@ impl Server {
     fn launch(config: Config, is_guarded: bool) -> Result<Server, String> {
         let address = *config.addresses.get(&config.node).ok_or_else(|| format!("{} has no address", config.node))?;
         let failed = move |error: io::Error| format!("cannot serve etcd's protocol on {address}: {error}");
-        let ((stop, stopped), (report, started)) = (oneshot::channel(), std::sync::mpsc::channel());
+        let (stop, stopped) = oneshot::channel();
+        let (report, started) = std::sync::mpsc::channel();
         let serve = move |listening: &dyn Fn()| {
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?.block_on(async {
-                let (gateway, listener) =
-                    (Arc::new(Gateway::new(config, is_guarded)?), listen(address).map_err(failed)?);
+                let gateway = Arc::new(Gateway::new(config, is_guarded).map_err(|error| error.0)?);
+                let listener = listen(address).map_err(failed)?;
                 listening();
                 tokio::spawn(Arc::clone(&gateway).follow_member());
                 tokio::spawn(accept(listener, gateway));

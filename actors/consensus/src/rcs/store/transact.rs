@@ -123,9 +123,7 @@ impl Store {
             }
         }
         if bytes > most {
-            return Err(Refusal::Invalid(format!(
-                "it changes more than {most} bytes at once: change fewer keys at a time"
-            )));
+            return Err(Refusal::too_many_changes(most));
         }
         Ok(())
     }

@@ -157,7 +157,7 @@ fn a_failed_sync_halts_and_the_next_start_writes_anew() {
     rig.write(1, append(1, 1..=1));
     rig.world.disk.fail("sync", "", 1, DiskError::Io);
     let halted = rig.ask(Ask::Save { seq: 2, task: Task::Write(append(1, 2..=2)) });
-    assert_eq!(halted, Err("what is durable is unknown: input/output error (EIO)".to_owned()));
+    assert_eq!(halted, Err(contract::Halt::new("what is durable is unknown: input/output error (EIO)")));
     // The data is in the page cache and maybe not on the disk, so a start makes it durable before relying on it.
     assert_eq!(rig.restart().last, 2);
     assert_eq!(rig.power_loss().last, 2);

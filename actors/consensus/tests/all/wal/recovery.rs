@@ -147,7 +147,7 @@ fn a_disk_that_reads_nothing_is_asked_again_later() {
     let mut dead = rig.world.disk.clone();
     dead.spoil(&file, 0..ends[3]);
     let sound = std::mem::replace(&mut rig.world.disk, dead);
-    assert_eq!(rig.start(), Err("disk: input/output error (EIO)".to_owned()));
+    assert_eq!(rig.start(), Err(contract::Halt::new("disk: input/output error (EIO)")));
     rig.world.disk = sound;
     assert_eq!(rig.restart().last, 6);
 }

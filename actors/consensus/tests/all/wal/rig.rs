@@ -6,7 +6,7 @@ use consensus::wal::message::{Answer, Ask, Held, Request, Task, Write};
 use consensus::wal::{Config, Log};
 use contract::cell::{Cell, Stop, blueprint};
 use contract::plan::Directory;
-use contract::{Blob, Duration, ProcessId};
+use contract::{Blob, Duration, Halt, ProcessId};
 use kit::FakeHost;
 use std::sync::Arc;
 
@@ -66,11 +66,10 @@ impl Rig {
     }
 
     /// Restarts the process.
-    pub fn start(&mut self) -> Result<(), String> {
+    pub fn start(&mut self) -> Result<(), Halt> {
         self.cell = None;
         self.world.alarms.clear();
-        let cell =
-            blueprint::<Serving<Log>>(Arc::new(self.config)).boot(&mut self.world).map_err(|halt| halt.reason)?;
+        let cell = blueprint::<Serving<Log>>(Arc::new(self.config)).boot(&mut self.world)?;
         self.cell = Some(cell);
         Ok(())
     }
@@ -97,12 +96,12 @@ impl Rig {
     }
 
     /// Sends a request in the session, a task under its own number. Returns the replies with their requests' numbers.
-    pub fn ask(&mut self, ask: Ask) -> Result<Vec<(u64, Answer)>, String> {
+    pub fn ask(&mut self, ask: Ask) -> Result<Vec<(u64, Answer)>, Halt> {
         self.ask_as(if let Ask::Save { seq, .. } = ask { seq } else { 0 }, ask)
     }
 
     /// Sends a request under that number.
-    pub fn ask_as(&mut self, id: u64, ask: Ask) -> Result<Vec<(u64, Answer)>, String> {
+    pub fn ask_as(&mut self, id: u64, ask: Ask) -> Result<Vec<(u64, Answer)>, Halt> {
         let question = Request { session: self.session, ask };
         let request = Asked { id, reply_to: Directory::known(ProcessId(1)), question };
         let cell = self.cell.as_mut().expect("the process runs");
@@ -110,7 +109,7 @@ impl Rig {
             Ok(()) => Ok(self.answers()),
             Err(Stop::Halt(halt)) => {
                 self.cell = None;
-                Err(halt.reason)
+                Err(halt)
             }
             Err(Stop::Refused(why)) => panic!("refused: {why:?}"),
         }
