@@ -57,8 +57,8 @@ pub struct Controller {
     access: Access,
     /// The last object that this round has looked at, if there are more.
     cursor: String,
-    /// The revision that last changed each record, and when this controller saw it first.
-    seen: BTreeMap<(String, String), (u64, Time)>,
+    /// By territory and snapshot id.
+    seen: BTreeMap<(String, String), Sighting>,
     phase: Phase,
     round: Round,
     /// The revision at which the records were last read.
@@ -69,7 +69,14 @@ pub struct Controller {
     unclaimed: usize,
 }
 
-/// What is known of the current pass over all objects.
+/// A record's version, and when this controller first saw it. Ages count from then, so no clocks are compared.
+#[derive(Clone, Copy, Debug)]
+struct Sighting {
+    modified: u64,
+    since: Time,
+}
+
+/// The state of the current pass over all objects.
 #[derive(Clone, Debug, Default)]
 struct Round {
     /// A revision from before its first listing.
@@ -116,11 +123,10 @@ impl Service for Controller {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let access = Access::new(&config.access, ctx);
         ctx.set_timer_about((), config.every);
-        let (config, cursor) = (Arc::clone(config), String::new());
         Ok(Controller {
-            config,
+            config: Arc::clone(config),
             access,
-            cursor,
+            cursor: String::new(),
             seen: BTreeMap::new(),
             phase: Phase::Resting,
             round: Round::default(),
@@ -273,16 +279,19 @@ impl Controller {
         for (found, _) in records.snapshots() {
             territories.entry(found.record.territory_id.clone()).or_default().push(found);
         }
-        let (before, planted) = (std::mem::take(&mut self.seen), self.config.planted);
+        let before = std::mem::take(&mut self.seen);
+        let planted = self.config.planted;
         let mut due = Vec::new();
         for (territory, records) in &territories {
             let readers = readers.iter().filter(|row| *row.value == *territory.as_bytes());
             let first_reader = readers.map(|row| row.created).min().unwrap_or(u64::MAX);
             for found in records {
                 let id = (territory.clone(), found.record.snapshot_uuid.clone());
-                let known = before.get(&id).filter(|(modified, _)| *modified == found.modified);
-                let (_, since) = *self.seen.entry(id).or_insert(known.copied().unwrap_or((found.modified, now)));
-                let age = now.since(since);
+                let sighting = match before.get(&id) {
+                    Some(known) if known.modified == found.modified => *known,
+                    _ => Sighting { modified: found.modified, since: now },
+                };
+                let age = now.since(self.seen.entry(id).or_insert(sighting).since);
                 let is_due = match found.record.state {
                     State::Uploading | State::Verifying if planted.has(Defect::KeepsAbandonedUploads) => false,
                     State::Uploading | State::Verifying => age >= self.config.stale,
@@ -293,7 +302,9 @@ impl Controller {
                         .is_some_and(|retired| retired < first_reader && age >= self.config.grace),
                     State::Committed => false,
                 };
-                due.extend(is_due.then(|| found.clone()));
+                if is_due {
+                    due.push(found.clone());
+                }
             }
         }
         assert!(due.len() <= records.rows.len(), "a record is due once");

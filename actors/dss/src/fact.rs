@@ -1,4 +1,4 @@
-//! What processes state about snapshots, for the oracle of this component.
+//! The marks about snapshots, for the oracle of this component.
 
 use consensus::rcs::schema::snapshot::State;
 

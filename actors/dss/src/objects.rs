@@ -74,7 +74,7 @@ pub enum Answer {
     Deleted,
 }
 
-/// What the keys of a snapshot's parts begin with.
+/// The prefix of the keys of a snapshot's parts.
 pub fn location(territory: &str, snapshot: &str, generation: u64) -> String {
     format!("{territory}/{snapshot}.{generation}")
 }

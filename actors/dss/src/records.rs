@@ -1,4 +1,4 @@
-//! What the records of a territory's snapshots say: which ones a recovery may use, and how much of the log it needs.
+//! Interprets the records of a territory's snapshots: which ones a recovery may use, and how much of the log it needs.
 //!
 //! The committed snapshot and the one before it are *usable*. The one before it is the fallback if the committed one
 //! turns out to be unreadable; while there is none, the fallback is the whole log. A snapshot that is superseded and no
@@ -47,7 +47,7 @@ pub fn log_needed_from<'r>(records: impl IntoIterator<Item = &'r Found<Snapshot>
 /// Reads all rows of some keys page by page, as of one revision.
 #[derive(Clone, Debug)]
 pub struct Listing {
-    /// What is left of the keys that are being read.
+    /// The unread part of the current range.
     keys: Keys,
     /// Those that come next, the last one first.
     rest: Vec<Keys>,
@@ -118,7 +118,9 @@ mod tests {
     fn a_snapshot_is_retired_when_the_one_after_it_is_superseded() {
         use State::{Committed, Superseded};
         let mut records = records(&[(Superseded, 3), (Superseded, 5), (Superseded, 7), (Committed, 9)]);
-        (1..).zip(&mut records).for_each(|(revision, found)| found.modified = revision);
+        for (revision, found) in (1..).zip(&mut records) {
+            found.modified = revision;
+        }
         let retired: Vec<Option<u64>> = records[..3].iter().map(|found| retired_at(found, &records)).collect();
         assert_eq!(retired, [Some(2), Some(3), None]);
     }

@@ -69,7 +69,9 @@ impl Recovery {
     ) -> Self {
         let ttl_ms = u64::try_from(transfer.ttl.as_millis()).unwrap_or(u64::MAX);
         access.write(Operation::Grant { ttl_ms }, ctx);
-        let (transfer, territory, renewed) = (Arc::clone(transfer), territory.to_owned(), ctx.now());
+        let transfer = Arc::clone(transfer);
+        let territory = territory.to_owned();
+        let renewed = ctx.now();
         Recovery { transfer, territory, lease: 0, renewed, log_is_whole: false, phase: Phase::Granting }
     }
 
@@ -125,7 +127,8 @@ impl Recovery {
     fn on_service<U: User>(&mut self, answer: Answer, access: &mut Access, ctx: &mut Ctx<'_, U>) -> Option<Ended> {
         match (&mut self.phase, answer) {
             (Phase::Granting, Answer::Done { done: Done::Granted { lease, .. }, .. }) => {
-                (self.lease, self.renewed) = (lease, ctx.now());
+                self.lease = lease;
+                self.renewed = ctx.now();
                 let Ok(register) = register(&self.territory, &lease.to_string(), lease) else {
                     unreachable!("{:?} can be part of a key", self.territory)
                 };
@@ -166,7 +169,8 @@ impl Recovery {
         };
         assert!(self.lease != 0, "a reader is registered before it reads");
         assert!(*territory_id == self.territory, "it reads its own territory");
-        let (territory, snapshot) = (territory_id.clone(), snapshot_uuid.clone());
+        let territory = territory_id.clone();
+        let snapshot = snapshot_uuid.clone();
         ctx.state(Fact::Reading { territory, snapshot, lsn: *lsn, lease: self.lease });
         self.phase = Phase::Reading { stream: Stream::new(object.clone()), left };
         self.read_on(access, ctx)
@@ -190,8 +194,8 @@ impl Recovery {
     fn on_fault<U: User>(&mut self, fault: Fault, access: &mut Access, ctx: &mut Ctx<'_, U>) -> Option<Ended> {
         let Phase::Reading { left, .. } = &mut self.phase else { unreachable!("a snapshot is being read") };
         let Some(Snapshot { territory_id, snapshot_uuid, .. }) = left.pop() else { unreachable!("it is the last one") };
-        let (territory, snapshot, why) = (territory_id, snapshot_uuid, fault.word().to_owned());
-        ctx.state(Fact::Unusable { territory, snapshot, lease: self.lease, why });
+        let why = fault.word().to_owned();
+        ctx.state(Fact::Unusable { territory: territory_id, snapshot: snapshot_uuid, lease: self.lease, why });
         let left = std::mem::take(left);
         self.start(left, access, ctx)
     }

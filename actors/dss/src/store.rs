@@ -34,7 +34,7 @@ const TURN_FILES: usize = 8;
 const WAITING_MAX: usize = 100;
 /// The distance between the two records of a file: one device fault cannot destroy both.
 const SECTOR: usize = 512;
-/// What a reply needs besides its keys or bytes, at most.
+/// The largest size of a reply without its keys or bytes.
 const ENVELOPE_BYTES: usize = 64;
 /// The longest encoding of a key's length.
 const LENGTH_BYTES: usize = 5;
@@ -75,9 +75,16 @@ impl Service for Store {
         let doubtful = new.back().map_or(0, |newest| newest.number);
         ctx.state(Fact::Began {});
         ctx.set_timer((), Duration::ZERO);
-        let (config, objects, waiting, unread) =
-            (Arc::clone(config), BTreeMap::new(), VecDeque::new(), VecDeque::new());
-        Ok(Store { config, names, objects, new, waiting, unread, doubtful, reserve: Reserve::default() })
+        Ok(Store {
+            config: Arc::clone(config),
+            names,
+            objects: BTreeMap::new(),
+            new,
+            waiting: VecDeque::new(),
+            unread: VecDeque::new(),
+            doubtful,
+            reserve: Reserve::default(),
+        })
     }
 
     fn hear(&mut self, heard: component::Ask<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -93,7 +100,9 @@ impl Service for Store {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.new.is_empty() {
             // One in a turn: on a slow disk, all of them together would keep the store busy for minutes.
-            self.waiting.pop_front().map_or(Ok(()), |heard| self.serve(heard, ctx))?;
+            if let Some(heard) = self.waiting.pop_front() {
+                self.serve(heard, ctx)?;
+            }
         } else {
             let turn = self.new.len().min(TURN_FILES);
             let names = self.new.drain(..turn).collect();
@@ -207,7 +216,7 @@ impl Store {
         Ok(())
     }
 
-    /// What arrives of an upload: everything, unless the scenario has something damage it on the way.
+    /// The bytes of an upload, damaged if the knob `mangled` says so.
     fn received(&self, bytes: &Blob, ctx: &mut Ctx<'_, Self>) -> Blob {
         if !cfg!(feature = "planted")
             || self.config.mangled == 0
@@ -217,7 +226,8 @@ impl Store {
             return bytes.clone();
         }
         ctx.mark(mark!("objects.mangled"));
-        let (at, mut bytes) = (ctx.random_below(bytes.len() as u64) as usize, bytes.to_vec());
+        let at = ctx.random_below(bytes.len() as u64) as usize;
+        let mut bytes = bytes.to_vec();
         if ctx.random_below(2) == 0 {
             bytes.truncate(at);
         } else {
@@ -235,7 +245,8 @@ impl Store {
         match read(name, ctx) {
             Ok(Some((_, Some(bytes)))) => {
                 let of = bytes.len() as u64;
-                let (start, end) = (from.min(of), from.saturating_add(len).min(of));
+                let start = from.min(of);
+                let end = from.saturating_add(len).min(of);
                 call.answer(Answer::Bytes { bytes: bytes[start as usize..end as usize].into(), of }, ctx);
             }
             Ok(_) => {

@@ -31,7 +31,7 @@ pub struct Stream {
     object: Object,
     /// The number of the current part.
     part: u32,
-    /// What has been read of it.
+    /// The bytes of that part that have been read.
     buffer: Vec<u8>,
     /// The bytes of all parts before it.
     bytes: u64,
@@ -70,7 +70,8 @@ impl Stream {
         if (self.buffer.len() as u64) < of {
             return Ok(None);
         }
-        let (number, content) = (self.part, std::mem::take(&mut self.buffer));
+        let number = self.part;
+        let content = std::mem::take(&mut self.buffer);
         self.hasher.update(&content);
         self.bytes += content.len() as u64;
         self.part += 1;

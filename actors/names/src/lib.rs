@@ -31,7 +31,7 @@ use std::sync::Arc;
 pub trait Named: Service<Config = Activation<Self>, Heard: From<Ask<Self::Question>>> {
     /// Separates its names from those of other types.
     const KIND: &'static str;
-    /// What it is asked. Requests may be repeated, and their ids must be unique among all clients.
+    /// The type of its requests. Requests may be repeated, and their ids must be unique among all clients.
     type Question: Addressed;
     /// The configuration that all actors of this type share.
     type Settings: component::Settings + std::fmt::Debug;
@@ -39,11 +39,11 @@ pub trait Named: Service<Config = Activation<Self>, Heard: From<Ask<Self::Questi
 
 /// A request to a named actor.
 pub trait Addressed: Question {
-    /// Whom it is for; see [`component::family::is_name`].
+    /// The receiver's name; see [`component::family::is_name`].
     fn name(&self) -> &str;
 }
 
-/// What an incarnation starts with.
+/// The configuration of one incarnation.
 #[derive(Debug)]
 pub struct Activation<A: Named> {
     /// Its name.

@@ -17,7 +17,8 @@ impl Client {
     ) -> Result<(Reply, u32), AskError> {
         let unsendable = |error: CodecError| AskError::Unsendable(error.to_string());
         let mut transfer = Transfer::new(self.asks.random(), request, BODY_MAX / 2).map_err(unsendable)?;
-        let (began, mut attempts) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut attempts = 0;
         loop {
             let left = deadline.map(|deadline| deadline.saturating_sub(began.elapsed()));
             let step = async {

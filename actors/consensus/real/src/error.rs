@@ -1,4 +1,4 @@
-//! What went wrong, by what the caller can do next.
+//! Errors, grouped by what the caller can do next.
 
 use client::AskError;
 use consensus::rcs::InvalidKind;

@@ -118,7 +118,8 @@ impl Drop for Lease {
         if self.ended {
             return;
         }
-        let (client, lease) = (self.client.clone(), self.number);
+        let client = self.client.clone();
+        let lease = self.number;
         // If it cannot be sent, the lease ends by itself.
         self.runtime.spawn(async move { client.write(Operation::Revoke { lease }, client.deadline).await });
     }

@@ -69,7 +69,7 @@ pub struct Client {
     asks: client::Client,
     sessions: Arc<Sessions>,
     deadline: Duration,
-    /// Whose keys it refuses to change.
+    /// Refuses changes to the keys of components.
     guard: Option<Arc<Guard>>,
 }
 

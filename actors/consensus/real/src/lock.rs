@@ -62,7 +62,8 @@ impl Client {
     async fn outwait_etcd_clients(&self, name: &str, token: u64) -> Result<bool, Error> {
         let queue = Keys::Prefix(format!("{name}/").into_bytes().into());
         let is_queued = |row: &Row| queued_for(&row.key, row.lease) == Some(name);
-        let (mut unread, mut has_waited) = (Some(queue.clone()), false);
+        let mut unread = Some(queue.clone());
+        let mut has_waited = false;
         while let Some(keys) = unread {
             let page = self.read(keys, 0, QUEUE_PAGE).await?;
             for row in page.rows.iter().filter(|row| is_queued(row)) {

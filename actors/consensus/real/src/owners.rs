@@ -52,7 +52,7 @@ static RESERVED: [Reserved; 5] = [
     },
 ];
 
-/// What a client knows of the components in its cluster.
+/// A client's view of the components in its cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Owners {
     pub(crate) roles: BTreeSet<String>,
@@ -92,7 +92,8 @@ impl Owners {
                 if self.is_in_use(reserved, client, &mut reported).await
                     && let Some(key) = reserved.find(client, prefix, part).await?
                 {
-                    let (key, owner) = (String::from_utf8_lossy(&key), reserved.owner);
+                    let key = String::from_utf8_lossy(&key);
+                    let owner = reserved.owner;
                     return Ok(Some(format!("key {key:?} belongs to {owner}, and changing it can lose data")));
                 }
             }

@@ -1,4 +1,4 @@
-//! What each member of the service knows: who leads, in which term, and how far it has come.
+//! The status of each member: who leads, in which term, and how far it has come.
 
 use crate::{Client, ROLE};
 use client::{AskError, Node};
@@ -18,11 +18,11 @@ const RETRY: Retry = Retry { first: RESEND, longest: RESEND, deadline: Some(DEAD
 pub struct Member {
     /// Its name and address in the cluster file.
     pub node: Node,
-    /// What it knows; the text says why it did not answer.
+    /// The member's state, or why it reported none.
     pub state: Result<State, String>,
 }
 
-/// What a member knows.
+/// A member's view of its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State {
     /// Its term.

@@ -81,7 +81,8 @@ impl Config {
     /// The limits that this member gives the store when it leads; see [`logged`].
     fn limits(&self, payload_max: usize) -> Limits {
         let &Config { history, sessions, .. } = self;
-        let (default, answer_bytes) = (Limits::default(), self.answer_bytes.min(payload_max));
+        let default = Limits::default();
+        let answer_bytes = self.answer_bytes.min(payload_max);
         Limits {
             value_bytes: (answer_bytes / 2).min(answer_bytes - default.key_bytes - ITEM_BYTES),
             request_bytes: default.request_bytes.min(payload_max),

@@ -116,7 +116,8 @@ impl Serving {
         self.snapshots.logged = 0;
         self.snapshots.stored = self.store.bytes();
         let page_bytes = self.config.tuning.page_bytes.max(self.store.bytes() / PAGES).min(payload_max(ctx));
-        let (index, mut encoder) = (self.applied, self.store.pin());
+        let index = self.applied;
+        let mut encoder = self.store.pin();
         if encoder.fill(&self.store, SMALL_SNAPSHOT_BYTES) || is_saving {
             let pages = encoder.rest(&self.store, page_bytes);
             self.finish_snapshot(index, pages);

@@ -134,7 +134,8 @@ impl Serving {
 
     /// Whether this leader may log an operation.
     pub(super) fn has_room_for(&mut self, operation: &Operation, ctx: &mut Ctx<'_, MemberV2>) -> bool {
-        let (bytes, is_peer_full) = (growth(operation), ctx.now() < self.space.peer_full_until);
+        let bytes = growth(operation);
+        let is_peer_full = ctx.now() < self.space.peer_full_until;
         if bytes == 0 || (self.space.free > self.snapshot_bytes() + AMPLE && !is_peer_full) {
             return true;
         }
@@ -143,7 +144,8 @@ impl Serving {
         let needed = self.snapshot_bytes() + 2 * (pending + bytes);
         // The tombstones of the newest revision can only be compacted after another write.
         let frees_tombstones = self.has_much_history() && self.store.compacted() == self.store.revision();
-        let (free, is_upkeep) = (self.free_bytes(ctx), frees_tombstones || self.is_upkeep(operation));
+        let free = self.free_bytes(ctx);
+        let is_upkeep = frees_tombstones || self.is_upkeep(operation);
         if free < BLOCK {
             // The followers commit without this disk. Until they report that they are full, only their reserve is certain.
             let fits = pending + bytes <= self.space.reserved.max(2 * SMALL_VALUE as u64);
@@ -196,11 +198,13 @@ impl Serving {
 
     /// Checks the disk if that is due, and frees space if it is short.
     pub(super) fn check_space(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
-        let (now, needed) = (ctx.now(), self.snapshot_bytes());
+        let now = ctx.now();
+        let needed = self.snapshot_bytes();
         if now < self.space.check_at {
             return Ok(());
         }
-        let (free, reserved) = (self.free_bytes(ctx), Reserve::size(&mut ctx.disk()));
+        let free = self.free_bytes(ctx);
+        let reserved = Reserve::size(&mut ctx.disk());
         // A start copies the log, so there must be room for that too.
         let files = needed.max(self.snapshots.bytes_on_disk() as u64);
         let margin = reserved.min(WIDE_REQUEST_BYTES as u64);

@@ -109,7 +109,8 @@ impl Transfers {
     }
 
     fn begin_reply(&mut self, bytes: Outgoing, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
-        let (reply, part) = (ctx.random(), bytes.part(0, payload_max(ctx)));
+        let reply = ctx.random();
+        let part = bytes.part(0, payload_max(ctx));
         if !part.is_last() {
             if is_full(&self.replies) {
                 ctx.mark(mark!("member.transfers_full"));
@@ -153,7 +154,8 @@ impl Transfers {
             ctx.mark(mark!("member.transfers_full"));
             return Err(Progress::Retry { leader: None });
         }
-        let (total, until) = (part.total as usize, ctx.now() + IDLE_TIMEOUT);
+        let total = part.total as usize;
+        let until = ctx.now() + IDLE_TIMEOUT;
         let kept = self.requests.entry(request).or_insert(Kept { bytes: Vec::new(), total, until });
         kept.until = until;
         part.add_to(&mut kept.bytes);

@@ -107,7 +107,8 @@ impl Serving {
             ctx.mark(mark!("member.polls_full"));
             self.transfers.retry(caller, None, ctx);
         } else {
-            let (request, until) = (Request::Plain(Ask::Watch(watch)), ctx.now() + self.config.poll);
+            let request = Request::Plain(Ask::Watch(watch));
+            let until = ctx.now() + self.config.poll;
             self.waits.insert(ctx.random(), Wait { caller, request, until, stage: Stage::Watching });
             self.schedule_waits(ctx);
         }
@@ -120,7 +121,8 @@ impl Serving {
             self.transfers.retry(caller, None, ctx);
             return Ok(());
         }
-        let (context, until) = (ctx.random(), ctx.now() + self.config.tuning.longest_election());
+        let context = ctx.random();
+        let until = ctx.now() + self.config.tuning.longest_election();
         // The read is registered first, because Raft may confirm it within the call.
         self.waits.insert(context, Wait { caller, request, until, stage: Stage::Confirming });
         self.schedule_waits(ctx);

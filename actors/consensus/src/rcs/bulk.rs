@@ -32,7 +32,7 @@ pub enum Request {
     Wide {
         /// Identifies the operation.
         id: OperationId,
-        /// What to do.
+        /// The change to make.
         transaction: Transaction,
     },
     /// A read whose rows have empty values.
@@ -70,7 +70,7 @@ pub struct Part {
     pub(crate) bytes: Blob,
 }
 
-/// What a client sends.
+/// A client's message in a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Step {
@@ -91,7 +91,7 @@ pub enum Step {
 }
 component::question!(Step => Progress = "rcs.bulk/1");
 
-/// What a member answers.
+/// A member's reply to a [`Step`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Progress {
@@ -154,11 +154,12 @@ impl Transfer {
     /// # Errors
     /// If the request cannot be encoded.
     pub fn new(number: u64, request: &Request, message_bytes: usize) -> Result<Transfer, CodecError> {
-        let (request, part_bytes) = (codec::encode_large(request)?.into(), (message_bytes / 2).max(1));
+        let request = codec::encode_large(request)?.into();
+        let part_bytes = (message_bytes / 2).max(1);
         Ok(Transfer { number, request, part_bytes, stage: Stage::Sending { offset: 0 } })
     }
 
-    /// What to send next.
+    /// The next message to send.
     pub fn step(&self) -> Step {
         match &self.stage {
             Stage::Sending { offset } => {
@@ -173,7 +174,7 @@ impl Transfer {
         matches!(self.stage, Stage::Sending { offset } if offset + self.part_bytes >= self.request.len())
     }
 
-    /// Takes the reply to the last step, and returns the reply once it is whole.
+    /// Takes the member's progress after the last step, and returns the reply once it is whole.
     ///
     /// # Errors
     /// If the parts are no reply.

@@ -24,7 +24,7 @@ pub struct Config {
     pub age: Duration,
 }
 
-/// What the cache knows of a subgraph.
+/// The result of looking up a subgraph's route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup {
     /// Its route.
@@ -83,10 +83,12 @@ impl RouteCache {
         RouteCache { config, entries: BTreeMap::new(), floor: 0, watch: None, lookups: 0 }
     }
 
-    /// What is known of a subgraph.
+    /// Looks up a subgraph's route.
     pub fn get(&mut self, subgraph: &str, now: Time) -> Lookup {
         self.lookups += 1;
-        let (watch, age, lookups) = (self.watch, self.config.age, self.lookups);
+        let watch = self.watch;
+        let age = self.config.age;
+        let lookups = self.lookups;
         let Some(entry) = self.entries.get_mut(subgraph) else { return Lookup::Unknown };
         entry.used = lookups;
         let watched = watch.is_some_and(|watch| watch.covers(entry) && now.since(watch.heard) < age);
@@ -125,7 +127,9 @@ impl RouteCache {
                 return Ok(false);
             }
             Some(entry) => {
-                (entry.as_of, entry.route, entry.due) = (as_of, known, due);
+                entry.as_of = as_of;
+                entry.route = known;
+                entry.due = due;
             }
             None if as_of < floor => return Ok(false),
             None => {

@@ -13,7 +13,7 @@ pub enum Command {
     Client {
         /// Identifies the operation.
         id: OperationId,
-        /// What to do.
+        /// The change to make.
         operation: Operation,
     },
     /// The leader found that this lease has run out.
@@ -43,7 +43,7 @@ impl Command {
     }
 }
 
-/// What the command does, in a few words, for reports.
+/// A short description of the command, for reports.
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let operation = match self {

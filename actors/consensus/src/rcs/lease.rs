@@ -125,7 +125,7 @@ mod tests {
         fn the_holder_stops_before_the_leader(ttl_ms in 1u64..100_000, ppm in 0u64..500_000, rate in 0u64..=500_000) {
             let rate = rate.min(ppm);
             let lease = Lease::granted(1, ttl_ms, Time(0), Wall(0), ppm, Planted::default());
-            // What the holder's clock counts while the leader's counts the full time.
+            // The time that the holder's clock counts while the leader's counts the full time.
             let leader = u128::from(ttl_ms) * 1_000_000;
             let holder = leader - leader * u128::from(rate) / 1_000_000;
             prop_assert!(!lease.is_held(Time(holder as u64), Wall(0)));

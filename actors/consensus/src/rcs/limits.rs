@@ -8,7 +8,7 @@ use super::message::{Compare, Keys, Operation, Refusal, Step, Target, Transactio
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What each row, step or comparison counts in addition to its key and value, in bytes.
+/// The size of each row, step or comparison in addition to its key and value, in bytes.
 pub const ITEM_BYTES: usize = 64;
 /// The largest size of a reply or a request, in bytes.
 const BYTES_MAX: usize = 480 << 10;

@@ -86,7 +86,9 @@ impl Members {
 
     /// Asks until a member answers or the deadline passes. `id` is random and identifies the request.
     pub fn ask<S: Asker>(&mut self, id: u64, question: Ask, expires: Option<Time>, ctx: &mut Ctx<'_, S>) {
-        let (sent, to, next) = (ctx.now(), self.first, ctx.now());
+        let sent = ctx.now();
+        let to = self.first;
+        let next = ctx.now();
         let too_large = !codec::encode(&question).is_ok_and(|it| it.len() + HEADER_BYTES <= ctx.message_bytes_max());
         let open = Open { sent, expires, to, attempts: 0, hops: 0, silent: None, turned_away: false, next, too_large };
         if too_large {
@@ -168,7 +170,8 @@ impl Members {
 
     /// Sends the request to the member that is to be asked first.
     fn send<S: Asker>(&mut self, id: u64, question: Ask, mut open: Open, ctx: &mut Ctx<'_, S>) {
-        (open.to, open.turned_away) = (self.first, false);
+        open.to = self.first;
+        open.turned_away = false;
         open.attempts = open.attempts.saturating_add(1);
         let polls = matches!(question, Ask::Watch(_));
         let poll_time = if polls { self.config.poll_patience } else { Duration::ZERO };

@@ -14,7 +14,7 @@ pub enum Ask {
     Do {
         /// Identifies the operation.
         id: OperationId,
-        /// What to do.
+        /// The change to make.
         operation: Operation,
     },
     /// A read.

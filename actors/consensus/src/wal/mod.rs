@@ -114,7 +114,8 @@ impl Service for Log {
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (fresh, mut names) = (ctx.random().max(1), Names::new(ctx.random()));
+        let fresh = ctx.random().max(1);
+        let mut names = Names::new(ctx.random());
         let restored = restored_at(&mut ctx.disk())?;
         let mut logs = names.find(LOG, &mut ctx.disk())?;
         let mut snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
@@ -232,7 +233,8 @@ fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
         Verdict::Rotten { claim } => ctx.mark(mark!("wal.rot", claim_term = claim.term, claim_index = claim.index)),
         Verdict::Forgotten => ctx.mark(mark!("wal.disk_forgotten")),
     }
-    let (first, last) = (kept.log.first(), kept.log.last().index);
+    let first = kept.log.first();
+    let last = kept.log.last().index;
     ctx.mark(mark!("wal.recovered", disk = kept.disk, term = kept.hard.term, first = first, last = last));
 }
 

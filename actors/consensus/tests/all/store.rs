@@ -381,7 +381,7 @@ proptest! {
         for (what, at, to) in wrongs {
             let (count, at) = (records.len(), at.index(records.len()));
             match what {
-                0 => drop(records.remove(at)),
+                0 => { records.remove(at); }
                 1 => records.push(records[at].clone()),
                 2 => records.swap(at, to.index(count)),
                 flip => {
@@ -394,7 +394,7 @@ proptest! {
             }
         }
         let mut page = Vec::new();
-        records.iter().for_each(|record| write_record(record, &mut page).unwrap());
+        for record in &records { write_record(record, &mut page).unwrap(); }
         let Ok(mut taken) = Store::from_pages(narrow(), Planted::default(), &[page.into()]) else { return Ok(()) };
         let again = Store::from_pages(narrow(), Planted::default(), &taken.pages(50)).unwrap();
         prop_assert_eq!(&again, &taken);

@@ -1,4 +1,4 @@
-//! What went wrong, by what the caller can do next.
+//! Errors, grouped by what the caller can do next.
 
 use client::AskError;
 use consensus::rcs::schema::Invalid;
@@ -23,7 +23,7 @@ pub enum Error {
     Unusable {
         /// The snapshot.
         snapshot: String,
-        /// What is wrong with it.
+        /// The kind of damage.
         fault: Fault,
     },
     /// A snapshot at this log entry, or a later one, is committed already.

@@ -124,7 +124,8 @@ impl Client {
         let Some((found, object)) = found.and_then(|found| Some((found.clone(), found.object?))) else {
             return Err(Error::Absent { territory: territory.to_owned(), snapshot: snapshot.map(str::to_owned) });
         };
-        let (mut done, of) = (0, Some(object.bytes));
+        let mut done = 0;
+        let of = Some(object.bytes);
         let mut stream = Stream::new(object);
         while let Some(ask) = stream.next(PART_BYTES as u64) {
             let part = stream.take(self.ask(ask).await?);
@@ -146,7 +147,8 @@ impl Client {
     /// Asks the object store.
     async fn ask(&self, ask: Ask) -> Result<Answer, Error> {
         // Storing a part includes a sync.
-        let (first, longest) = (Duration::from_secs(1), Duration::from_secs(2));
+        let first = Duration::from_secs(1);
+        let longest = Duration::from_secs(2);
         Ok(self.objects.ask(ask, Retry { first, longest, deadline: Some(self.deadline) }).await?)
     }
 }

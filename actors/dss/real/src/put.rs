@@ -46,7 +46,8 @@ impl Client {
         let begin = snapshot::begin(territory, &id[..16], lsn, &iso(now))?;
         let mut upload = Upload::begin(self, begin).await?;
         let location = location(territory, &id[..16], upload.found.modified);
-        let (mut bytes, mut hasher) = (0, blake3::Hasher::new());
+        let mut bytes = 0;
+        let mut hasher = blake3::Hasher::new();
         for number in 0.. {
             let content = next_part(&mut content)?;
             if content.is_empty() {
@@ -56,7 +57,7 @@ impl Client {
             bytes += content.len() as u64;
             let put = Ask::Put { key: part(&location, number), bytes: Blob::from(content) };
             match self.ask(put).await? {
-                // What is there is read back in any case.
+                // An existing object is read back in any case.
                 Stored::Stored | Stored::Exists => {}
                 other => return Err(Error::Invalid(format!("the object store refuses a part: {other:?}"))),
             }
@@ -101,7 +102,8 @@ impl<'c> Upload<'c> {
         let rcs::Transacted { revision, held, steps } = self.client.rcs.transact(change).await?;
         let swap = Swap::read(&Answer::Done { revision, done: Done::Transacted { held, steps } })?;
         if let Swap::Made { revision } = swap {
-            (self.found, self.renewed) = (Found { record, modified: revision }, Instant::now());
+            self.found = Found { record, modified: revision };
+            self.renewed = Instant::now();
         }
         Ok(swap)
     }
@@ -116,7 +118,8 @@ impl<'c> Upload<'c> {
     /// Reads everything back.
     async fn check(&mut self, progress: &mut impl FnMut(Progress)) -> Result<(), Error> {
         let Some(object) = self.found.record.object.clone() else { return Err(Error::Raced) };
-        let (mut done, of) = (0, Some(object.bytes));
+        let mut done = 0;
+        let of = Some(object.bytes);
         let mut stream = dss::stream::Stream::new(object);
         while let Some(ask) = stream.next(PART_BYTES as u64) {
             let part = stream.take(self.client.ask(ask).await?);

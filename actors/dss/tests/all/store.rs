@@ -99,7 +99,9 @@ fn a_damaged_object_is_never_reported_as_absent() {
         let path = object(&disk);
         disk.change(path, |contents| {
             let end = spoilt.end.min(contents.len());
-            contents[spoilt.start..end].iter_mut().for_each(|byte| *byte ^= 1);
+            for byte in &mut contents[spoilt.start..end] {
+                *byte ^= 1;
+            }
         });
         // The first record only repeats the key.
         let expected = if spoilt == (0..1) { bytes(&[7; 5], 2_000) } else { Some(Answer::Damaged) };

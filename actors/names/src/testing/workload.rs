@@ -43,7 +43,9 @@ component::config! {
 
 impl Config {
     fn supervision(&self, restart: Restart, then: Beyond) -> Supervision {
-        let (times, pause, stop_within) = (self.restarts, self.restart_pause, Duration::from_millis(200));
+        let times = self.restarts;
+        let pause = self.restart_pause;
+        let stop_within = Duration::from_millis(200);
         Supervision { times, then, pause, stop_within, ..Supervision::restart(restart) }
     }
 }
@@ -106,7 +108,9 @@ impl Service for Team {
             Heard::Done(Answer { id, answer, .. }) => {
                 let Some(call) = self.working.remove(&id).filter(|_| answer.is_some()) else { return Ok(()) };
                 let number = self.done.iter().position(|id| *id == call.id).unwrap_or(self.done.len());
-                self.done.extend((number == self.done.len()).then_some(call.id));
+                if number == self.done.len() {
+                    self.done.push(call.id);
+                }
                 let state = codec::encode(&self.done).map_err(|error| Halt::new(error.to_string()))?;
                 self.activation.commit(state.into(), call, number as u64, ctx);
             }
@@ -155,7 +159,11 @@ impl Service for Member {
 
     fn boot(post: &Arc<Post>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let member = Member(**post);
-        ASSISTANTS.iter().filter(|_| post.leads.is_some()).for_each(|name| _ = member.assistant(name, ctx));
+        if post.leads.is_some() {
+            for name in ASSISTANTS {
+                member.assistant(name, ctx);
+            }
+        }
         Ok(member)
     }
 

@@ -61,7 +61,8 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
             failure(3, format!("lock {:?} was not free within {seconds} s", args.name), &remedy)
         })??,
     };
-    let (token, countdown) = (lock.token(), lock.lease.countdown());
+    let token = lock.token();
+    let countdown = lock.lease.countdown();
     let deletion = tokio::spawn(deleted(client, key, token));
     let held_for = move || if deletion.is_finished() { Duration::ZERO } else { countdown() };
     let holding = tokio::task::spawn_blocking(move || job::hold(&[("STORMPROOF_TOKEN", token.to_string())], held_for));

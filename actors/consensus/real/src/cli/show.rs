@@ -91,7 +91,9 @@ pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
         counters("term", "revision", digits),
         "commit"
     );
-    members.iter().for_each(|member| text += &line(member, digits));
+    for member in &members {
+        text += &line(member, digits);
+    }
     let json = json!({ "leader": leader, "members": members.iter().map(member_object).collect::<Vec<_>>() });
     let _ = common.print(text.as_bytes(), &json);
     // Without a leader nothing can be written, which scripts want to know.
@@ -114,7 +116,8 @@ fn counters<T: std::fmt::Display>(term: T, revision: T, digits: usize) -> String
 }
 
 fn line(member: &Member, digits: usize) -> String {
-    let (name, address) = (&member.node.name, member.node.address.to_string());
+    let name = &member.node.name;
+    let address = member.node.address.to_string();
     match &member.state {
         Ok(state) => {
             let State { term, revision, commit, .. } = state;

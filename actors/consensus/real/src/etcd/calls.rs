@@ -36,29 +36,30 @@ pub(super) async fn answer(
     if needs_leader {
         gateway.has_leader()?;
     }
-    let (call, it) = (Call { gateway: Arc::clone(&gateway), body, needs_leader, permit }, &gateway);
+    let call = Call { gateway: Arc::clone(&gateway), body, needs_leader, permit };
+    let gateway = &gateway;
     match head.uri.path() {
-        "/etcdserverpb.KV/Range" => call.unary(|asked| Box::pin(it.range(asked))).await,
-        "/etcdserverpb.KV/Put" => call.unary(|asked| Box::pin(it.put(asked))).await,
-        "/etcdserverpb.KV/DeleteRange" => call.unary(|asked| Box::pin(it.delete(asked))).await,
-        "/etcdserverpb.KV/Txn" => call.unary(|asked| Box::pin(it.txn_or_lock(asked))).await,
-        "/etcdserverpb.KV/Compact" => call.unary(|asked| Box::pin(it.compact(asked))).await,
+        "/etcdserverpb.KV/Range" => call.unary(|asked| Box::pin(gateway.range(asked))).await,
+        "/etcdserverpb.KV/Put" => call.unary(|asked| Box::pin(gateway.put(asked))).await,
+        "/etcdserverpb.KV/DeleteRange" => call.unary(|asked| Box::pin(gateway.delete(asked))).await,
+        "/etcdserverpb.KV/Txn" => call.unary(|asked| Box::pin(gateway.txn_or_lock(asked))).await,
+        "/etcdserverpb.KV/Compact" => call.unary(|asked| Box::pin(gateway.compact(asked))).await,
         "/etcdserverpb.Watch/Watch" => Ok(call.stream(Gateway::watch)),
-        "/etcdserverpb.Lease/LeaseGrant" => call.unary(|asked| Box::pin(it.grant(asked))).await,
-        "/etcdserverpb.Lease/LeaseRevoke" => call.unary(|asked| Box::pin(it.revoke(asked))).await,
+        "/etcdserverpb.Lease/LeaseGrant" => call.unary(|asked| Box::pin(gateway.grant(asked))).await,
+        "/etcdserverpb.Lease/LeaseRevoke" => call.unary(|asked| Box::pin(gateway.revoke(asked))).await,
         "/etcdserverpb.Lease/LeaseKeepAlive" => Ok(call.stream(Gateway::keep_alive)),
-        "/etcdserverpb.Lease/LeaseTimeToLive" => call.unary(|asked| Box::pin(it.time_to_live(asked))).await,
-        "/etcdserverpb.Lease/LeaseLeases" => call.unary(|()| Box::pin(it.leases())).await,
-        "/etcdserverpb.Cluster/MemberList" => call.unary(|asked| Box::pin(it.member_list(asked))).await,
-        "/etcdserverpb.Maintenance/Status" => call.unary(|()| Box::pin(it.status())).await,
-        "/etcdserverpb.Maintenance/Alarm" => call.unary(|asked| Box::pin(it.alarms(asked))).await,
-        "/v3lockpb.Lock/Lock" => call.unary(|asked| Box::pin(it.lock(asked))).await,
-        "/v3lockpb.Lock/Unlock" => call.unary(|asked| Box::pin(it.unlock(asked))).await,
-        "/v3electionpb.Election/Campaign" => call.unary(|asked| Box::pin(it.campaign(asked))).await,
-        "/v3electionpb.Election/Proclaim" => call.unary(|asked| Box::pin(it.proclaim(asked))).await,
-        "/v3electionpb.Election/Leader" => call.unary(|asked| Box::pin(it.leader(asked))).await,
+        "/etcdserverpb.Lease/LeaseTimeToLive" => call.unary(|asked| Box::pin(gateway.time_to_live(asked))).await,
+        "/etcdserverpb.Lease/LeaseLeases" => call.unary(|()| Box::pin(gateway.leases())).await,
+        "/etcdserverpb.Cluster/MemberList" => call.unary(|asked| Box::pin(gateway.member_list(asked))).await,
+        "/etcdserverpb.Maintenance/Status" => call.unary(|()| Box::pin(gateway.status())).await,
+        "/etcdserverpb.Maintenance/Alarm" => call.unary(|asked| Box::pin(gateway.alarms(asked))).await,
+        "/v3lockpb.Lock/Lock" => call.unary(|asked| Box::pin(gateway.lock(asked))).await,
+        "/v3lockpb.Lock/Unlock" => call.unary(|asked| Box::pin(gateway.unlock(asked))).await,
+        "/v3electionpb.Election/Campaign" => call.unary(|asked| Box::pin(gateway.campaign(asked))).await,
+        "/v3electionpb.Election/Proclaim" => call.unary(|asked| Box::pin(gateway.proclaim(asked))).await,
+        "/v3electionpb.Election/Leader" => call.unary(|asked| Box::pin(gateway.leader(asked))).await,
         "/v3electionpb.Election/Observe" => Ok(call.stream(Gateway::observe)),
-        "/v3electionpb.Election/Resign" => call.unary(|asked| Box::pin(it.resign(asked))).await,
+        "/v3electionpb.Election/Resign" => call.unary(|asked| Box::pin(gateway.resign(asked))).await,
         "/etcdserverpb.Auth/Authenticate" => {
             Err(Status::failed_precondition("etcdserver: authentication is not enabled"))
         }

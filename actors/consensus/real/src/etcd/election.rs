@@ -125,7 +125,9 @@ impl Gateway {
         responses: Responses<LeaderResponse>,
     ) -> Result<()> {
         let name = self.only(requests).await?.name;
-        let (prefix, mut told, mut at) = ([&name[..], b"/"].concat(), None, 0);
+        let prefix = [&name[..], b"/"].concat();
+        let mut told = None;
+        let mut at = 0;
         loop {
             let (revision, queue) = self.candidates(&name, at).await?;
             let kv = queue.into_iter().next();
@@ -140,7 +142,8 @@ impl Gateway {
     /// The revision that was read, and the candidates from the oldest on.
     async fn candidates(&self, name: &[u8], revision: u64) -> Result<(u64, Vec<KeyValue>)> {
         // `0` is the byte after `/`.
-        let (key, range_end) = ([name, b"/"].concat(), [name, b"0"].concat());
+        let key = [name, b"/"].concat();
+        let range_end = [name, b"0"].concat();
         let request = RangeRequest { key, range_end, ..RangeRequest::default() };
         let first = self.page(request.keys()?, revision, true).await?;
         let revision = first.revision;

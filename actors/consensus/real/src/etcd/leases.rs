@@ -78,7 +78,8 @@ impl Gateway {
         let (revision, Answer::Lease(lease)) = self.ask_leader(Ask::Lease(request.id)).await? else {
             return Err(mismatch());
         };
-        let (header, id) = (self.header(revision), request.id);
+        let header = self.header(revision);
+        let id = request.id;
         let Some(lease) = lease else { return Ok(TimeToLiveResponse { header, id, ttl: -1, ..Default::default() }) };
         let keys = match lease.keys {
             _ if !request.keys => Vec::new(),

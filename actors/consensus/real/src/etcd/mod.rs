@@ -37,7 +37,7 @@ const READS_MAX: usize = 48;
 
 type Result<T, E = Status> = std::result::Result<T, E>;
 
-/// What all calls to one server share.
+/// The state that all calls to one server share.
 struct Gateway {
     config: Config,
     rcs: Client,
@@ -85,7 +85,8 @@ impl Gateway {
     }
 
     fn header(&self, revision: u64) -> Option<proto::Header> {
-        let (cluster_id, raft_term) = (self.config.cluster.number(), self.term.load(Ordering::Relaxed));
+        let cluster_id = self.config.cluster.number();
+        let raft_term = self.term.load(Ordering::Relaxed);
         Some(proto::Header { cluster_id, member_id: members::id(self.slot), revision, raft_term })
     }
 

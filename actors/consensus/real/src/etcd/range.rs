@@ -49,7 +49,8 @@ impl Gateway {
 
     /// Reads a range, and subtracts its size from `room`.
     pub(super) async fn range_within(&self, request: &RangeRequest, room: &mut Room) -> Result<RangeResponse> {
-        let (keys, revision) = (request.keys()?, request.revision.max(0) as u64);
+        let keys = request.keys()?;
+        let revision = request.revision.max(0) as u64;
         // A member that lags would take a revision that the client has seen for a future one.
         let linearizable = !request.serializable || revision > 0;
         let first =
@@ -80,7 +81,8 @@ impl Gateway {
                 Step::Range { .. } => false,
             })
         };
-        let (mut rows, mut room) = (Vec::new(), self.memory.room());
+        let mut rows = Vec::new();
+        let mut room = self.memory.room();
         for at in [revision - 1, revision] {
             let mut rest = Some(keys.clone());
             while let Some(unread) = rest {
@@ -103,10 +105,12 @@ impl Gateway {
         mut page: Range,
         room: &mut Room,
     ) -> Result<RangeResponse> {
-        let (keys, order) = (request.keys()?, ORDERS[request.sort_target as usize]);
+        let keys = request.keys()?;
+        let order = ORDERS[request.sort_target as usize];
         let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
         let in_order = request.is_in_order();
-        let (mut kvs, mut count) = (Vec::new(), 0);
+        let mut kvs = Vec::new();
+        let mut count = 0;
         loop {
             count += page.rows.len() as u64;
             for row in page.rows.iter().filter(|row| request.wants(row)) {
@@ -137,7 +141,9 @@ impl Gateway {
         let more = kvs.len() > limit;
         kvs.truncate(limit);
         if request.keys_only {
-            kvs.iter_mut().for_each(|kv| kv.value.clear());
+            for kv in &mut kvs {
+                kv.value.clear();
+            }
         }
         Ok(RangeResponse { header: self.header(page.revision), kvs, more, count })
     }

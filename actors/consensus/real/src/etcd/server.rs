@@ -26,7 +26,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The length of what an HTTP/2 client sends first.
 const PREFACE_BYTES: usize = 24;
 
-/// What a server needs to know.
+/// Configuration of a server.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The cluster whose routing service it offers.
@@ -37,7 +37,7 @@ pub struct Config {
     pub addresses: BTreeMap<String, SocketAddr>,
     /// With this, it accepts only TLS, from clients whose certificate lets them ask the routing service.
     pub tls: Option<Credentials>,
-    /// What clients may use.
+    /// Limits on the resources that clients use.
     pub limits: Limits,
 }
 
@@ -151,7 +151,7 @@ async fn accept(listener: TcpListener, gateway: Arc<Gateway>) {
     }
 }
 
-/// What all connections share.
+/// The state that all connections share.
 struct Port {
     gateway: Arc<Gateway>,
     calls: Arc<Semaphore>,
@@ -175,7 +175,8 @@ impl Port {
         let (reader, writer) = tokio::io::split(socket);
         let socket = TokioIo::new(tokio::io::join(io::Cursor::new(preface).chain(reader), writer));
         let service = service_fn(|request| {
-            let (gateway, permit) = (Arc::clone(&self.gateway), Arc::clone(&self.calls).try_acquire_owned().ok());
+            let gateway = Arc::clone(&self.gateway);
+            let permit = Arc::clone(&self.calls).try_acquire_owned().ok();
             async move {
                 let memory = gateway.memory.clone();
                 let response = calls::answer(gateway, request, permit).await;

@@ -41,7 +41,8 @@ impl Gateway {
             return Err(Status::invalid_argument("etcdserver: too many operations in txn request"));
         }
         let compare = compare.iter().map(comparison).collect::<Result<Vec<_>>>()?;
-        let (then, otherwise) = (steps(success)?, steps(failure)?);
+        let then = steps(success)?;
+        let otherwise = steps(failure)?;
         if !success.iter().chain(failure).any(RequestOp::reads_first) {
             let done = self.transact(Transaction { compare, then, otherwise }).await?;
             return self.respond(if done.held { success } else { failure }, done, Vec::new()).await;
@@ -61,7 +62,9 @@ impl Gateway {
         let Transacted { revision, held, .. } =
             self.transact(Transaction { compare: compare.to_vec(), ..Transaction::default() }).await?;
         let mut ops = if held { &request.success } else { &request.failure }.clone();
-        let (mut guards, mut history, mut room) = (Vec::new(), Vec::new(), self.memory.room());
+        let mut guards = Vec::new();
+        let mut history = Vec::new();
+        let mut room = self.memory.room();
         for Compare { key, .. } in compare {
             self.guard(key, revision, &mut guards).await?;
         }
@@ -97,8 +100,11 @@ impl Gateway {
     /// The response to a transaction that was executed. `history` has the results of its reads of old revisions.
     async fn respond(&self, ops: &[RequestOp], done: Transacted, history: Vec<RangeResponse>) -> Result<TxnResponse> {
         let Transacted { revision, held, steps } = done;
-        let (wrote, room) = (steps.iter().any(writes), self.memory.room());
-        let (steps, history, reached) = (steps.into_iter(), history.into_iter(), revision - u64::from(wrote));
+        let wrote = steps.iter().any(writes);
+        let room = self.memory.room();
+        let steps = steps.into_iter();
+        let history = history.into_iter();
+        let reached = revision - u64::from(wrote);
         let mut results = Results { gateway: self, steps, history, revision, reached, room };
         let mut responses = Vec::new();
         for (nth, op) in ops.iter().enumerate() {
@@ -141,7 +147,8 @@ impl Results<'_> {
         if op.range.is_none() && self.steps.as_slice().first().is_some_and(writes) {
             self.reached = self.revision;
         }
-        let (header, mut response) = (self.gateway.header(self.reached), ResponseOp::default());
+        let header = self.gateway.header(self.reached);
+        let mut response = ResponseOp::default();
         if op.range.is_some() {
             return Ok(ResponseOp { range: Some(RangeResponse { header, ..read }), ..response });
         }
@@ -162,7 +169,7 @@ impl RequestOp {
             || self.put.as_ref().is_some_and(|put| put.ignore_value || put.ignore_lease)
     }
 
-    /// What it reads: its range, or the keys before it changes them.
+    /// The read of this step: its range, or the keys before it changes them.
     fn read(&self) -> Option<RangeRequest> {
         let (key, range_end) = match (&self.put, &self.delete) {
             (Some(put), _) if put.prev_kv => (put.key.clone(), Vec::new()),

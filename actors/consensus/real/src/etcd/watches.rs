@@ -70,7 +70,8 @@ impl Gateway {
     ) -> Result<()> {
         let gateway = Arc::clone(&self);
         let mut stream = Watches { gateway, responses, watches: BTreeMap::new(), next_id: 0, sent: 0, progress: None };
-        let (mut open, mut notify_at) = (true, Instant::now() + PROGRESS_EVERY);
+        let mut open = true;
+        let mut notify_at = Instant::now() + PROGRESS_EVERY;
         // Watches go on after the client has closed its direction.
         while open || !stream.watches.is_empty() {
             let next = stream.sent + 1;
@@ -99,7 +100,8 @@ impl Gateway {
 
     /// The event for a change, if the watch wants it. `before` has the rows that were read last for previous values.
     async fn event(&self, watch: &Watch, change: &Change, last: &Change, before: &mut Range) -> Result<Option<Event>> {
-        let (key, revision) = (change.key(), change.revision());
+        let key = change.key();
+        let revision = change.revision();
         let (kind, kv) = match change {
             Change::Put(row) => (PUT, row.into()),
             Change::Deleted { .. } => {
@@ -163,7 +165,8 @@ impl Watches {
         let revision = self.gateway.revision().await?;
         let keys = range::keys(if request.key.is_empty() { &[0] } else { &request.key }, &request.range_end)?;
         if let Some(why) = self.refusal(request, &keys) {
-            let (cancel_reason, about) = (why.to_owned(), self.gateway.about(NO_WATCH, revision));
+            let cancel_reason = why.to_owned();
+            let about = self.gateway.about(NO_WATCH, revision);
             return self.responses.send(WatchResponse { created: true, canceled: true, cancel_reason, ..about }).await;
         }
         let id = if watch_id == 0 { self.free_id() } else { watch_id };
@@ -222,7 +225,9 @@ impl Watches {
 
     async fn on_batch(&mut self, batch: &Batch) -> Result<()> {
         for (&id, watch) in &mut self.watches {
-            let (mut events, mut bytes, mut before) = (Vec::new(), 0, Range::default());
+            let mut events = Vec::new();
+            let mut bytes = 0;
+            let mut before = Range::default();
             let response = |events, revision| WatchResponse { events, ..self.gateway.about(id, revision) };
             let changes = batch.since(watch.next);
             for together in changes.chunk_by(|a, b| a.revision() == b.revision()) {

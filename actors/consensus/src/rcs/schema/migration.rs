@@ -145,14 +145,16 @@ pub fn advance(found: &Found<Migration>, step: Step, now: &str) -> Result<Transa
         Step::Fail => State::Failed,
         Step::Retry => {
             next.migration_epoch = next.migration_epoch.saturating_add(1);
-            (next.snapshot_lsn, next.last_acknowledged_lsn_by_dest) = (None, None);
+            next.snapshot_lsn = None;
+            next.last_acknowledged_lsn_by_dest = None;
             State::Pending
         }
         Step::CatchUp => State::CatchupStreaming,
         Step::Synced => State::SyncComplete,
         Step::Commit => State::Committed,
     };
-    let (from, to) = (found.record.state, next.state);
+    let from = found.record.state;
+    let to = next.state;
     // After a migration that is done, another one begins: see [`again`].
     let is_over = from == State::Committed;
     if is_over || !TRANSITIONS.iter().any(|(before, after, _)| (*before, *after) == (from, to)) {
@@ -171,7 +173,8 @@ pub fn flip(found: &Found<Migration>, route: &Found<Route>, now: &str) -> Result
     if *state != State::SnapshotStreaming || route.record.primary_territory_id != *source_territory_id {
         return Err(found.astray("the flip", *state));
     }
-    let (key, path) = (keys::migration(subgraph_id)?, keys::route(subgraph_id)?);
+    let key = keys::migration(subgraph_id)?;
+    let path = keys::route(subgraph_id)?;
     let flipped = Migration { state: State::RouteFlipped, last_updated_ts: now.to_owned(), ..found.record.clone() };
     let then = vec![put(key.clone(), &flipped), put(path.clone(), &route.record.next(destination_territory_id, now)?)];
     Ok(guarded(vec![unchanged(&key, found.modified), unchanged(&path, route.modified)], key, then))

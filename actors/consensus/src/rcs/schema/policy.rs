@@ -25,7 +25,8 @@ impl Record for Policy {
 
 /// Adds a policy; has no effect if there is one with that number.
 pub fn ordain(epoch: u64, (id, rules): (u64, &str), now: &str) -> Result<Transaction, Invalid> {
-    let (rules, last_updated_ts) = (rules.to_owned(), now.to_owned());
+    let rules = rules.to_owned();
+    let last_updated_ts = now.to_owned();
     let record = Policy { epoch, id, rules, quarantined: false, last_updated_ts };
     Ok(create(keys::policy(epoch)?, &record))
 }

@@ -150,7 +150,8 @@ pub fn commit(
     if named != before.map(|before| (&before.record.territory_id, &before.record.snapshot_uuid)) {
         return Err(Invalid("the snapshot before is not the one that is committed: read both again".to_owned()));
     }
-    let (key, pointer) = (found.record.key()?, keys::latest(&found.record.territory_id)?);
+    let key = found.record.key()?;
+    let pointer = keys::latest(&found.record.territory_id)?;
     let mut compare =
         vec![unchanged(&key, found.modified), unchanged(&pointer, latest.map_or(0, |latest| latest.modified))];
     let name = Latest { snapshot_uuid: committed.snapshot_uuid.clone() };

@@ -55,7 +55,7 @@ pub struct Store {
     pinned: bool,
     /// Whether the table may still hold versions that were compacted.
     unswept: bool,
-    /// What is left of the last command.
+    /// The unfinished part of the last command.
     job: Option<Job>,
 }
 
@@ -70,7 +70,7 @@ pub struct Lease {
     pub keys: BTreeSet<Blob>,
 }
 
-/// What a command did, for the client, the watchers, the leader's clock and the oracles.
+/// The effects of a command, for the client, the watchers, the leader's clock and the oracles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
     /// The reply to the client; none for [`Command::Expire`].
@@ -81,13 +81,13 @@ pub struct Applied {
     pub changed: Vec<(u64, Blob)>,
     /// Everything before this revision was forgotten.
     pub compacted: Option<u64>,
-    /// What happened to a lease.
+    /// A command's effect on a lease.
     pub lease: Option<LeaseEvent>,
     /// For a traced transaction, the single keys that it names, and the revision that last changed each.
     pub points: Vec<(Blob, u64)>,
 }
 
-/// What happened to a lease.
+/// A command's effect on a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaseEvent {
     /// Its time to live starts, or starts again.
@@ -255,7 +255,8 @@ impl Store {
             Operation::Renew { lease } => {
                 let Lease { ttl_ms, renewals, .. } = self.leases.get_mut(lease).ok_or(Refusal::NoLease)?;
                 *renewals += 1;
-                let (ttl_ms, renewals) = (*ttl_ms, *renewals);
+                let ttl_ms = *ttl_ms;
+                let renewals = *renewals;
                 applied.lease = Some(LeaseEvent::Runs { lease: *lease, ttl_ms, renewals });
                 Ok(Some(Done::Renewed { ttl_ms }))
             }
@@ -274,7 +275,8 @@ impl Store {
                 self.leases.len()
             )));
         }
-        let (lease, ttl_ms) = (self.entry_id(), ttl_ms.max(self.limits.ttl_least_ms));
+        let lease = self.entry_id();
+        let ttl_ms = ttl_ms.max(self.limits.ttl_least_ms);
         let before = self.leases.insert(lease, Lease { ttl_ms, renewals: 0, keys: BTreeSet::new() });
         assert!(before.is_none(), "a lease's number never comes again");
         applied.lease = Some(LeaseEvent::Runs { lease, ttl_ms, renewals: 0 });

@@ -112,14 +112,16 @@ impl Store {
         let mut changes: Vec<Change> = Vec::new();
         let mut budget = Budget::new(self.limits.answer_bytes);
         // The revision that is being added, and where it starts in `changes`.
-        let (mut current, mut start) = (0, 0);
+        let mut current = 0;
+        let mut start = 0;
         for (revision, change) in self.table.changes(&watch.keys, watch.from) {
             // The transaction that makes this revision is unfinished.
             if revision > self.revision {
                 break;
             }
             if revision != current {
-                (current, start) = (revision, changes.len());
+                current = revision;
+                start = changes.len();
             }
             if start == 0 {
                 most = most.checked_sub(change_bytes(&change) - ITEM_BYTES).ok_or(revision)?;

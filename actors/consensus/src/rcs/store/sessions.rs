@@ -34,7 +34,7 @@ impl Session {
     }
 }
 
-/// What to do about an operation.
+/// A session's decision on an operation.
 pub enum Entry {
     /// It is new: do it, then call [`Sessions::answered`].
     New,

@@ -127,7 +127,7 @@ proptest::proptest! {
             true => Step::Put { key: vec![key].into(), value: vec![key].into(), lease: 0 },
             false => Step::Delete(Keys::One(vec![key].into())),
         });
-        steps.by_ref().take(start).for_each(|step| _ = transact(&mut pinned, limits, step));
+        for step in steps.by_ref().take(start) { transact(&mut pinned, limits, step); }
         let (mut free, expected, mut encoder, mut pages) = (pinned.clone(), pinned.pages(16), pinned.pin(), Vec::new());
         for step in steps {
             assert_eq!(transact(&mut pinned, limits, step.clone()), transact(&mut free, limits, step));

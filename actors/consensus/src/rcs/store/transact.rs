@@ -29,7 +29,8 @@ impl Store {
         let held = transaction.compare.iter().all(|compare| self.holds(compare));
         let branch = branch(transaction, held);
         self.check_branch(branch, most)?;
-        let (steps, budget) = (Vec::with_capacity(branch.len()), Budget::new(self.limits.answer_bytes));
+        let steps = Vec::with_capacity(branch.len());
+        let budget = Budget::new(self.limits.answer_bytes);
         Ok(Progress { held, steps, budget, has_changed: false, deleted: 0, last: None })
     }
 

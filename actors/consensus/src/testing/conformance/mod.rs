@@ -55,7 +55,9 @@ impl Service for Examiner {
         let members = Members::new(Arc::new(asking), ctx);
         // Each incarnation uses keys of its own.
         let bindings = Bindings::new(ctx.random());
-        let (config, script, operation) = (Arc::clone(config), script().into(), ctx.random());
+        let config = Arc::clone(config);
+        let script = script().into();
+        let operation = ctx.random();
         let mut examiner = Examiner { config, members, script, at: 0, bindings, operation };
         ctx.invoke(Op { id: operation, action: "examine", input: Value::from(examiner.script.len()) });
         examiner.ask(ctx);

@@ -12,7 +12,9 @@ impl Bindings {
         let said = |what| words.iter().skip_while(|word| **word != what).nth(1).map_or(0, |word| self.number(word));
         let (id, operation) = match words[..] {
             ["get", keys, ..] => {
-                let (keys, revision, limit) = (self.keys(keys), said("at"), said("limit"));
+                let keys = self.keys(keys);
+                let revision = said("at");
+                let limit = said("limit");
                 return Ask::Read(Read { keys, revision, limit, linearizable: true, traced: 0 });
             }
             ["watch", keys, ..] => {
@@ -26,7 +28,8 @@ impl Bindings {
                 ((self.number(session), self.number(number)), self.operation(transaction))
             }
             _ => {
-                let (operation, number) = (self.operation(question), self.number("last+1"));
+                let operation = self.operation(question);
+                let number = self.number("last+1");
                 self.numbers.insert("last", number);
                 ((self.number("mine"), number), operation)
             }

@@ -26,7 +26,7 @@ use std::fmt;
 /// A request and the expected reply.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
-    /// What the step shows.
+    /// The behaviour that the step tests.
     pub(super) name: &'static str,
     question: &'static str,
     answer: &'static str,
@@ -41,7 +41,7 @@ pub(super) enum Mismatch {
     Wrong(&'static str),
 }
 
-/// What the examiner remembers between steps.
+/// The names and numbers that earlier steps have bound.
 #[derive(Clone, Debug)]
 pub(super) struct Bindings {
     /// The prefix of all keys in this run.

@@ -2,7 +2,7 @@
 
 use super::script::{Bindings, Mismatch, script};
 use crate::planted::Planted;
-use crate::rcs::message::{Answer, Ask, Change, Done, Range, Refusal, StepDone};
+use crate::rcs::message::{Answer, Ask, Change, Done, Range, Refusal, Row, StepDone};
 use crate::rcs::{Command, Limits, Store};
 
 /// Runs the whole script against the store, changing each reply with `mutate`. Returns the first failure.
@@ -49,19 +49,27 @@ fn pass_time(store: &mut Store, index: &mut u64) {
     }
 }
 
-/// All ranges in a reply.
-fn ranges(answer: &mut Answer) -> Vec<&mut Range> {
+/// Changes every range in a reply.
+fn change_ranges(answer: &mut Answer, change: impl Fn(&mut Range)) {
     match answer {
-        Answer::Range(range) => vec![range],
-        Answer::Done { done: Done::Transacted { steps, .. }, .. } => steps
-            .iter_mut()
-            .filter_map(|step| match step {
-                StepDone::Range(range) => Some(range),
-                _ => None,
-            })
-            .collect(),
-        _ => Vec::new(),
+        Answer::Range(range) => change(range),
+        Answer::Done { done: Done::Transacted { steps, .. }, .. } => {
+            for step in steps {
+                if let StepDone::Range(range) = step {
+                    change(range);
+                }
+            }
+        }
+        _ => {}
     }
+}
+
+fn change_rows(answer: &mut Answer, change: fn(&mut Row)) {
+    change_ranges(answer, |range| {
+        for row in &mut range.rows {
+            change(row);
+        }
+    });
 }
 
 #[test]
@@ -78,26 +86,16 @@ const MUTATIONS: [Mutation; 20] = [
             *held = !*held;
         }
     }),
-    ("creations are told one too high", |answer| {
-        ranges(answer).into_iter().flat_map(|range| &mut range.rows).for_each(|row| row.created += 1);
-    }),
-    ("changes are told one too high", |answer| {
-        ranges(answer).into_iter().flat_map(|range| &mut range.rows).for_each(|row| row.modified += 1);
-    }),
-    ("versions are told one too high", |answer| {
-        ranges(answer).into_iter().flat_map(|range| &mut range.rows).for_each(|row| row.version += 1);
-    }),
-    ("values are empty", |answer| {
-        ranges(answer).into_iter().flat_map(|range| &mut range.rows).for_each(|row| row.value = [][..].into());
-    }),
-    ("no key has a lease", |answer| {
-        ranges(answer).into_iter().flat_map(|range| &mut range.rows).for_each(|row| row.lease = 0);
-    }),
-    ("nothing is ever read", |answer| ranges(answer).into_iter().for_each(|range| range.rows.clear())),
-    ("there is never more", |answer| ranges(answer).into_iter().for_each(|range| range.more = false)),
-    ("there is always more", |answer| ranges(answer).into_iter().for_each(|range| range.more = true)),
-    ("keys come in another order", |answer| ranges(answer).into_iter().for_each(|range| range.rows.reverse())),
-    ("a range shows another revision", |answer| ranges(answer).into_iter().for_each(|range| range.revision += 1)),
+    ("creations are told one too high", |answer| change_rows(answer, |row| row.created += 1)),
+    ("changes are told one too high", |answer| change_rows(answer, |row| row.modified += 1)),
+    ("versions are told one too high", |answer| change_rows(answer, |row| row.version += 1)),
+    ("values are empty", |answer| change_rows(answer, |row| row.value = [][..].into())),
+    ("no key has a lease", |answer| change_rows(answer, |row| row.lease = 0)),
+    ("nothing is ever read", |answer| change_ranges(answer, |range| range.rows.clear())),
+    ("there is never more", |answer| change_ranges(answer, |range| range.more = false)),
+    ("there is always more", |answer| change_ranges(answer, |range| range.more = true)),
+    ("keys come in another order", |answer| change_ranges(answer, |range| range.rows.reverse())),
+    ("a range shows another revision", |answer| change_ranges(answer, |range| range.revision += 1)),
     ("an operation's revision is one too low", |answer| {
         if let Answer::Done { revision, .. } = answer {
             *revision -= 1;
@@ -105,11 +103,11 @@ const MUTATIONS: [Mutation; 20] = [
     }),
     ("deletions are counted twice", |answer| {
         if let Answer::Done { done: Done::Transacted { steps, .. }, .. } = answer {
-            steps.iter_mut().for_each(|step| {
+            for step in steps {
                 if let StepDone::Deleted(count) = step {
                     *count *= 2;
                 }
-            });
+            }
         }
     }),
     ("the last change is kept back", |answer| {

@@ -39,24 +39,36 @@ pub struct Leases {
 
 #[derive(Clone, Debug, Default)]
 struct Lease {
-    /// The latest promised end, and the event that reported it.
-    held: Option<(Time, u64)>,
+    /// The promise with the latest end.
+    held: Option<Promise>,
     /// The holder requested the end, or is about to.
     given_up: bool,
-    /// Why and when it ended, and the event.
-    ended: Option<(String, Time, u64)>,
+    ended: Option<End>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Promise {
+    until: Time,
+    event: u64,
+}
+
+#[derive(Clone, Debug)]
+struct End {
+    why: String,
+    at: Time,
+    event: u64,
 }
 
 impl Lease {
     fn held(&mut self, span: u64, drift_ppm: u64, seen: &Observed) {
         let room = u128::from(span) * u128::from(drift_ppm.min(1_000_000)) / 1_000_000;
         let until = Time(seen.at.0.saturating_add(span - u64::try_from(room).unwrap_or(span)));
-        self.held = self.held.max(Some((until, seen.event)));
+        self.held = self.held.max(Some(Promise { until, event: seen.event }));
     }
 
     /// The holder was told that the lease is gone; fails if that is too early.
     fn refused(&self, id: u64, seen: &Observed) -> Result<(), Violation> {
-        let Some((until, event)) = self.held.filter(|(until, _)| *until > seen.at && !self.given_up) else {
+        let Some(Promise { until, event }) = self.held.filter(|held| held.until > seen.at && !self.given_up) else {
             return Ok(());
         };
         let facts = format!(
@@ -67,7 +79,8 @@ impl Lease {
     }
 
     fn ended(&mut self, id: u64, why: &str, seen: &Observed) -> Result<(), Violation> {
-        let (first, at, event) = self.ended.get_or_insert_with(|| (why.to_owned(), seen.at, seen.event));
+        let End { why: first, at, event } =
+            self.ended.get_or_insert_with(|| End { why: why.to_owned(), at: seen.at, event: seen.event });
         if *first == why {
             return Ok(());
         }
@@ -77,12 +90,12 @@ impl Lease {
 
     /// Checks that a lease that has ended was due or was given up.
     fn check(&self, id: u64) -> Result<(), Violation> {
-        let Some((why, at, event)) = self.ended.as_ref().filter(|_| !self.given_up) else { return Ok(()) };
+        let Some(End { why, at, event }) = self.ended.as_ref().filter(|_| !self.given_up) else { return Ok(()) };
         if why == "revoked" {
             let facts = format!("lease {id} was revoked at {at}, and its holder never asked for that");
             return Err(broken("lease revoked that nobody gave up", facts).seen_in(&[*event]));
         }
-        let Some((until, held)) = self.held.filter(|(until, _)| until > at) else { return Ok(()) };
+        let Some(Promise { until, event: held }) = self.held.filter(|held| held.until > *at) else { return Ok(()) };
         let facts = format!("lease {id} had expired at {at}, and its holder was promised that it lasts until {until}");
         Err(broken("lease ended before its time", facts).seen_in(&[held, *event]))
     }

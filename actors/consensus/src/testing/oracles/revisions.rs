@@ -55,7 +55,7 @@ struct Version {
     value: u64,
 }
 
-/// What was known when a request began.
+/// The oracle's knowledge at the start of a request.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     key: u64,

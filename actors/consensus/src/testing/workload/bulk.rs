@@ -32,7 +32,7 @@ component::config! {
     }
 }
 
-/// What the open request is for.
+/// The purpose of the open request.
 #[derive(Clone, Copy, Debug)]
 enum Purpose {
     Session,
@@ -72,7 +72,8 @@ impl Service for Bulk {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (id, left) = (ctx.random(), config.operations + VALUES.end - VALUES.start);
+        let id = ctx.random();
+        let left = config.operations + VALUES.end - VALUES.start;
         ctx.invoke(Op { id, action: "verify", input: Value::from(left) });
         ctx.set_timer((), Duration::ZERO);
         Ok(Bulk { config: Arc::clone(config), id, left, session: None, member: 0, open: None })

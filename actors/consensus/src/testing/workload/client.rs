@@ -202,7 +202,7 @@ fn read(id: u64, key: u64) -> Read {
     Read { keys, revision: 0, limit: 0, linearizable: true, traced: id }
 }
 
-/// What a client knows about a key after a transaction at `revision`.
+/// A client's view of a key after a transaction at `revision`.
 fn after(kind: Kind, held: bool, id: u64, revision: u64, steps: &[StepDone]) -> Seen {
     match (kind, held, steps) {
         (Kind::Swap { delete: true, .. }, true, _) => None,

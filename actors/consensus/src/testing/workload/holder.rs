@@ -109,7 +109,7 @@ enum Phase {
     },
 }
 
-/// What a request is for.
+/// The purpose of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Asked {
     /// To get a lease for the campaign.

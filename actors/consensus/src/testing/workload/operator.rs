@@ -80,7 +80,8 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Client::with_backoff(Arc::clone(&config.service), ctx);
-        let (config, operation) = (Arc::clone(config), ctx.random());
+        let config = Arc::clone(config);
+        let operation = ctx.random();
         let operator = Workload {
             config,
             service,
@@ -106,7 +107,8 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
                     // A candidate's term may not be durable yet, and a crash would take it back.
                     let is_later = status.term > self.term && status.leader.is_some();
                     if is_later || (status.term == self.term && ticket.is_some()) {
-                        (self.term, self.ticket) = (status.term, ticket);
+                        self.term = status.term;
+                        self.ticket = ticket;
                     }
                     self.statuses.push(status);
                 }

@@ -118,7 +118,8 @@ impl Watcher {
 
     fn start(&mut self, from: u64, ctx: &mut Ctx<'_, Self>) {
         self.from = Some(from);
-        let (watcher, prefix) = (self.name.as_str(), self.config.prefix());
+        let watcher = self.name.as_str();
+        let prefix = self.config.prefix();
         ctx.mark(mark!("watch.started", watcher = watcher, from = from, prefix = prefix));
     }
 

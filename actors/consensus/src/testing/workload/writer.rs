@@ -45,7 +45,8 @@ impl<const WRITES: bool> Service for Workload<WRITES> {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Client::with_backoff(Arc::clone(&config.service), ctx);
-        let (id, left) = (ctx.random(), KEYS + if WRITES { config.operations } else { 0 });
+        let id = ctx.random();
+        let left = KEYS + if WRITES { config.operations } else { 0 };
         ctx.invoke(Op { id, action: "verify", input: Value::from(KEYS) });
         ctx.set_timer((), Duration::ZERO);
         Ok(Workload { config: Arc::clone(config), service, id, left, value: 0, linearizable: true })
@@ -109,7 +110,7 @@ impl<const WRITES: bool> Workload<WRITES> {
     }
 }
 
-/// What a linearizable read of one key has found.
+/// The mark for the result of a linearizable read of one key.
 pub(super) fn read_fact(&Range { revision, ref rows, .. }: &Range) -> Fact {
     let Some(row) = rows.first() else { return Fact::Read { value: 0, modified: 0, revision } };
     let value = row.value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));

@@ -229,7 +229,9 @@ fn write_ahead(rig: &mut Rig, index: u64) {
 fn pages_written_ahead_are_used_by_their_write_and_late_copies_change_nothing() {
     let mut rig = Rig::new();
     rig.write(1, append(1, 1..=6));
-    [4, 6, 6, 4].into_iter().for_each(|index| write_ahead(&mut rig, index));
+    for index in [4, 6, 6, 4] {
+        write_ahead(&mut rig, index);
+    }
     assert_eq!(rig.write(2, append(1, 7..=9)), [2]);
     let write = Write { hard: hard(1), snapshot: Some((meta(1, 6), 2)), keep_from: 7, ..Write::default() };
     assert_eq!(rig.write(3, write), [3]);

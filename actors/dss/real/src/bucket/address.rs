@@ -11,7 +11,7 @@ pub(super) struct Address {
     pub bucket: String,
     pub prefix: Path,
     pub access: Access,
-    /// What the URL says about TLS, if anything.
+    /// Whether the URL asks for TLS; `None` if it does not say.
     pub wants_tls: Option<bool>,
 }
 

@@ -60,7 +60,7 @@ struct Transition {
 }
 
 impl Bucket {
-    /// What the operator should change. Costs two requests, and needs the object of [`Bucket::try_writing`].
+    /// Advice on the bucket's settings. Costs two requests, and needs the object of [`Bucket::try_writing`].
     pub(crate) async fn advice(&self) -> Vec<&'static str> {
         let Place::S3(s3) = &self.place else { return Vec::new() };
         let (Ok(client), Ok(probe)) = (s3.client(), self.path(PROBE)) else { return Vec::new() };

@@ -22,7 +22,7 @@ pub(super) struct Connector {
 
 impl Connector {
     pub fn new(tls: Option<&Tls>, is_secure: bool) -> Result<Connector, String> {
-        // Who writes `http://` means it, unless a variable forbids it.
+        // An `http://` endpoint allows plain HTTP, unless a variable forbids it.
         let mut options = ClientOptions::new().with_allow_http(!is_secure);
         let mut tuned_by = None;
         for (name, value) in std::env::vars_os() {

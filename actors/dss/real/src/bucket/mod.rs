@@ -52,7 +52,7 @@ const OBJECT_BYTES_MAX: u64 = 1 << 48;
 #[derive(Clone, Debug)]
 pub struct Bucket {
     place: Place,
-    /// What all keys begin with there.
+    /// The prefix of all keys.
     prefix: Path,
     /// Keys in the reply to a listing, at most.
     page: usize,
@@ -70,7 +70,7 @@ impl Bucket {
     /// Opens a place by its URL. Creates a local folder, but no bucket. Secrets and certificates are read by requests.
     ///
     /// # Errors
-    /// What is wrong with the URL.
+    /// If the URL is invalid.
     pub fn open(url: &str) -> Result<Bucket, String> {
         let fails = |error: &dyn std::fmt::Display| format!("{}: {error}", redacted(url));
         let bucket = |place, prefix| Bucket { place, prefix, page: 1_000, unfinished: Unfinished::default() };

@@ -25,7 +25,7 @@ impl Bucket {
     /// Checks that the store answers. Blocks, so it must not be called in a runtime.
     ///
     /// # Errors
-    /// What is in the way.
+    /// The cause of the failure.
     pub fn reach(&self) -> Result<(), String> {
         block_on(self.try_listing())
     }
@@ -33,7 +33,7 @@ impl Bucket {
     /// Checks that the store lists, reads, writes and deletes, and never overwrites. Blocks like [`Bucket::reach`].
     ///
     /// # Errors
-    /// What is in the way, and the remedy.
+    /// The cause of the failure, and the remedy.
     pub fn check(&self) -> Result<(), String> {
         block_on(async {
             self.try_reading().await?;

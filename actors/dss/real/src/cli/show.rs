@@ -16,7 +16,9 @@ pub(super) async fn list(args: &Which) -> Result<ExitCode, Failure> {
     for it in &all {
         let bytes = it.object.as_ref().map_or("-".to_owned(), |object| object.bytes.to_string());
         let age = age(it).map_or("-".to_owned(), |seconds| format!("{seconds} s"));
-        let (territory, id, state) = (&it.territory_id, &it.snapshot_uuid, it.state.word().to_uppercase());
+        let territory = &it.territory_id;
+        let id = &it.snapshot_uuid;
+        let state = it.state.word().to_uppercase();
         text += &format!("{territory:<20} {id:<16} {state:<10} {:>10} {bytes:>12} {age:>9}\n", it.lsn);
     }
     let _ = args.common.print(text.as_bytes(), &json!({ "snapshots": all.iter().map(object).collect::<Vec<_>>() }));

@@ -75,7 +75,8 @@ pub(super) async fn restore(args: &RestoreArgs) -> Result<ExitCode, Failure> {
     });
     let found = read.await?;
     file.commit().map_err(|error| in_file(&args.file, error))?;
-    let (id, lsn) = (&found.snapshot_uuid, found.lsn);
+    let id = &found.snapshot_uuid;
+    let lsn = found.lsn;
     let text = format!("{}: snapshot {id}, the state at log entry {lsn}", args.file.display());
     let _ = args.common.print(text.as_bytes(), &object(&found));
     Ok(ExitCode::SUCCESS)

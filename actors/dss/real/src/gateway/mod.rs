@@ -26,12 +26,14 @@ use watch::Watch;
 const OPEN_MAX: usize = 64;
 /// Writes that hang on a full store leave room for reads and deletions.
 const OPEN_PUTS_MAX: usize = 48;
-/// What a reply needs besides its keys or bytes, at most.
+/// The largest size of a reply without its keys or bytes.
 const ENVELOPE_BYTES: usize = 64;
 
 /// The blueprint of the process.
 pub fn blueprint(bucket: Bucket, door: &Door) -> Arc<dyn Blueprint> {
-    [watch::CONNECTION, watch::WRITES, index::LISTING].into_iter().for_each(|check| door.health().require(check));
+    for check in [watch::CONNECTION, watch::WRITES, index::LISTING] {
+        door.health().require(check);
+    }
     cell::blueprint::<Gateway>(Config { bucket, door: door.clone() })
 }
 
@@ -42,20 +44,20 @@ pub struct Config {
     door: Door,
 }
 
-/// What the thread passes to the process.
+/// A result that the thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// These objects were found in the store.
     Found(Vec<String>),
     /// A request was served.
     Served {
-        /// Who asked.
+        /// The sender of the request.
         reply_to: Addr<Answered<Ask>>,
         /// The reply.
         answered: Answered<Ask>,
-        /// What the oracles have to know.
+        /// The key that was stored, for the oracles.
         stored: Option<String>,
-        /// The same.
+        /// The keys that were deleted, for the oracles.
         deleted: Vec<String>,
     },
     /// The bucket could not be used.
@@ -79,11 +81,15 @@ host::gateway! {
 fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
     match done {
         Done::Found(keys) => {
-            keys.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
+            for key in keys {
+                ctx.mark(Fact::Stored { key }.into_mark());
+            }
         }
         Done::Failed(error) => ctx.mark(mark!("objects.failed", error = error)),
         Done::Served { reply_to, answered, stored, deleted } => {
-            stored.into_iter().for_each(|key| ctx.mark(Fact::Stored { key }.into_mark()));
+            if let Some(key) = stored {
+                ctx.mark(Fact::Stored { key }.into_mark());
+            }
             if !deleted.is_empty() {
                 ctx.mark(Fact::Deleted { keys: deleted }.into_mark());
             }
@@ -93,7 +99,7 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-/// What the requests that are being served share.
+/// The state that all open requests share.
 struct Server {
     bucket: Bucket,
     door: Door,

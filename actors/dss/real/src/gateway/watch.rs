@@ -72,7 +72,9 @@ impl Watch {
         self.keeps_objects.store(keeps_objects, Relaxed);
         let _ = self.refused_bytes.compare_exchange(bytes, 0, Relaxed, Relaxed);
         if !std::mem::replace(is_advised, true) {
-            bucket.advice().await.into_iter().for_each(|advice| health.advise(advice));
+            for advice in bucket.advice().await {
+                health.advise(advice);
+            }
         }
         let deleted = bucket.try_deleting().await;
         if keeps_objects { deleted } else { Err(OVERWRITES.to_owned()) }

@@ -176,7 +176,9 @@ impl Judge for Snapshots {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Listed {} => {
-                self.territories.values_mut().for_each(|records| records.all.clear());
+                for records in self.territories.values_mut() {
+                    records.all.clear();
+                }
                 self.listing = true;
             }
             Fact::Recorded { territory, snapshot, generation, state, lsn } => {
@@ -184,7 +186,9 @@ impl Judge for Snapshots {
             }
             Fact::Dropped { territory, snapshot } => return self.dropped(&territory, &snapshot, seen),
             Fact::Told { .. } => return self.told(),
-            Fact::Stored { key } => drop(self.objects.insert(key)),
+            Fact::Stored { key } => {
+                self.objects.insert(key);
+            }
             Fact::Deleted { keys } => return self.deleted(&keys),
             Fact::Began {} => self.objects.clear(),
             Fact::Covered { territory, lsn } => {

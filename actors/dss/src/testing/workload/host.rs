@@ -64,7 +64,7 @@ pub struct Host {
     /// Whether the state is complete up to some log entry.
     is_recovered: bool,
     phase: Phase,
-    /// Who waits for the current snapshot, and who for the next one.
+    /// The calls that wait for the current snapshot, and those for the next one.
     served: Calls,
     waiting: Calls,
 }
@@ -92,8 +92,10 @@ impl Service for Host {
         let mut access = Access::new(&config.access, ctx);
         let name = format!("territory-{}", config.index % config.territories);
         let phase = Phase::Recovering(Recovery::begin(&config.transfer, &name, &mut access, ctx));
-        let (territory, config) = (Territory::new(&name, config.weights), Arc::clone(config));
-        let (served, waiting) = (Calls::new(), Calls::new());
+        let territory = Territory::new(&name, config.weights);
+        let config = Arc::clone(config);
+        let served = Calls::new();
+        let waiting = Calls::new();
         Ok(Host { config, access, territory, is_recovered: false, phase, served, waiting })
     }
 
@@ -156,7 +158,9 @@ impl Host {
             Phase::Saving(upload) => match upload.hear(reply, &mut self.access, ctx) {
                 None => {}
                 Some(upload::Ended::Committed(lsn)) => {
-                    std::mem::take(&mut self.served).into_values().for_each(|call| call.answer(lsn, ctx));
+                    for call in std::mem::take(&mut self.served).into_values() {
+                        call.answer(lsn, ctx);
+                    }
                     if self.waiting.is_empty() { self.phase = Phase::Idle } else { self.follow(None, ctx) }
                 }
                 Some(upload::Ended::GivenUp) => {
@@ -175,7 +179,8 @@ impl Host {
 
     /// Appends to the log, and asks how far it reaches.
     fn follow(&mut self, recovery: Option<Recovery>, ctx: &mut Ctx<'_, Self>) {
-        let (territory, from) = (self.territory.name().to_owned(), self.territory.lsn + 1);
+        let territory = self.territory.name().to_owned();
+        let from = self.territory.lsn + 1;
         let retry = Retry { deadline: None, ..self.config.access.service.retry };
         ctx.ask(self.config.log, Follow { territory, from, append: self.config.entries }, retry);
         self.phase = Phase::Following(recovery);

@@ -50,14 +50,23 @@ component::hears! {
 pub struct Log {
     config: Arc<Config>,
     service: Client,
-    /// The first and the last entry of each territory.
-    entries: BTreeMap<String, (u64, u64)>,
+    /// By territory.
+    entries: BTreeMap<String, Span>,
     /// The records by key, and the revision up to which they are known.
     records: BTreeMap<Blob, Found<Snapshot>>,
     revision: u64,
     /// The records are being read anew.
     listing: Option<Listing>,
 }
+
+/// The numbers of a territory's first and last entry.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    first: u64,
+    end: u64,
+}
+
+const EMPTY: Span = Span { first: 1, end: 0 };
 
 impl Service for Log {
     type Config = Config;
@@ -66,8 +75,10 @@ impl Service for Log {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let (service, config) = (Client::with_backoff(Arc::clone(&config.service), ctx), Arc::clone(config));
-        let (entries, records) = (BTreeMap::new(), BTreeMap::new());
+        let service = Client::with_backoff(Arc::clone(&config.service), ctx);
+        let config = Arc::clone(config);
+        let entries = BTreeMap::new();
+        let records = BTreeMap::new();
         let mut log = Log { config, service, entries, records, revision: 0, listing: None };
         log.list(ctx);
         Ok(log)
@@ -76,7 +87,7 @@ impl Service for Log {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Follow(component::Ask { call, question: Follow { territory, from, append } }) => {
-                let (first, end) = self.entries.entry(territory).or_insert((1, 0));
+                let Span { first, end } = self.entries.entry(territory).or_insert(EMPTY);
                 assert!(from <= *end + 1, "nobody has entries that were never appended");
                 *end += append;
                 call.answer((from >= *first).then_some(*end), ctx);
@@ -113,7 +124,9 @@ impl Log {
                 }
                 ctx.state(Fact::Listed {});
                 self.records.clear();
-                listing.rows.iter().for_each(|row| self.on_record(row, ctx));
+                for row in &listing.rows {
+                    self.on_record(row, ctx);
+                }
                 self.told(listing.revision, ctx);
             }
             (Outcome::Answered(Answer::Changes { until, changes, .. }), None) => {
@@ -161,7 +174,7 @@ impl Log {
             let records: Vec<&Found<Snapshot>> =
                 self.records.values().filter(|found| found.record.territory_id == *territory).collect();
             let needed = log_needed_from(records);
-            let (first, _) = self.entries.entry(territory.clone()).or_insert((1, 0));
+            let Span { first, .. } = self.entries.entry(territory.clone()).or_insert(EMPTY);
             if needed > *first {
                 *first = needed;
                 ctx.state(Fact::Trimmed { territory: territory.clone(), first: needed });

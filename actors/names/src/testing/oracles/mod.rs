@@ -17,10 +17,22 @@ pub fn oracles() -> Vec<OracleKind> {
 /// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
-    /// For each name and revision, the token that wrote then, and the event that said so.
-    writes: BTreeMap<String, BTreeMap<u64, (u64, u64)>>,
-    /// For each name and number, its order and the event.
-    numbers: BTreeMap<(String, u64), (u64, u64)>,
+    /// By name and revision.
+    writes: BTreeMap<String, BTreeMap<u64, Write>>,
+    /// By name and number.
+    numbers: BTreeMap<(String, u64), Numbered>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    token: u64,
+    event: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Numbered {
+    order: u64,
+    event: u64,
 }
 
 impl Judge for Names {
@@ -34,7 +46,8 @@ impl Judge for Names {
             Fact::Claimed { name, token } => (name, token, token),
             Fact::Committed { name, token, revision } => (name, token, revision),
             Fact::Numbered { name, order, number } => {
-                let (first, event) = *self.numbers.entry((name.clone(), number)).or_insert((order, seen.event));
+                let entry = self.numbers.entry((name.clone(), number));
+                let Numbered { order: first, event } = *entry.or_insert(Numbered { order, event: seen.event });
                 if first == order {
                     return Ok(());
                 }
@@ -43,15 +56,14 @@ impl Judge for Names {
             }
         };
         let writes = self.writes.entry(name.clone()).or_default();
-        let newer_before = writes.range(..revision).next_back().filter(|(_, (other, _))| *other > token);
-        if let Some((at, (other, event))) =
-            newer_before.or(writes.range(revision..).next().filter(|(_, (other, _))| *other < token))
-        {
+        let newer_before = writes.range(..revision).next_back().filter(|(_, write)| write.token > token);
+        let older_after = writes.range(revision..).next().filter(|(_, write)| write.token < token);
+        if let Some((at, Write { token: other, event })) = newer_before.or(older_after) {
             let facts =
                 format!("{name}: incarnation {token} wrote at revision {revision}, and incarnation {other} at {at}");
             return Err(Self::broken("N1", "a replaced incarnation has acted", facts).seen_in(&[*event]));
         }
-        writes.insert(revision, (token, seen.event));
+        writes.insert(revision, Write { token, event: seen.event });
         Ok(())
     }
 }

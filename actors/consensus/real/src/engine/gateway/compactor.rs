@@ -34,7 +34,7 @@ pub struct Compactor {
     history: History,
 }
 
-/// What is known about etcd's history.
+/// Samples of etcd's history.
 #[derive(Default)]
 struct History {
     /// The first revision that can be read; 0 if nothing was compacted.

@@ -133,7 +133,7 @@ impl Feed {
         }
     }
 
-    /// What clients have needed since the last call.
+    /// The clients' demand since the last call.
     pub fn take_demand(&self) -> Demand {
         let mut shared = self.lock();
         let is_watched = std::mem::take(&mut shared.is_watched) || !shared.polls.is_empty();
@@ -368,7 +368,9 @@ mod tests {
     #[test]
     fn a_revision_that_fits_in_no_message_makes_its_watchers_list_again() {
         let mut log = log();
-        (0..1_100).for_each(|_| log.push(16, Some(deleted(&"a".repeat(1_000), 16))));
+        for _ in 0..1_100 {
+            log.push(16, Some(deleted(&"a".repeat(1_000), 16)));
+        }
         assert_eq!(log.tell(&watch(14, 0)), Told::Changes(changes(14, 15, vec![deleted("a3", 14)])));
         assert_eq!(log.tell(&watch(16, 0)), Told::Changes(Answer::Refused(Refusal::Compacted(17))));
     }

@@ -28,7 +28,7 @@ pub enum Outcome {
     Forgotten { floor: u64 },
 }
 
-/// What a session's key says about an operation that is not new.
+/// The state of a repeated operation, according to its session's key.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Found {
     /// The operation must not run.

@@ -1,4 +1,4 @@
-//! What each oracle must reject, what it must accept, and what it waits for.
+//! Histories that each oracle must reject, accept or wait on.
 
 // Mutations may add or remove facts, so all of them take the vector.
 #![allow(clippy::ptr_arg)]

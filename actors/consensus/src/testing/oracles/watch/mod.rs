@@ -89,7 +89,7 @@ impl Watch {
     }
 }
 
-/// What a watcher was told, as the start of a sentence that is only written out for a violation.
+/// A reply to a watcher, as the start of a sentence that is only written out for a violation.
 type Told<'a> = std::fmt::Arguments<'a>;
 
 impl Watcher {
@@ -155,17 +155,18 @@ impl Watcher {
     }
 
     fn compacted(&mut self, told: Told<'_>, revision: u64, store: &Store, event: u64) -> Result<(), Violation> {
-        let (compacted, stated) = store.compacted();
+        let compacted = store.compacted;
         let told = format_args!("{told}, at revision {}, that those below {revision} are gone", self.at);
         if revision > compacted {
             let facts = format!("{told}, and the store compacted up to {compacted}");
-            return Err(broken("compaction that did not happen", facts).seen_in(&[self.event, stated]));
+            return Err(broken("compaction that did not happen", facts).seen_in(&[self.event, store.compaction_event]));
         }
         if self.at >= revision {
             let shape = "watch cut off although it lacks nothing that is gone";
-            return Err(broken(shape, told.to_string()).seen_in(&[self.event, stated]));
+            return Err(broken(shape, told.to_string()).seen_in(&[self.event, store.compaction_event]));
         }
-        (self.phase, self.event) = (Phase::Compacted, event);
+        self.phase = Phase::Compacted;
+        self.event = event;
         Ok(())
     }
 
@@ -208,7 +209,9 @@ impl Judge for Watch {
         let Some(watcher) = self.watchers.get_mut(&name) else {
             return Err(Self::senseless(seen, "no watcher of this name has started"));
         };
-        let (watcher, store, event) = (watcher.opened(&name, seen)?, &self.store, seen.event);
+        let watcher = watcher.opened(&name, seen)?;
+        let store = &self.store;
+        let event = seen.event;
         let told = format_args!("watcher {name} was told at {}", seen.at);
         match fact {
             Fact::Event { revision, key, .. } => watcher.event(told, revision, key, store, event),
@@ -227,7 +230,9 @@ impl Judge for Watch {
 
     fn ended(&mut self, process: ProcessId) {
         let open = |watcher: &&mut Watcher| watcher.process == process && watcher.phase == Phase::Open;
-        self.watchers.values_mut().filter(open).for_each(|watcher| watcher.phase = Phase::Stopped);
+        for watcher in self.watchers.values_mut().filter(open) {
+            watcher.phase = Phase::Stopped;
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -11,8 +11,10 @@ use std::fmt;
 pub(super) struct Store {
     /// By revision and key: the event that first reported the change.
     changes: BTreeMap<u64, BTreeMap<String, u64>>,
-    /// Changes below this revision may be gone; with the event that reported it.
-    compacted: (u64, u64),
+    /// Changes below this revision may be gone.
+    pub(super) compacted: u64,
+    /// The event that reported that compaction.
+    pub(super) compaction_event: u64,
 }
 
 /// A change that a watcher lacks.
@@ -27,10 +29,6 @@ impl Store {
     /// The newest revision; 0 for none.
     pub(super) fn head(&self) -> u64 {
         self.changes.last_key_value().map_or(0, |(revision, _)| *revision)
-    }
-
-    pub(super) fn compacted(&self) -> (u64, u64) {
-        self.compacted
     }
 
     pub(super) fn change(&mut self, revision: u64, key: &str, seen: &Observed) -> Result<(), Violation> {
@@ -50,8 +48,9 @@ impl Store {
     }
 
     pub(super) fn compact(&mut self, revision: u64, event: u64) {
-        if revision > self.compacted.0 {
-            self.compacted = (revision, event);
+        if revision > self.compacted {
+            self.compacted = revision;
+            self.compaction_event = event;
         }
     }
 

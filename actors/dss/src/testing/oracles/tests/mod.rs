@@ -1,4 +1,4 @@
-//! What the oracle must reject and accept, and what it waits for.
+//! Histories that each oracle must reject, accept or wait on.
 
 mod renewals;
 mod snapshots;

@@ -195,7 +195,9 @@ impl Story {
         }
         let mut given_up: Vec<u64> = self.uploads.drain(..=usize::from(choice) % self.uploads.len()).collect();
         let Some(id) = given_up.pop() else { return };
-        given_up.into_iter().for_each(|id| self.drop(id));
+        for id in given_up {
+            self.drop(id);
+        }
         self.record(id, State::Verifying);
         self.record(id, State::Committed);
         if let Some(&before) = self.committed.last() {
