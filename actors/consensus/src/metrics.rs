@@ -35,7 +35,7 @@ pub const METRICS: &[Role] = &[
             count("rcs_restores", "times that the revision jumped because a backup was restored", &["rcs.restored"]),
             last(
                 "rcs_term",
-                "the term",
+                "the current Raft term",
                 &[("leader.elected", "epoch"), ("member.follows", "term"), ("member.leaderless", "term")],
             ),
             last("rcs_applied", "the last log entry that was applied", &[("log.committed", "index")]),
@@ -47,7 +47,7 @@ pub const METRICS: &[Role] = &[
             count("rcs_retries", "requests that a client sent again after they had been executed", &["rcs.repeated"]),
             count(
                 "rcs_busy",
-                "requests that were turned away",
+                "requests that were told to retry because this member was busy",
                 &["member.busy", "member.polls_full", "member.reads_full", "member.transfers_full"],
             ),
             count("rcs_leases_ended", "leases that ended; their locks get higher fencing tokens", &["lease.ended"]),

@@ -12,7 +12,7 @@ use crate::testing::workload::writer::{Reader, Writer};
 use crate::wal::Log;
 
 component::roles! {
-    system "rcs": "a member of the Routing Coordination Service: Raft, its append process, and the store on it"
+    system "rcs": "a member of the Routing Coordination Service: Raft, its write-ahead log, and the key-value store"
         core contract::plan::Core::Majority,
         ready crate::METRICS,
         fixed_membership true,
@@ -26,10 +26,10 @@ component::roles! {
         "watcher"[watchers = count(1, 0..=16, "processes that watch keys")] => Watcher,
         "operator"[operators = count(0, 0..=1, "processes that administer the service")] => Ticketed,
     }
-    system "rcs_resource": "what a lock protects: it takes a write only if it has seen no higher fencing token" {
+    system "rcs_resource": "a resource behind a lock; it rejects writes with an outdated fencing token" {
         "resource" => Resource,
     }
-    client "rcs_exam": "an examiner that asks the Routing Coordination Service a script of questions with known answers" {
+    client "rcs_exam": "a conformance test of the routing service: a script of requests and expected replies" {
         "examiner" => Examiner,
     }
     client "rcs_writer": "writes values of all sizes to the routing service, and reads them back" { "writer" => Writer }

@@ -22,8 +22,8 @@ component::config! {
     pub struct Transfer {
         read_bytes: u64 = bytes(65_536, 16..=262_144, "bytes that are read from the object store at a time"),
         renew_every: Duration =
-            millis(1_000, 50..=60_000, "after this the record of an upload, or the lease of a reader, is renewed"),
-        ttl: Duration = millis(10_000, 500..=600_000, "how long a reader that is gone delays the collection of snapshots"),
+            millis(1_000, 50..=60_000, "time between renewals of an upload's record or a reader's lease"),
+        ttl: Duration = millis(10_000, 500..=600_000, "the lease time of a reader; a dead one delays collection this long"),
         planted: Planted = planted(),
     }
 }

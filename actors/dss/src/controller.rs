@@ -33,8 +33,8 @@ component::config! {
     /// Configuration of a controller.
     pub struct Config {
         access: Arc<access::Config> = part(),
-        every: Duration = millis(500, 50..=3_600_000, "time between two rounds, on average"),
-        stale: Duration = millis(10_000, 500..=86_400_000, "an upload that has not moved for so long is abandoned"),
+        every: Duration = millis(500, 50..=3_600_000, "time between two rounds of garbage collection, on average"),
+        stale: Duration = millis(10_000, 500..=86_400_000, "time without progress after which an upload is abandoned"),
         grace: Duration = millis(5_000, 0..=604_800_000, "how long a superseded snapshot is kept at least"),
         planted: Planted = planted(),
     }

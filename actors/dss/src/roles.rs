@@ -16,7 +16,7 @@ component::roles! {
         "controller" => Controller,
     }
     system "dss_host": "a host of a territory, which takes snapshots and recovers from them" { "host" => Host }
-    client "dss_client": "asks hosts for snapshots; the territories' log; migrating hosts, which read snapshots"
+    client "dss_client": "requests snapshots, and simulates the territories' log and hosts that read snapshots"
         only 1 node,
     {
         "client" => Driver<Client>,

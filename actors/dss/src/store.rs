@@ -20,7 +20,7 @@ use std::sync::Arc;
 component::config! {
     /// Configuration of an object store.
     pub struct Config {
-        list_keys: usize = count(1_000, 1..=10_000, "keys in the answer to a listing, at most"),
+        list_keys: usize = count(1_000, 1..=10_000, "the most keys in one page of a listing"),
         /// End-to-end checks exist because of such objects. Only builds with planted defects make them.
         mangled: u64 = count(0, 0..=1_000, "objects out of a thousand that are stored cut or altered, as by a faulty proxy"),
     }

@@ -15,7 +15,7 @@ pub enum Error {
     Unavailable(String),
     /// A write was sent, but its outcome is unknown: it may have been done, or may still be until this client's next
     /// write. Read the current state before you decide what to do.
-    #[error("it is unknown whether this was done: {0}")]
+    #[error("the write may or may not have taken effect: {0}")]
     Unknown(String),
     /// The request is malformed or exceeds a limit. Change it.
     #[error("the request is refused: {0}")]
@@ -43,9 +43,9 @@ impl Error {
             Answer::Refused(Refusal::Invalid(why)) => Error::Invalid(why),
             Answer::Refused(Refusal::Future) => Error::Invalid(FUTURE.to_owned()),
             Answer::Refused(why @ (Refusal::NoSession | Refusal::Overtaken)) => {
-                Error::Unknown(format!("the service has forgotten whether it was done ({why:?})"))
+                Error::Unknown(format!("the service no longer has its result ({why:?})"))
             }
-            other => Error::Invalid(format!("a member sent the reply to another request: {other:?}")),
+            other => Error::Invalid(format!("a member's reply does not match the request: {other:?}")),
         }
     }
 

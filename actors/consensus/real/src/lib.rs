@@ -230,7 +230,7 @@ impl Client {
     ) -> Result<(Answer, u32), AskError> {
         match Box::pin(self.bulk(&request, poll_time, deadline)).await? {
             (Reply::Plain(answer), attempts) => Ok((answer, attempts)),
-            _ => Err(AskError::Unsendable("a member sent the reply to another request".to_owned())),
+            _ => Err(AskError::Unsendable("a member's reply does not match the request".to_owned())),
         }
     }
 

@@ -75,7 +75,10 @@ impl Client {
             count = count.max(status.configuration.voters.len());
         }
         if others.len() <= count / 2 {
-            return Err(format!("without {node}, {} of {count} members are left, which is no majority", others.len()));
+            return Err(format!(
+                "without {node}, {} of {count} members are left, which is not a majority",
+                others.len()
+            ));
         }
         let votes = |member: MemberId| others.iter().all(|status| status.configuration.voters.contains(&member));
         match others.iter().find(|status| !votes(status.me)) {

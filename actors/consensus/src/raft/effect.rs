@@ -65,21 +65,21 @@ component::config! {
     #[derive(Copy, PartialEq, Eq)]
     pub struct Tuning {
         /// A member grants no vote within this time of hearing from a leader.
-        election: Duration = millis(300, 50..=5_000, "a follower waits at least so long for a leader"),
-        election_spread: Duration = millis(300, 50..=5_000, "... and at most so much longer; drawn anew each time"),
+        election: Duration = millis(300, 50..=5_000, "the shortest election timeout"),
+        election_spread: Duration = millis(300, 50..=5_000, "the largest random addition to `election`"),
         heartbeat: Duration =
-            millis(75, 10..=1_000, "time between two rounds of a leader; never more than a third of `election`"),
+            millis(75, 10..=1_000, "time between heartbeats; at most a third of `election`"),
         /// See the thesis, section 6.4.1.
-        lease_reads: bool = flag(false, "whether a leader answers reads by its lease instead of a round"),
-        drift_ppm: u64 = count(50_000, 0..=500_000, "by how much two clocks may differ in rate, in millionths"),
-        append_entries: usize = count(64, 1..=1_024, "entries in one message"),
+        lease_reads: bool = flag(false, "whether a leader serves reads under its lease, without asking a majority"),
+        drift_ppm: u64 = count(50_000, 0..=500_000, "the largest difference in clock rates, in parts per million"),
+        append_entries: usize = count(64, 1..=1_024, "the most entries in one AppendEntries message"),
         /// At least one entry is always sent.
-        append_bytes: usize = bytes(262_144, 1_024..=393_216, "commands in one message or one write"),
-        in_flight: usize = count(4, 1..=64, "messages with entries on their way to one follower"),
+        append_bytes: usize = bytes(262_144, 1_024..=393_216, "the most bytes of entries in one message or write"),
+        in_flight: usize = count(4, 1..=64, "the most unacknowledged AppendEntries messages for each follower"),
         /// Beyond this, proposals are refused.
-        uncommitted: usize = count(1_024, 16..=65_536, "entries that wait to be committed"),
-        keep_entries: u64 = count(200, 0..=100_000, "entries kept behind a snapshot"),
-        page_bytes: usize = bytes(65_536, 1_024..=262_144, "a page of a snapshot"),
+        uncommitted: usize = count(1_024, 16..=65_536, "the most uncommitted entries; further writes must retry"),
+        keep_entries: u64 = count(200, 0..=100_000, "entries kept behind a snapshot, for followers that lag"),
+        page_bytes: usize = bytes(65_536, 1_024..=262_144, "the size of a snapshot's pages"),
     }
 }
 

@@ -22,7 +22,7 @@ component::config! {
         /// Retries of a write or a read.
         retry: Retry = part(),
         /// Must be longer than a member lets a watch wait.
-        poll_patience: Duration = millis(4_000, 200..=60_000, "silence after which a watcher asks another member"),
+        poll_patience: Duration = millis(4_000, 200..=60_000, "timeout after which a watcher asks another member"),
     }
 }
 

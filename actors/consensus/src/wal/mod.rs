@@ -54,13 +54,13 @@ component::config! {
     /// Configuration of an append process.
     #[derive(Copy, PartialEq, Eq)]
     pub struct Config in "wal_" {
-        seal_after: Duration = millis(50, 1..=10_000, "the log is sealed after so long without a write"),
-        retry_after: Duration = millis(20, 1..=10_000, "a refused append is tried again after this"),
-        window: u64 = count(64, 1..=4_096, "writes ahead of their turn that are remembered"),
+        seal_after: Duration = millis(50, 1..=10_000, "idle time after which the log's last write is marked as complete"),
+        retry_after: Duration = millis(20, 1..=10_000, "time until a failed append is retried"),
+        window: u64 = count(64, 1..=4_096, "the most writes that are buffered when they arrive out of order"),
         pages: u32 = count(65_536, 1..=1 << 20, "no effect: a snapshot may have any number of pages"),
-        reply_bytes: usize = bytes(256 << 10, 1..=512 << 10, "commands in one answer; one entry is always given"),
-        sector_bytes: usize = bytes(512, 0..=64 << 10, "what a device loses at once: a seal keeps this distance"),
-        file_bytes: u64 = bytes(64 << 20, 1 << 10..=1 << 40, "a log file that is longer is written anew"),
+        reply_bytes: usize = bytes(256 << 10, 1..=512 << 10, "the most bytes of entries in a reply, unless it has only one"),
+        sector_bytes: usize = bytes(512, 0..=64 << 10, "the disk's sector size; a seal is this far from the last write"),
+        file_bytes: u64 = bytes(64 << 20, 1 << 10..=1 << 40, "the size above which a log file is rewritten"),
     }
 }
 

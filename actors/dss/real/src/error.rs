@@ -76,7 +76,7 @@ impl fmt::Display for Error {
                 write!(f, "snapshot {snapshot} cannot be used: a part is {}", fault.word())
             }
             Error::Overtaken(lsn) => write!(f, "a snapshot at log entry {lsn} is committed already"),
-            Error::Raced => f.write_str("somebody else has changed the records of the territory's snapshots meanwhile"),
+            Error::Raced => f.write_str("another process changed the territory's snapshot records during the upload"),
             Error::Invalid(why) => f.write_str(why),
             Error::File(error) => error.fmt(f),
         }

@@ -37,7 +37,7 @@ component::config! {
     pub struct Config {
         restarts: u32 = count(3, 1..=100, "restarts that a supervisor allows in ten seconds"),
         restart_pause: Duration = millis(100, 1..=1_000, "wait before a restart"),
-        mistakes: u64 = count(0, 0..=200, "orders out of a thousand over which a member panics"),
+        mistakes: u64 = count(0, 0..=200, "orders out of a thousand that make a member panic"),
     }
 }
 

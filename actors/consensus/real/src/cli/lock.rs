@@ -32,7 +32,7 @@ pub(super) struct LockArgs {
 /// Takes the lock, runs the command and releases the lock. Returns the command's exit code, or 128 plus the number of
 /// the signal that ended it, as shells do.
 pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
-    let cannot_run = |error: io::Error| failure(2, format!("{}: it does not run: {error}", args.job.program()), "");
+    let cannot_run = |error: io::Error| failure(2, format!("cannot run {}: {error}", args.job.program()), "");
     if let Some(watchdog) = Watchdog::of_this_process() {
         return watchdog.run(&args.job).map_err(cannot_run)?.ok_or_else(|| {
             let error = format!("lock {:?} may be lost, so the command was killed", args.name);
@@ -57,7 +57,7 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     let lock = match args.patience {
         None => taking.await?,
         Some(seconds) => tokio::time::timeout(Duration::from_secs(seconds), taking).await.map_err(|_| {
-            let remedy = format!("see who has it: stormproof rcs get elections/{}", args.name);
+            let remedy = format!("see its holder: stormproof rcs get elections/{}", args.name);
             failure(3, format!("lock {:?} was not free within {seconds} s", args.name), &remedy)
         })??,
     };

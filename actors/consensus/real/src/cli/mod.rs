@@ -68,7 +68,7 @@ or if the lock may be lost because the service cannot be reached for too long.")
 struct Which {
     /// The key.
     key: String,
-    /// Takes all keys that begin with KEY.
+    /// Selects all keys that begin with KEY.
     #[arg(long)]
     prefix: bool,
     #[command(flatten)]

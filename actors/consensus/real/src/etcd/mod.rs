@@ -157,7 +157,7 @@ fn check_wide(transaction: Transaction) -> Result<(), Error> {
 
 async fn admit(limit: &Semaphore) -> Result<SemaphorePermit<'_>, Error> {
     let permit = tokio::time::timeout(DEADLINE, limit.acquire()).await.ok().and_then(Result::ok);
-    permit.ok_or_else(|| Error::Unavailable("too many requests wait".to_owned()))
+    permit.ok_or_else(|| Error::Unavailable("too many requests are waiting".to_owned()))
 }
 
 /// Finishes `work` even if the caller stops waiting for it.
@@ -171,7 +171,7 @@ fn no_keys() -> Keys {
 }
 
 fn mismatch() -> Status {
-    Status::internal("a member sent the reply to another request")
+    Status::internal("a member's reply does not match the request")
 }
 
 /// Clients recognise etcd's errors by their exact texts.

@@ -204,7 +204,7 @@ fn steps(ops: &[RequestOp]) -> Result<Vec<Step>> {
                 steps.push(crate::put(&put.key, &put.value, put.lease));
             }
             (None, None, Some(delete)) => steps.push(Step::Delete(keys(&delete.key, &delete.range_end)?)),
-            _ => return Err(Status::unimplemented("a transaction can get, put and delete, but not contain another")),
+            _ => return Err(Status::unimplemented("nested transactions are not supported")),
         }
     }
     Ok(steps)

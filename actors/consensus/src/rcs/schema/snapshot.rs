@@ -128,7 +128,10 @@ pub fn verify(found: &Found<Snapshot>, object: Object, now: &str) -> Result<Tran
 pub fn renew(found: &Found<Snapshot>, now: &str) -> Result<Transaction, Invalid> {
     let state = found.record.state;
     if !matches!(state, State::Uploading | State::Verifying) {
-        return Err(Invalid(format!("snapshot {} is {state:?}: nothing goes on", found.record.snapshot_uuid)));
+        return Err(Invalid(format!(
+            "snapshot {} is {state:?}, so it has no upload to renew",
+            found.record.snapshot_uuid
+        )));
     }
     let renewed = found.step(state, state, found.record.object.clone(), now)?;
     Ok(replace(found.record.key()?, found, &renewed))
@@ -148,7 +151,7 @@ pub fn commit(
     let committed = found.step(State::Verifying, State::Committed, found.record.object.clone(), now)?;
     let named = latest.map(|latest| (&found.record.territory_id, &latest.record.snapshot_uuid));
     if named != before.map(|before| (&before.record.territory_id, &before.record.snapshot_uuid)) {
-        return Err(Invalid("the snapshot before is not the one that is committed: read both again".to_owned()));
+        return Err(Invalid("the previous snapshot is not the committed one: read both again".to_owned()));
     }
     let key = found.record.key()?;
     let pointer = keys::latest(&found.record.territory_id)?;
@@ -194,7 +197,7 @@ impl Found<Snapshot> {
         let Snapshot { snapshot_uuid, state, .. } = &self.record;
         if *state != from {
             return Err(Invalid(format!(
-                "snapshot {snapshot_uuid} is {state:?}, and only from {from:?} becomes {to:?}"
+                "snapshot {snapshot_uuid} is {state:?}, but must be {from:?} to become {to:?}"
             )));
         }
         Ok(Snapshot { state: to, object, last_updated_ts: now.to_owned(), ..self.record.clone() })

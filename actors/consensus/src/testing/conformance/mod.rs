@@ -26,8 +26,8 @@ component::config! {
     pub struct Config {
         members: Vec<To<Ask>> = at("rcs", "member"),
         patience: Duration =
-            millis(100, 10..=5_000, "time between a question whose answer was too early and its repetition"),
-        silence: Duration = millis(3_000, 200..=60_000, "after this another member is asked; longer than a watch lasts"),
+            millis(100, 10..=5_000, "time until a request is repeated if the expected state has not been reached"),
+        silence: Duration = millis(3_000, 200..=60_000, "timeout before another member is asked; must exceed `poll`"),
     }
 }
 

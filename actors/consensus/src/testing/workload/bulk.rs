@@ -25,9 +25,9 @@ component::config! {
     /// Configuration of the workload.
     pub struct Config {
         members: Vec<To<bulk::Step>> = at("rcs", "member"),
-        operations: u64 = count(12, 0..=1_000, "writes, reads and batches before it reads all values"),
-        think: Duration = millis(1_000, 1..=5_000, "time between two of them, on average"),
-        patience: Duration = millis(500, 100..=5_000, "silence after which the next member is asked"),
+        operations: u64 = count(12, 0..=1_000, "writes, reads and batches before the client reads all values back"),
+        think: Duration = millis(1_000, 1..=5_000, "time between two operations, on average"),
+        patience: Duration = millis(500, 100..=5_000, "timeout before the next member is asked"),
         largest: usize = bytes(1_100 << 10, 1 << 10..=1_500 << 10, "the largest value"),
     }
 }

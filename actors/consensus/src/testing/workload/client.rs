@@ -22,12 +22,12 @@ component::config! {
         service: Arc<rcs::Config> = part(),
         requests: u64 = share(),
         rate: Duration = rate(5, 1..=100_000, "operations a second of each client"),
-        keys: u64 = count(3, 1..=1_000, "registers"),
+        keys: u64 = count(3, 1..=1_000, "the number of registers"),
         reads: u64 = count(4, 0..=100, "weight of reads"),
         writes: u64 = count(2, 0..=100, "weight of writes"),
         /// A swap replaces the value that the client saw last with a new one.
-        swaps: u64 = count(4, 0..=100, "weight of swaps"),
-        deletes: u64 = count(1, 0..=100, "weight of swaps for nothing"),
+        swaps: u64 = count(4, 0..=100, "weight of compare-and-swap operations"),
+        deletes: u64 = count(1, 0..=100, "weight of conditional deletes"),
     }
 }
 

@@ -35,7 +35,7 @@ component::config! {
         /// The resource that the lock protects.
         resource: To<Write> = at("rcs_resource", "resource"),
         locks: u32 = count(1, 1..=16, "locks for which holders campaign"),
-        rounds: u64 = count(3, 0..=1_000, "times that each holder wants to have held its lock"),
+        rounds: u64 = count(3, 0..=1_000, "how often each holder acquires its lock"),
         ttl: Duration = millis(2_000, 100..=60_000, "a lease's time to live"),
         drift_ppm: u64 =
             count(50_000, 0..=500_000, "by how much two clocks may differ in rate, in millionths; as in `rcs`"),

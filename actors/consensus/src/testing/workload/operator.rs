@@ -31,10 +31,10 @@ component::config! {
         /// The members' addresses for admin requests, by slot.
         members: Vec<To<admin::Ask>> = at("rcs", "member"),
         service: Arc<client::Config> = part(),
-        actions: u64 = count(5, 0..=1_000, "how often the operator acts of its own accord"),
-        look_every: Duration = millis(1_000, 200..=60_000, "time between two looks of the operator, on average"),
-        removals: u64 = count(0, 0..=100, "weight of removals of a voter, who is let in again"),
-        transfers: u64 = count(1, 0..=100, "weight of leadership handed over"),
+        actions: u64 = count(5, 0..=1_000, "the number of the operator's actions, not counting repairs"),
+        look_every: Duration = millis(1_000, 200..=60_000, "time between two status checks, on average"),
+        removals: u64 = count(0, 0..=100, "weight of removing a voter and adding it again"),
+        transfers: u64 = count(1, 0..=100, "weight of leadership transfers"),
         compactions: u64 = count(1, 0..=100, "weight of compactions"),
         keep_revisions: u64 = count(20, 0..=1_000_000, "revisions that a compaction leaves"),
         /// Only for runs in which no member stays broken.

@@ -15,8 +15,8 @@ component::config! {
     pub struct Config {
         index: u32 = nth(),
         service: Arc<client::Config> = part(),
-        page: u64 = count(2, 0..=1_000, "rows of a page of a watcher's list; 0 for as many as fit"),
-        changes: u64 = count(4, 1..=1_000, "changes in an answer to a watcher"),
+        page: u64 = count(2, 0..=1_000, "rows in each page when a watcher lists keys; 0 for as many as fit"),
+        changes: u64 = count(4, 1..=1_000, "the most changes in a reply to a watcher"),
         slow: Duration = millis(500, 0..=60_000, "longest pause of a watcher between two polls"),
     }
 }

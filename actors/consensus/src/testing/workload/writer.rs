@@ -16,7 +16,7 @@ component::config! {
     pub struct Config {
         service: Arc<client::Config> = part(),
         operations: u64 = count(60, 0..=1_000, "requests of a writer before it reads all keys"),
-        think: Duration = millis(400, 1..=2_000, "time between two of them, on average"),
+        think: Duration = millis(400, 1..=2_000, "time between two requests, on average"),
         largest: usize = bytes(256 << 10, 1 << 10..=2 << 20, "the largest value, give or take a byte"),
     }
 }

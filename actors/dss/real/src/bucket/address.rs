@@ -24,7 +24,7 @@ impl Address {
             return Err(REMEDY.to_owned());
         }
         if !access.option("region").is_none_or(is_name) {
-            return Err("`region` is no name: write one such as `region=eu-west-1`".to_owned());
+            return Err("`region` is not a valid name: write one such as `region=eu-west-1`".to_owned());
         }
         if access.user.as_ref().is_some_and(|user| !user.chars().all(|c| c.is_ascii_graphic())) {
             return Err("`user` has a space or a special character: write the access key id".to_owned());
@@ -61,6 +61,6 @@ fn is_https(endpoint: &str) -> Result<bool, String> {
     {
         Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => Ok(true),
         Some((scheme, _)) if scheme.eq_ignore_ascii_case("http") => Ok(false),
-        _ => Err("the endpoint is no plain URL: write https://HOST[:PORT] or http://HOST[:PORT]".to_owned()),
+        _ => Err("the endpoint is not a plain URL: write https://HOST[:PORT] or http://HOST[:PORT]".to_owned()),
     }
 }

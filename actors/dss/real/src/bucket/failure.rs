@@ -29,7 +29,7 @@ const REMEDIES: [(&str, &str); 19] = [
     ("StorageFull", ROOM),
     ("No space left", ROOM),
     ("Read-only file system", "mount it for writing"),
-    ("Permission denied", "give this user the folder"),
+    ("Permission denied", "give this user write access to the folder"),
     ("InternalError", "it may be full or read-only: see its log"),
 ];
 

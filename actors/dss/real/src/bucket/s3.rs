@@ -59,7 +59,7 @@ impl S3 {
             .get_config_value(&AmazonS3ConfigKey::Region)
             .is_none_or(|region| region.is_empty() || is_name(&region))
         {
-            return Err("AWS_REGION is no name: set it to one such as eu-west-1".to_owned());
+            return Err("AWS_REGION is not a valid name: set it to one such as eu-west-1".to_owned());
         }
         if let (Some(user), Some(password)) = (&access.user, &access.password) {
             // As a whole, so that AWS_SESSION_TOKEN is not sent with another key than its own.

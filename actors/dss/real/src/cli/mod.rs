@@ -49,7 +49,7 @@ The territory recovers from it, and replays its log from the next entry on.")]
 
 #[derive(Args)]
 struct Which {
-    /// The territory; all without it.
+    /// The territory; by default, all territories.
     territory: Option<String>,
     #[command(flatten)]
     common: Common,
@@ -61,7 +61,7 @@ struct RestoreArgs {
     territory: String,
     /// The file to write; it must not exist.
     file: PathBuf,
-    /// The snapshot's id, as `list` prints it; the committed one without it.
+    /// The snapshot's id, as `list` prints it; by default, the committed snapshot.
     #[arg(long, value_name = "ID")]
     snapshot: Option<String>,
     #[command(flatten)]
@@ -103,12 +103,12 @@ fn connect(common: &Common) -> Result<Client, Failure> {
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let (code, remedy) = match &error {
-            Error::Service(rcs::Error::Unknown(_)) => (4, "look for it: stormproof snapshot list"),
+            Error::Service(rcs::Error::Unknown(_)) => (4, "check whether it was stored: stormproof snapshot list"),
             Error::Service(rcs::Error::Invalid(_)) | Error::Invalid(_) => (5, ""),
             Error::Service(_) => (3, "look at the members: stormproof rcs status"),
             Error::Objects(_) => (3, "look at the node dss_store-0: stormproof cluster status"),
-            Error::Absent { .. } => (1, "see what there is: stormproof snapshot list"),
-            Error::Unusable { .. } => (1, "take the one before it: stormproof snapshot list, then --snapshot ID"),
+            Error::Absent { .. } => (1, "list the snapshots: stormproof snapshot list"),
+            Error::Unusable { .. } => (1, "use the previous snapshot: stormproof snapshot list, then --snapshot ID"),
             Error::Overtaken(_) => (5, "a snapshot must be newer: --lsn ENTRY"),
             Error::Raced => (3, "try again"),
             Error::File(_) => (2, ""),

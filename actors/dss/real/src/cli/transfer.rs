@@ -64,7 +64,7 @@ pub(super) async fn verify(args: &Which) -> Result<ExitCode, Failure> {
 
 pub(super) async fn restore(args: &RestoreArgs) -> Result<ExitCode, Failure> {
     if args.file.exists() {
-        return Err(in_file(&args.file, "it exists already: remove it, or take another name"));
+        return Err(in_file(&args.file, "the file exists already: remove it, or choose another name"));
     }
     let client = connect(&args.common)?;
     let mut file = output::Replacement::begin(&args.file).map_err(|error| in_file(&args.file, error))?;

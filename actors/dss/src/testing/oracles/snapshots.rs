@@ -169,8 +169,7 @@ fn broken(invariant: &'static str, shape: &str, facts: String) -> Violation {
 impl Judge for Snapshots {
     type Fact = Fact;
     const NAME: &'static str = "snapshots";
-    const ABOUT: &'static str =
-        "a territory has one committed snapshot, which can be read; what is needed stays, everything else goes";
+    const ABOUT: &'static str = "a territory has one committed snapshot, which can be read; garbage collection deletes exactly the unneeded ones";
     const INVARIANTS: &'static [&'static str] = &["S1", "S2", "S4", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

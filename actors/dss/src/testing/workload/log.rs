@@ -31,7 +31,7 @@ component::config! {
     /// Configuration of the log.
     pub struct Config {
         service: Arc<client::Config> = part(),
-        look_every: Duration = millis(50, 1..=10_000, "time between two looks of the log at the records, on average"),
+        look_every: Duration = millis(50, 1..=10_000, "time between two polls of the snapshot records, on average"),
     }
 }
 

@@ -90,7 +90,7 @@ impl Feed {
         let feed = Feed { etcd, space, door, shared: Arc::default() };
         let watching = feed.clone();
         let thread = std::thread::Builder::new().name("etcd-watch".to_owned()).spawn(move || watching.run());
-        thread.map_err(|error| format!("no thread for the watch of etcd: {error}"))?;
+        thread.map_err(|error| format!("cannot start the thread that watches etcd: {error}"))?;
         Ok(feed)
     }
 

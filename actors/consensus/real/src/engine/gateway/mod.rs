@@ -67,7 +67,7 @@ pub fn blueprint(servers: &Servers, process: &str, index: usize, door: &Door) ->
             Ok(cell::blueprint::<Gateway>(config))
         }
         "log" => Ok(cell::blueprint::<Idle>(())),
-        other => Err(format!("no part of etcd can stand in for process `{other}` of role rcs")),
+        other => Err(format!("etcd cannot replace process `{other}` of role rcs")),
     }
 }
 

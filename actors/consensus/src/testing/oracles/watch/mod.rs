@@ -188,7 +188,7 @@ impl Judge for Watch {
     type Fact = Fact;
     const NAME: &'static str = "watch";
     const ABOUT: &'static str =
-        "watchers get every change once, in the order of revisions, and are told the truth about progress";
+        "watchers get every change once, in the order of revisions, and their progress reports are accurate";
     const INVARIANTS: &'static [&'static str] = &["C3", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
