@@ -1,8 +1,6 @@
 //! The file protocol of this crate for `stormproof crash-points`: the real append process on a disk of its own.
 //!
-//! | protocol | code under test | promise |
-//! |---|---|---|
-//! | [`WalFiles`] | [`crate::wal`] | saved writes survive, plus at most the interrupted one; a crash is no corruption |
+//! Saved writes must survive, plus at most the interrupted one, and a crash must not look like corruption.
 
 use crate::raft::{Configuration, Entry, Hard, Payload, Position, SnapshotMeta};
 use crate::wal::message::{Answer, Ask, Held, Request, Task, Write};
