@@ -9,6 +9,7 @@ use super::message::Refusal;
 
 const TOO_MANY_CHANGES: &str = "it changes more than";
 const CHANGED_TWICE: &str = "is changed twice";
+const OVERSIZED: &str = "are taken";
 
 /// Why a request was refused as invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub enum InvalidKind {
     TooManyChanges,
     /// One branch of the transaction changes a key twice.
     DuplicateKey,
+    /// The request has too many steps, or it or a part of it has too many bytes.
+    Oversized,
     /// The request is malformed, or exceeds another limit.
     Other,
 }
@@ -37,6 +40,7 @@ impl InvalidKind {
             TOO_LARGE => InvalidKind::ReplyTooLarge,
             _ if text.starts_with(TOO_MANY_CHANGES) => InvalidKind::TooManyChanges,
             _ if text.ends_with(CHANGED_TWICE) => InvalidKind::DuplicateKey,
+            _ if text.ends_with(OVERSIZED) => InvalidKind::Oversized,
             _ => InvalidKind::Other,
         }
     }
@@ -45,6 +49,10 @@ impl InvalidKind {
 impl Refusal {
     pub(super) fn too_many_changes(bytes_max: usize) -> Refusal {
         Refusal::Invalid(format!("{TOO_MANY_CHANGES} {bytes_max} bytes at once: change fewer keys at a time"))
+    }
+
+    pub(super) fn oversized(what: &str, most: usize) -> Refusal {
+        Refusal::Invalid(format!("{what}; at most {most} {OVERSIZED}"))
     }
 
     pub(super) fn duplicate_key(key: &[u8]) -> Refusal {
@@ -59,6 +67,7 @@ mod tests {
     #[test]
     fn a_refusal_has_its_kind_whatever_its_key_says() {
         for (refusal, kind) in [
+            (Refusal::oversized("a key of 9 bytes", 8), InvalidKind::Oversized),
             (Refusal::too_many_changes(7), InvalidKind::TooManyChanges),
             (Refusal::duplicate_key(TOO_MANY_CHANGES.as_bytes()), InvalidKind::DuplicateKey),
             (Refusal::duplicate_key(NO_SPACE.as_bytes()), InvalidKind::DuplicateKey),

@@ -129,7 +129,7 @@ impl Limits {
         let Transaction { compare, then, otherwise } = transaction;
         let steps = compare.len() + then.len() + otherwise.len();
         if steps > self.steps {
-            return Err(Refusal::Invalid(format!("{steps} comparisons and steps; at most {} are taken", self.steps)));
+            return Err(Refusal::oversized(&format!("{steps} comparisons and steps"), self.steps));
         }
         let mut bytes = 0;
         for Compare { key, target, .. } in compare {
@@ -191,7 +191,7 @@ fn fits(what: &str, bytes: usize, most: usize) -> Result<(), Refusal> {
     if bytes <= most {
         return Ok(());
     }
-    Err(Refusal::Invalid(format!("{what} of {bytes} bytes; at most {most} are taken")))
+    Err(Refusal::oversized(&format!("{what} of {bytes} bytes"), most))
 }
 
 #[cfg(test)]

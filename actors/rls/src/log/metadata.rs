@@ -9,6 +9,7 @@ use crate::chain::{Chain, NO_REVISION};
 use crate::limits::ENVELOPE;
 use crate::pages::{self, Pages, Unreadable};
 use component::Ctx;
+use consensus::rcs::InvalidKind;
 use consensus::rcs::client::{Client, Outcome};
 use consensus::rcs::message::{Answer, Ask, Done, Keys, Operation, Range, Read, Refusal, Row, Step, StepDone};
 use contract::{Blob, codec, mark};
@@ -199,7 +200,7 @@ impl Metadata {
             }
             (Job::Writing(_), Answer::Refused(Refusal::Invalid(why))) => {
                 // Pages do not help against a full disk.
-                self.is_paged |= why.contains("at most");
+                self.is_paged |= InvalidKind::of(&why) == InvalidKind::Oversized;
                 Some(Finished::Refused(why))
             }
             (Job::Reading { failed }, Answer::Range(range)) => self.on_head(range, failed, ctx),
