@@ -16,6 +16,21 @@ pub enum Error {
     Invalid(String),
 }
 
+impl Error {
+    /// The error of a request that changes something. Without a reply, it may still take effect.
+    pub(crate) fn of_change(error: AskError) -> Error {
+        match error {
+            AskError::Unanswered(_) => Error::Unknown(error.to_string()),
+            _ => error.into(),
+        }
+    }
+
+    /// The same failure after a change may have been sent.
+    pub(crate) fn after_sending(self) -> Error {
+        if let Error::Unavailable(why) = self { Error::Unknown(why) } else { self }
+    }
+}
+
 impl From<AskError> for Error {
     fn from(error: AskError) -> Error {
         match error {

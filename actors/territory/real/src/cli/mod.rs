@@ -225,7 +225,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let (code, remedy) = match &error {
             Error::Unavailable(_) => (3, "look at the hosts: stormproof territory status"),
-            Error::Unknown(_) => (4, "look at the edges: stormproof territory query VERTEX"),
+            Error::Unknown(_) => (4, "check with `stormproof territory query VERTEX` or `stormproof territory status`"),
             Error::Invalid(_) => (5, ""),
         };
         Failure { code, error: error.to_string(), remedy: remedy.to_owned() }
