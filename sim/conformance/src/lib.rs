@@ -85,13 +85,13 @@ pub enum Next {
 pub struct Run<'c> {
     case: &'c Case,
     steps: usize,
-    struck: usize,
+    injected: usize,
 }
 
 impl<'c> Run<'c> {
     /// The beginning.
     pub fn of(case: &'c Case) -> Run<'c> {
-        Run { case, steps: 0, struck: 0 }
+        Run { case, steps: 0, injected: 0 }
     }
 
     /// Looks at the marks since the last call.
@@ -106,9 +106,9 @@ impl<'c> Run<'c> {
                 _ => {}
             }
         }
-        if let Some(&(_, strike)) = self.case.strikes.get(self.struck).filter(|(after, _)| *after <= self.steps) {
-            self.struck += 1;
-            return Ok(Next::Strike(strike));
+        if let Some(&(_, fault)) = self.case.strikes.get(self.injected).filter(|(after, _)| *after <= self.steps) {
+            self.injected += 1;
+            return Ok(Next::Strike(fault));
         }
         Ok(if self.steps >= self.case.steps { Next::Passed } else { Next::Wait })
     }

@@ -1,7 +1,7 @@
 //! The events that a world schedules.
 
 use crate::draw::Identity;
-use crate::process::Ambush;
+use crate::process::DeferredCrash;
 use crate::queue::Touch;
 use contract::timer::Alarm;
 use contract::{Payload, ProcessId};
@@ -52,19 +52,19 @@ pub enum Event {
     /// A busy process becomes free while events wait in its mailbox.
     Wake(ProcessId),
     /// A fault slot's next occurrence begins.
-    Strike(u32),
+    BeginOccurrence(u32),
     /// A fault slot's occurrence ends.
-    Relief(u32),
+    EndOccurrence(u32),
     /// The operator looks at the cluster.
     Poll,
     /// A crash that waited for an effect strikes, between two effects of the current span.
-    Ambush {
+    DeferredCrash {
         /// The victim.
         process: ProcessId,
         /// The incarnation it was meant for.
         incarnation: u32,
         /// What kind of crash it is.
-        ambush: Ambush,
+        deferred_crash: DeferredCrash,
     },
 }
 

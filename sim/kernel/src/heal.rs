@@ -21,13 +21,13 @@ impl World {
     /// broken outside the core stays broken forever, so that the system cannot rely on it: links
     /// stay cut or slow, disks stay faulty, and processes stay down or paused. Nothing new breaks.
     pub fn heal_core(&mut self, core: &[NodeId]) {
-        let sound: Vec<bool> = (0..self.nodes.len() as u32).map(|node| core.contains(&NodeId(node))).collect();
-        self.storm.end(&sound);
-        self.net.heal(&sound, self.now);
+        let in_core: Vec<bool> = (0..self.nodes.len() as u32).map(|node| core.contains(&NodeId(node))).collect();
+        self.faults.heal(&in_core);
+        self.net.heal(&in_core, self.now);
         for process in &mut self.processes {
-            process.ambush = None;
+            process.deferred_crash = None;
         }
-        self.strand(&sound);
+        self.make_faults_permanent(&in_core);
         for node in core {
             self.repair(*node);
         }
@@ -38,7 +38,7 @@ impl World {
         let now = self.now;
         let is_whole = |it: &Node| {
             let is_on = !it.absent && it.off_until <= now && it.paused_until <= now;
-            is_on && it.ailments.is_empty() && it.users.is_none() && it.skewed_by.is_none() && it.clock.is_right()
+            is_on && it.disk_faults.is_empty() && it.users.is_none() && it.skewed_by.is_none() && it.clock.is_right()
         };
         let runs = |it: &Process| it.is_up() && it.hung_until <= now;
         self.net.is_quiet()
@@ -50,11 +50,11 @@ impl World {
 
     /// The nodes on which a fault is active now.
     pub fn stricken(&self) -> BTreeSet<NodeId> {
-        self.storm.active().flatten().copied().collect()
+        self.faults.active().flatten().copied().collect()
     }
 
     /// On nodes that are not `sound`, makes stopped processes, pauses and storage faults permanent.
-    fn strand(&mut self, sound: &[bool]) {
+    fn make_faults_permanent(&mut self, in_core: &[bool]) {
         let (processes, nodes, now) = (&self.processes, &self.nodes, self.now);
         self.queue.revise(|_, event| match event {
             Event::Boot { process, .. } => {
@@ -62,21 +62,21 @@ impl World {
                 let node = &nodes[process.node.0 as usize];
                 // A process that merely awaits its first start is not broken.
                 let is_broken = process.incarnation > 0 || node.off || node.paused_until > now;
-                let stranded = !sound[process.node.0 as usize] && !process.is_up() && is_broken;
+                let stranded = !in_core[process.node.0 as usize] && !process.is_up() && is_broken;
                 if stranded { Revision::Drop } else { Revision::Keep }
             }
             _ => Revision::Keep,
         });
-        for index in (0..sound.len()).filter(|index| !sound[*index]) {
-            self.nodes[index].ailments.stay_for_ever();
+        for index in (0..in_core.len()).filter(|index| !in_core[*index]) {
+            self.nodes[index].disk_faults.make_permanent();
             if self.nodes[index].paused_until > now {
-                self.stand_still(NodeId(index as u32));
+                self.pause_forever(NodeId(index as u32));
             }
         }
     }
 
     /// Makes a node's pause endless.
-    fn stand_still(&mut self, node: NodeId) {
+    fn pause_forever(&mut self, node: NodeId) {
         self.nodes[node.0 as usize].paused_until = FOREVER;
         for &process in Arc::clone(self.topology.on(node)).iter() {
             self.processes[process.0 as usize].busy_until += FOREVER;
@@ -90,7 +90,7 @@ impl World {
         self.lift_quotas(None, target);
         let processes = Arc::clone(self.topology.on(target));
         let node = &mut self.nodes[target.0 as usize];
-        node.ailments.end_all();
+        node.disk_faults.end_all();
         node.users = None;
         node.absent = false;
         node.clock.heal(self.now);
@@ -104,7 +104,7 @@ impl World {
         }
         self.resume(target);
         for &process in processes.iter() {
-            self.unhang(process);
+            self.end_hung_call(process);
         }
     }
 }

@@ -3,17 +3,18 @@
 //! A [`World`] is a value: it can be cloned, stepped, healed and inspected. It knows no
 //! component and no scenario file; a runner gives it a plan, [`Settings`] and a seed.
 
-mod ailment;
 pub mod clock;
-mod crash;
 mod details;
 pub mod disk;
 mod disk_calls;
+mod disk_fault;
 pub mod draw;
 pub mod effect;
 mod event;
 pub mod fault;
+mod fault_state;
 mod heal;
+mod inject;
 mod limits;
 mod manual;
 mod marks;
@@ -26,8 +27,6 @@ mod peek;
 mod process;
 pub mod queue;
 pub mod settings;
-mod skew;
-mod storm;
 mod syscall;
 mod topology;
 pub mod trace;
@@ -41,11 +40,11 @@ pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0")
 pub use details::{Detail, Details};
 pub use effect::{Effect, EffectKind};
 pub use fault::{Family, FaultCount, FaultKind, FaultSpec, Scope};
+pub use fault_state::Decision;
 pub use limits::HostLimits;
 pub use note::{DiskNote, Finder, Note, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Profile, Settings, Span};
-pub use storm::Decision;
 pub use trace::{Happening, TraceLine, What};
 pub use traffic::Traffic;
 pub use world::{Progress, World};

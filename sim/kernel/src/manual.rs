@@ -34,13 +34,13 @@ impl World {
     /// Makes a fault strike one of its targets once, now, in a slot of its own. Returns `false`, and does
     /// nothing, if the world was healed or there are no targets.
     pub fn inject(&mut self, spec: FaultSpec) -> bool {
-        if !self.storm.rages() || spec.targets.is_empty() {
+        if !self.faults.is_active() || spec.targets.is_empty() {
             return false;
         }
-        let slot = self.storm.add_slot();
+        let slot = self.faults.add_slot();
         let once = FaultSpec { limit: 1, after: None, occurrences: None, ..spec };
         Arc::make_mut(&mut self.settings).faults.push(once);
-        self.strike(slot);
+        self.begin_occurrence(slot);
         true
     }
 
@@ -48,10 +48,10 @@ impl World {
     /// stopped processes. Later faults strike as they would have; [`World::heal`] ends those too.
     pub fn relieve_all(&mut self) {
         for slot in 0..self.settings.faults.len() {
-            self.relieve(slot);
+            self.end_occurrence(slot);
         }
         for process in &mut self.processes {
-            process.ambush = None;
+            process.deferred_crash = None;
         }
         for node in 0..self.nodes.len() as u32 {
             self.repair(NodeId(node));

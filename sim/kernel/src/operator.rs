@@ -66,7 +66,7 @@ impl World {
 
     /// Whether the world, or a core of it, was healed.
     pub fn is_healed(&self) -> bool {
-        !self.storm.rages()
+        !self.faults.is_active()
     }
 
     /// Whether a process has started and is not about to end.
@@ -90,7 +90,7 @@ impl World {
                 let event = self.trace.record(What::Halt, self.now, 0, process.0, 0, it.incarnation, 0);
                 self.add_mark(process, at, event, Mark::new("system.exit").with("reason", "stop"));
                 self.release(process);
-                self.storm.fired(task.slot);
+                self.faults.fired(task.slot);
             }
         }
         processes.iter().all(|process| self.processes[process.0 as usize].busy_until <= self.now)
@@ -99,7 +99,7 @@ impl World {
     /// Starts a held node, with its processes as `plan` builds them.
     pub fn start_node(&mut self, task: &Task, node: NodeId, plan: &Plan) {
         self.nodes[node.0 as usize].held = false;
-        self.storm.fired(task.slot);
+        self.faults.fired(task.slot);
         for &process in self.topology.on(node).iter() {
             let it = &mut self.processes[process.0 as usize];
             it.blueprint = Arc::clone(&plan.processes[process.0 as usize].blueprint);
@@ -153,9 +153,9 @@ impl World {
             let disk = &mut self.nodes[node.0 as usize].disk;
             disk.add_quota(Quota { slot: task.slot, bytes: disk.used().saturating_add(free), is_permanent });
         }
-        self.storm.fired(task.slot);
+        self.faults.fired(task.slot);
         if !is_permanent {
-            self.queue.push(self.now + task.lasts, Event::Relief(task.slot as u32));
+            self.queue.push(self.now + task.lasts, Event::EndOccurrence(task.slot as u32));
         }
     }
 
@@ -203,7 +203,7 @@ impl World {
 
     /// Ends the occurrence, so that its slot can have another.
     pub fn finish_task(&mut self, task: &Task) {
-        self.relieve(task.slot);
+        self.end_occurrence(task.slot);
     }
 
     pub(crate) fn assign(&mut self, task: Task) {

@@ -104,7 +104,7 @@ impl World {
 
     /// The active faults: the name of the kind, and the nodes affected.
     pub fn in_force(&self) -> Vec<(&'static str, Vec<NodeId>)> {
-        let slots = self.storm.active().zip(&self.settings.faults).filter(|(active, _)| !active.is_empty());
+        let slots = self.faults.active().zip(&self.settings.faults).filter(|(active, _)| !active.is_empty());
         let name = |spec: &crate::FaultSpec| spec.action().map_or(spec.kind.name(), |_| "operator");
         slots.map(|(active, spec)| (name(spec), active.to_vec())).collect()
     }

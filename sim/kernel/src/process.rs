@@ -1,8 +1,8 @@
 //! The state that a world keeps for each process and node.
 
-use crate::ailment::Ailments;
 use crate::clock::Clock;
 use crate::disk::{FileSystem, Ino};
+use crate::disk_fault::DiskFaults;
 use crate::event::Event;
 use crate::settings::DiskSettings;
 use contract::cell::{Blueprint, Cell};
@@ -23,7 +23,7 @@ pub struct Handle {
 /// A crash scheduled by a number of effects instead of a time. Random times rarely fall
 /// between two effects of a fast handler, but that is where recovery bugs show.
 #[derive(Clone, Copy, Debug)]
-pub struct Ambush {
+pub struct DeferredCrash {
     /// The fault slot that scheduled it.
     pub slot: u32,
     /// Effects until it strikes; 0 strikes before the next one.
@@ -49,7 +49,7 @@ pub struct Process {
     /// When the valid wake-up is due, while events wait in the mailbox. Other wake-ups are ignored.
     pub wake_at: Option<u64>,
     /// A crash that strikes at one of its next effects.
-    pub ambush: Option<Ambush>,
+    pub deferred_crash: Option<DeferredCrash>,
     /// What arrived while it was busy or paused.
     pub mailbox: VecDeque<Event>,
     /// Its open files.
@@ -77,7 +77,7 @@ impl Process {
             busy_until: 0,
             hung_until: 0,
             wake_at: None,
-            ambush: None,
+            deferred_crash: None,
             mailbox: VecDeque::new(),
             handles: Vec::new(),
             locks_at_exit: Vec::new(),
@@ -107,7 +107,7 @@ pub struct Node {
     /// The next process id to give out.
     pub next_pid: u32,
     /// The active storage faults.
-    pub ailments: Ailments,
+    pub disk_faults: DiskFaults,
     /// When its pause ends.
     pub paused_until: u64,
     /// Whether it is without power. The next process to boot then also boots the machine.
@@ -133,7 +133,7 @@ impl Node {
             clock: Clock::default(),
             boot: 1,
             next_pid: 2,
-            ailments: Ailments::default(),
+            disk_faults: DiskFaults::default(),
             paused_until: 0,
             off: false,
             absent: false,

@@ -5,7 +5,7 @@ use crate::effect::{Effect, EffectKind};
 use crate::event::{Event, Message};
 use crate::fault::FaultKind;
 use crate::note::Note;
-use crate::process::{Ambush, Process};
+use crate::process::{DeferredCrash, Process};
 use crate::world::World;
 use contract::disk::Storage;
 use contract::host::{Identity as SystemIdentity, Liveness};
@@ -17,7 +17,7 @@ use std::cell::Cell;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A running handler's view of the world.
-pub struct Scope<'w> {
+pub struct ProcessHost<'w> {
     pub(crate) world: &'w mut World,
     pub(crate) process: ProcessId,
     pub(crate) node: NodeId,
@@ -40,17 +40,17 @@ pub struct Scope<'w> {
     /// The fault slot that hid the state of another user's process from this one.
     kept_from: Cell<Option<usize>>,
     /// A crash that strikes at one of the next effects.
-    ambush: Option<Ambush>,
+    deferred_crash: Option<DeferredCrash>,
 }
 
-impl<'w> Scope<'w> {
+impl<'w> ProcessHost<'w> {
     /// The view of `process` while it handles `event`.
     #[inline]
-    pub fn new(world: &'w mut World, process: ProcessId, event: u64, identity: Identity) -> Scope<'w> {
+    pub fn new(world: &'w mut World, process: ProcessId, event: u64, identity: Identity) -> ProcessHost<'w> {
         let node = world.topology.node_of(process);
         let local = world.now;
-        let Process { last_now, ambush, .. } = world.processes[process.0 as usize];
-        Scope {
+        let Process { last_now, deferred_crash, .. } = world.processes[process.0 as usize];
+        ProcessHost {
             world,
             process,
             node,
@@ -67,7 +67,7 @@ impl<'w> Scope<'w> {
             read_drifting: Cell::new(false),
             read_date: Cell::new(None),
             kept_from: Cell::new(None),
-            ambush,
+            deferred_crash,
         }
     }
 
@@ -88,11 +88,11 @@ impl<'w> Scope<'w> {
             self.clock_fault(FaultKind::ClockDrift);
         }
         if let Some(at) = self.read_date.get() {
-            let World { nodes, storm, .. } = &mut *self.world;
-            nodes[self.node.0 as usize].clock.falsified(at).for_each(|slot| storm.fired(slot));
+            let World { nodes, faults, .. } = &mut *self.world;
+            nodes[self.node.0 as usize].clock.falsified(at).for_each(|slot| faults.fired(slot));
         }
         if let Some(slot) = self.kept_from.get() {
-            self.world.storm.fired(slot);
+            self.world.faults.fired(slot);
         }
     }
 
@@ -120,7 +120,7 @@ impl<'w> Scope<'w> {
     /// strike just before it.
     #[inline]
     pub(crate) fn effect(&mut self, what: EffectKind, stamp: u64) {
-        if self.ambush.is_some() {
+        if self.deferred_crash.is_some() {
             self.count_down(stamp);
         }
         if self.world.effects.is_some() {
@@ -130,37 +130,37 @@ impl<'w> Scope<'w> {
 
     #[cold]
     fn list(&mut self, what: EffectKind, stamp: u64) {
-        let text = self.world.last_words();
+        let text = self.world.describe_last_note();
         let effect = Effect { process: self.process, at: Time(stamp), what, event: self.event, text };
         self.world.effects.get_or_insert_default().push(effect);
     }
 
     #[cold]
     fn count_down(&mut self, stamp: u64) {
-        let Some(mut ambush) = self.ambush.take() else { return };
+        let Some(mut deferred_crash) = self.deferred_crash.take() else { return };
         let incarnation = self.world.processes[self.process.0 as usize].incarnation;
-        if ambush.effects_left == 0 {
+        if deferred_crash.effects_left == 0 {
             // A crash one nanosecond earlier undoes this effect and all later ones.
             let at = stamp.saturating_sub(1).max(self.world.now);
-            self.world.queue.push(at, Event::Ambush { process: self.process, incarnation, ambush });
+            self.world.queue.push(at, Event::DeferredCrash { process: self.process, incarnation, deferred_crash });
         } else {
-            ambush.effects_left -= 1;
-            self.ambush = Some(ambush);
+            deferred_crash.effects_left -= 1;
+            self.deferred_crash = Some(deferred_crash);
         }
-        self.world.processes[self.process.0 as usize].ambush = self.ambush;
+        self.world.processes[self.process.0 as usize].deferred_crash = self.deferred_crash;
     }
 
     fn clock_fault(&mut self, kind: FaultKind) {
-        let World { settings, storm, .. } = &*self.world;
+        let World { settings, faults, .. } = &*self.world;
         let mut slots = settings.faults.iter().enumerate();
-        let found = slots.find(|(slot, spec)| spec.kind == kind && storm.is_active(*slot, self.node));
+        let found = slots.find(|(slot, spec)| spec.kind == kind && faults.is_active_on(*slot, self.node));
         if let Some((slot, _)) = found {
-            self.world.storm.fired(slot);
+            self.world.faults.fired(slot);
         }
     }
 }
 
-impl Host for Scope<'_> {
+impl Host for ProcessHost<'_> {
     fn me(&self) -> ProcessId {
         self.process
     }
@@ -257,7 +257,7 @@ impl Host for Scope<'_> {
     fn choose(&mut self, site: &'static str) -> bool {
         const ACTIVE_PPM: u32 = 250_000;
         const FIRES_PPM: u32 = 250_000;
-        if !self.world.settings.choices || !self.world.storm.rages() {
+        if !self.world.settings.choices || !self.world.faults.is_active() {
             return false;
         }
         self.asked += 1;

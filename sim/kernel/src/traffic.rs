@@ -71,6 +71,6 @@ impl World {
         if let Some(slot) = self.net.cut_between(a, b) {
             return Some(format!("the link is cut by {}", kind(slot)));
         }
-        self.net.hindrance(a, b).map(|slot| format!("the link suffers from {}", kind(slot)))
+        self.net.window_between(a, b).map(|slot| format!("the link suffers from {}", kind(slot)))
     }
 }

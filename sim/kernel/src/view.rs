@@ -1,9 +1,9 @@
 //! Read-only views of a world: counts, states, files and the trace. Nothing here changes a run.
 
 use crate::fault::{FaultCount, FaultKind};
+use crate::fault_state::Decision;
+use crate::inject::draw_span;
 use crate::note::Note;
-use crate::storm::Decision;
-use crate::storm::strike::draw_span;
 use crate::trace::{Happening, Record, TraceLine, What};
 use crate::world::World;
 use contract::{Duration, NodeId, Observed, ProcessId, Time, mark};
@@ -14,7 +14,7 @@ impl World {
     pub fn fault_counts(&self) -> Vec<(FaultKind, FaultCount)> {
         let mut by_kind: BTreeMap<FaultKind, FaultCount> = BTreeMap::new();
         for (spec, count) in
-            self.settings.faults.iter().zip(self.storm.counts()).filter(|(it, _)| it.action().is_none())
+            self.settings.faults.iter().zip(self.faults.counts()).filter(|(it, _)| it.action().is_none())
         {
             let sum = by_kind.entry(spec.kind).or_default();
             sum.asked += count.asked;
@@ -26,7 +26,7 @@ impl World {
     /// Nodes on which a fault has destroyed durable data (see [`FaultKind::damages`]), whether or
     /// not the system has noticed.
     pub fn damaged(&self) -> &BTreeSet<NodeId> {
-        self.storm.damaged()
+        self.faults.damaged()
     }
 
     /// Whether a process is up, or still within the handler that halts it.
@@ -91,7 +91,7 @@ impl World {
 
     /// Every decision by which a fault changed the run so far.
     pub fn decisions(&self) -> &[Decision] {
-        self.storm.decisions()
+        self.faults.decisions()
     }
 
     /// How long the occurrence of a decision lasts; zero for a message.
@@ -107,7 +107,7 @@ impl World {
 
     /// For each fault slot, how often it occurred and how often it had an effect.
     pub fn slot_counts(&self) -> &[FaultCount] {
-        self.storm.counts()
+        self.faults.counts()
     }
 
     /// A decision in words.
@@ -164,7 +164,7 @@ impl World {
     }
 
     /// The latest note in words; empty if the run is not narrated.
-    pub(crate) fn last_words(&self) -> String {
+    pub(crate) fn describe_last_note(&self) -> String {
         self.trace.last_note().map(|note| self.words(note)).unwrap_or_default()
     }
 

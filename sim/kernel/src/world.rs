@@ -9,6 +9,7 @@ use crate::draw::{Draw, Identity, Purpose, Step, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
 use crate::fault::FaultKind;
+use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::marks::Marks;
 use crate::net::Net;
@@ -17,8 +18,7 @@ use crate::operator::Operator;
 use crate::process::{Node, Process};
 use crate::queue::Queue;
 use crate::settings::Settings;
-use crate::storm::Storm;
-use crate::syscall::Scope;
+use crate::syscall::ProcessHost;
 use crate::topology::Topology;
 use crate::trace::{Trace, What};
 use contract::cell::{Cell, Stop};
@@ -54,7 +54,7 @@ pub struct World {
     /// The random stream of each process, kept apart from what every event reads.
     pub(crate) streams: Vec<ChaCha8Rng>,
     pub(crate) net: Net,
-    pub(crate) storm: Storm,
+    pub(crate) faults: FaultState,
     pub(crate) operator: Option<Box<dyn Operator>>,
     pub(crate) limits: HostLimits,
     pub(crate) marks: Marks,
@@ -82,7 +82,7 @@ impl World {
             streams: vec![draw.stream(StreamFor::Process, 0); plan.processes.len()],
             topology: Topology::of(&plan),
             net: Net::new(&settings.network),
-            storm: Storm::new(settings.faults.len()),
+            faults: FaultState::new(settings.faults.len()),
             operator: None,
             limits: HostLimits::default(),
             marks: Marks::default(),
@@ -103,7 +103,7 @@ impl World {
             let at = within(world.draw.bits(Identity::boot(process, 0), Purpose::Restart), 0, 1_000_000);
             world.queue.push(at, Event::Boot { process: ProcessId(process), after: 0 });
         }
-        world.schedule_first_strikes();
+        world.schedule_first_occurrences();
         world
     }
 
@@ -194,10 +194,12 @@ impl World {
             }
             Event::Boot { process, after } => self.boot(process, after),
             Event::Wake(process) => self.wake(process),
-            Event::Strike(slot) => self.strike(slot as usize),
-            Event::Relief(slot) => self.relieve(slot as usize),
+            Event::BeginOccurrence(slot) => self.begin_occurrence(slot as usize),
+            Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Poll => self.poll_operator(),
-            Event::Ambush { process, incarnation, ambush } => self.spring(process, incarnation, ambush),
+            Event::DeferredCrash { process, incarnation, deferred_crash } => {
+                self.run_deferred_crash(process, incarnation, deferred_crash)
+            }
         }
     }
 
@@ -207,12 +209,12 @@ impl World {
         if self.net.is_cut() {
             let (a, b) = (self.topology.node_of(message.from), self.topology.node_of(to));
             if let Some(slot) = self.net.cut_between(a, b).filter(|_| a != b) {
-                self.storm.meets(self.now, slot, a, message.identity);
+                self.faults.fired_on_message(self.now, slot, a, message.identity);
                 return self.lose(&message);
             }
         }
         if let Some(slot) = message.copied_by {
-            self.storm.fired(slot as usize);
+            self.faults.fired(slot as usize);
         }
         if !self.processes[to.0 as usize].is_up() {
             return self.bounce(message);
@@ -300,9 +302,9 @@ impl World {
                     return;
                 }
                 let event = self.trace.record(What::Timer, self.now, cause, process.0, 0, alarm.slot, identity.0);
-                let mut scope = Scope::new(self, process, event, identity);
-                let result = scope.run(|host| cell.fire(alarm, host)).map(|_| ());
-                let local = scope.end();
+                let mut host = ProcessHost::new(self, process, event, identity);
+                let result = host.run(|host| cell.fire(alarm, host)).map(|_| ());
+                let local = host.end();
                 self.finish(process, cell, local, result);
             }
             _ => unreachable!("only messages and alarms have handlers"),
@@ -327,13 +329,13 @@ impl World {
         let payload = message.payload;
         self.deliveries += 1;
         let as_bytes = identity.0 & self.codec_mask == 0 && fits;
-        let mut scope = Scope::new(self, to, event, identity);
+        let mut host = ProcessHost::new(self, to, event, identity);
         let result = if as_bytes {
-            scope.run(|host| cell.deliver_bytes(from, protocol, &bytes, host))
+            host.run(|host| cell.deliver_bytes(from, protocol, &bytes, host))
         } else {
-            scope.run(|host| cell.deliver(from, payload, host))
+            host.run(|host| cell.deliver(from, payload, host))
         };
-        let mut local = scope.end();
+        let mut local = host.end();
         self.scratch = bytes;
         if self.net.is_slow() {
             local += self.slowness(from, to, identity);
@@ -395,7 +397,7 @@ impl World {
         it.cell = None;
         it.mailbox.clear();
         it.wake_at = None;
-        it.ambush = None;
+        it.deferred_crash = None;
         let node = &mut self.nodes[it.node.0 as usize];
         for handle in it.handles.drain(..).flatten() {
             node.disk.unpin(handle.ino);
@@ -434,9 +436,9 @@ impl World {
         let blueprint = Arc::clone(self.build_of(process));
         let event = self.trace.record(What::Boot, self.now, 0, process.0, 0, incarnation, identity.0);
         self.add_mark(process, self.now, event, Mark::new("system.boot"));
-        let mut scope = Scope::new(self, process, event, identity);
-        let result = scope.run(|host| blueprint.boot(host));
-        let local = scope.end();
+        let mut host = ProcessHost::new(self, process, event, identity);
+        let result = host.run(|host| blueprint.boot(host));
+        let local = host.end();
         match result {
             Ok(cell) => self.finish(process, cell, local, Ok(())),
             Err(halt) => {
@@ -474,7 +476,7 @@ impl World {
         if let Some(operator) = &mut self.operator {
             operator.observe(process, &mark, &self.plan);
         }
-        if self.storm.awaits_marks() {
+        if self.faults.awaits_marks() {
             self.trigger(process, at, &mark.kind);
         }
         let incarnation = self.processes[process.0 as usize].incarnation;
@@ -496,24 +498,24 @@ impl World {
     /// Apart from [`World::send`], which then needs few registers.
     #[inline(never)]
     fn send_under_faults(&mut self, mut message: Message, from: NodeId, to: NodeId) {
-        let journey = self.net.journey(&self.draw, message.identity, message.sent, from, to);
-        for &slot in &journey.struck {
+        let delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
+        for &slot in &delivery.slots {
             // A late replay counts as fired when the copy arrives.
             if self.settings.faults[slot].kind == FaultKind::LateReplay {
                 message.copied_by = Some(slot as u32);
-                self.storm.decides(self.now, slot, from, message.identity);
+                self.faults.record_decision(self.now, slot, from, message.identity);
             } else {
-                self.storm.meets(self.now, slot, from, message.identity);
+                self.faults.fired_on_message(self.now, slot, from, message.identity);
             }
         }
         let late = message.copied_by.take();
-        if let Some(delay) = journey.again {
+        if let Some(delay) = delivery.again {
             let mut copy = message.clone();
             copy.identity = copy.identity.then(Step::Copy, 0, 0);
             copy.copied_by = late;
             self.queue.push(message.sent + delay, Event::Message(copy));
         }
-        match journey.arrives {
+        match delivery.arrives {
             Some(delay) => self.queue.push(message.sent + delay, Event::Message(message)),
             None => self.lose(&message),
         }

@@ -16,7 +16,7 @@ pub struct FakeDisk {
     /// Names created, or removed if there is no inode, since the last sync.
     pending_names: Vec<(String, Option<usize>)>,
     handles: Vec<Option<usize>>,
-    orders: Vec<Order>,
+    injected_errors: Vec<InjectedError>,
     capacity: Option<u64>,
     /// The calls made, such as `append bank.log`; see [`log_of`].
     pub calls: Vec<String>,
@@ -40,7 +40,7 @@ struct Inode {
 
 /// An injected error.
 #[derive(Clone, Debug, Hash)]
-struct Order {
+struct InjectedError {
     call: &'static str,
     path: &'static str,
     left: u32,
@@ -58,12 +58,12 @@ pub fn log_of(path: &str) -> &str {
 impl FakeDisk {
     /// Makes the next `times` calls of this kind fail on paths that start with `path`. An empty `path` matches all.
     pub fn fail(&mut self, call: &'static str, path: &'static str, times: u32, error: DiskError) {
-        self.orders.push(Order { call, path, left: times, error, done: false });
+        self.injected_errors.push(InjectedError { call, path, left: times, error, done: false });
     }
 
     /// Like [`FakeDisk::fail`], but the failing calls still take effect.
     pub fn fail_when_done(&mut self, call: &'static str, path: &'static str, times: u32, error: DiskError) {
-        self.orders.push(Order { call, path, left: times, error, done: true });
+        self.injected_errors.push(InjectedError { call, path, left: times, error, done: true });
     }
 
     /// Limits the bytes of all visible files. An append beyond that is short, or fails with [`DiskError::NoSpace`].
@@ -83,7 +83,7 @@ impl FakeDisk {
 
     /// Removes all injected errors.
     pub fn relieve(&mut self) {
-        self.orders.clear();
+        self.injected_errors.clear();
     }
 
     /// Cuts the power: only durable contents survive.
@@ -153,10 +153,10 @@ impl FakeDisk {
             }
             *fuel -= 1;
         }
-        match self.orders.iter_mut().find(|o| o.left > 0 && o.call == call && path.starts_with(o.path)) {
-            Some(order) => {
-                order.left -= 1;
-                (order.done, Err(order.error))
+        match self.injected_errors.iter_mut().find(|o| o.left > 0 && o.call == call && path.starts_with(o.path)) {
+            Some(injected) => {
+                injected.left -= 1;
+                (injected.done, Err(injected.error))
             }
             None => (true, Ok(())),
         }

@@ -84,11 +84,11 @@ impl Rig {
     }
 
     /// Runs the faults of a seed, then heals the cluster. Returns whether it came to rest.
-    fn storm(&self, seed: u64, defects: &[&str]) -> (Run, Result<bool, Violation>) {
+    fn run_seed(&self, seed: u64, defects: &[&str]) -> (Run, Result<bool, Violation>) {
         let (knobs, kinds) = self.swarm(seed);
         let mut run = self.start(seed, (&knobs, &kinds), defects);
-        let rests = run.storm_then_rest(self.seconds);
-        (run, rests)
+        let converged = run.run_both_phases(self.seconds);
+        (run, converged)
     }
 
     /// Checks that faults break nothing and that clusters converge when healed. Together the runs must reach all `rare`
@@ -96,8 +96,8 @@ impl Rig {
     pub fn storms(&self, seeds: u64, rare: &[&str], never: &[&str]) {
         let mut coverage: BTreeMap<String, usize> = BTreeMap::new();
         for seed in 0..seeds {
-            let (run, rests) = self.storm(seed, &[]);
-            match rests {
+            let (run, converged) = self.run_seed(seed, &[]);
+            match converged {
                 Ok(true) => {}
                 Ok(false) => panic!("seed {seed} with {:?} does not converge: {}", self.swarm(seed), run.explain()),
                 Err(violation) => panic!("seed {seed} with {:?}: {violation}", self.swarm(seed)),
@@ -124,11 +124,11 @@ impl Rig {
     }
 
     /// Checks that a planted defect is found within 300 seeds, by the expected oracle.
-    pub fn finds(&self, defect: &str, judge: &str) {
-        let found = (0..300).find_map(|seed| self.storm(seed, &[defect]).1.err().map(|violation| (seed, violation)));
+    pub fn finds(&self, defect: &str, oracle: &str) {
+        let found = (0..300).find_map(|seed| self.run_seed(seed, &[defect]).1.err().map(|violation| (seed, violation)));
         let Some((seed, violation)) = found else { panic!("{defect} is not found in 300 seeds") };
         println!("{defect} after {} seeds: {violation}", seed + 1);
-        assert_eq!(violation.oracle, judge, "{defect}: {violation}");
+        assert_eq!(violation.oracle, oracle, "{defect}: {violation}");
     }
 }
 
@@ -166,14 +166,14 @@ impl Run {
         Ok(!self.panel.is_waiting())
     }
 
-    fn storm_then_rest(&mut self, (storm, rest): (u64, u64)) -> Result<bool, Violation> {
-        self.run(storm, false)?;
+    fn run_both_phases(&mut self, (safety, liveness): (u64, u64)) -> Result<bool, Violation> {
+        self.run(safety, false)?;
         self.world.heal();
-        let rests = self.run(rest, true)?;
-        if rests {
+        let converged = self.run(liveness, true)?;
+        if converged {
             self.panel.finish()?;
         }
-        Ok(rests)
+        Ok(converged)
     }
 
     /// Describes what is still pending, for a test that fails.

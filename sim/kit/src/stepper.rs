@@ -55,14 +55,14 @@ pub struct Held<M> {
 
 impl Stepper {
     /// A cluster whose processes are about to start.
-    pub fn new(plan: Plan, judges: &[OracleKind]) -> Stepper {
+    pub fn new(plan: Plan, oracles: &[OracleKind]) -> Stepper {
         Stepper {
             now: Time::ZERO,
             processes: vec![Process::default(); plan.processes.len()],
             disks: vec![FakeDisk::default(); plan.nodes.len()],
             queue: (0..plan.processes.len() as u32).map(|process| Event::Boot(ProcessId(process))).collect(),
             timers: BTreeSet::new(),
-            panel: Panel::new(judges),
+            panel: Panel::new(oracles),
             marks: Vec::new(),
             plan: Rc::new(plan),
         }

@@ -62,7 +62,7 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
         narrate,
     };
     let written: Vec<Knobs> = scenario.groups.iter().map(|group| written_knobs(group, draws)).collect();
-    let mut knobs = turned_knobs(scenario, &written, draws);
+    let mut knobs = varied_knobs(scenario, &written, draws);
     let (plan, refused) = match scenario.build(&knobs) {
         Ok(plan) => (plan, None),
         Err(error) => {
@@ -157,8 +157,8 @@ fn draw_presence(scenario: &Scenario, draws: Draws) -> Vec<bool> {
     if !scenario.swarm.faults {
         return vec![true; scenario.faults.len()];
     }
-    let weather = below(&mut draws.stream("weather"), 32);
-    let exists = |slot: usize| match weather {
+    let mix = below(&mut draws.stream("weather"), 32);
+    let exists = |slot: usize| match mix {
         0 => false,
         1..=4 => true,
         _ => draws.one_in(&format!("{}/exists", fault_key(scenario, slot)), 2),
@@ -244,14 +244,14 @@ fn written_knobs(group: &Group, draws: Draws) -> Knobs {
 }
 
 /// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
-fn turned_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
-    let turning = scenario.swarm.knobs && draws.one_in("knobs", 2);
-    let turned = |group: &Group, written: &Knobs| {
+fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
+    let varies = scenario.swarm.knobs && draws.one_in("knobs", 2);
+    let vary_group = |group: &Group, written: &Knobs| {
         let mut knobs = written.clone();
         for knob in group.role.knobs.iter().filter(|knob| !knob.steady && !group.set.contains_key(knob.name)) {
             let key = format!("knob/{}/{}", group.role.name, knob.name);
             if draws.one_in(&format!("{key}/turned"), 4) {
-                knobs.set(knob, turn(knob, &mut draws.stream(&key)));
+                knobs.set(knob, vary_knob(knob, &mut draws.stream(&key)));
             }
         }
         knobs
@@ -259,14 +259,14 @@ fn turned_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Kno
     let groups = scenario.groups.iter().zip(written);
     groups
         .map(|(group, written)| match group.role.kind {
-            RoleKind::System if turning => turned(group, written),
+            RoleKind::System if varies => vary_group(group, written),
             _ => written.clone(),
         })
         .collect()
 }
 
 /// Draws a new value for a knob: within a factor of eight of its default, and in one case of four exactly at the limit.
-fn turn(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
+fn vary_knob(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
     if knob.unit == Unit::Flag {
         return below(rng, 2);
     }
@@ -315,7 +315,7 @@ mod tests {
     fn a_turned_knob_stays_in_its_range() {
         let knob = Knob::count("n", "", 10, 4, 50);
         let mut rng = Draws { seed: 3 }.stream("turn");
-        let drawn: Vec<u64> = (0..500).map(|_| turn(&knob, &mut rng)).collect();
+        let drawn: Vec<u64> = (0..500).map(|_| vary_knob(&knob, &mut rng)).collect();
         assert!(drawn.iter().all(|value| (4..=50).contains(value)) && drawn.contains(&4) && drawn.contains(&50));
     }
 
@@ -325,7 +325,7 @@ mod tests {
         let knobs = [Knob::count("n", "", 0, 0, 50), Knob::millis("t", "", 333, 1, 9_000), Knob::flag("f", "", true)];
         for _ in 0..500 {
             for knob in &knobs {
-                assert!((reach(knob).least..=reach(knob).most).contains(&turn(knob, &mut rng)), "{}", knob.name);
+                assert!((reach(knob).least..=reach(knob).most).contains(&vary_knob(knob, &mut rng)), "{}", knob.name);
             }
             for usual in FaultKind::ALL.map(|kind| kind.usual(Vec::new())) {
                 let drawn = varied(usual.clone(), &mut rng);

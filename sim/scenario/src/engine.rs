@@ -5,17 +5,19 @@
 //! only a core of the system, which must converge while the rest stays broken. These copies run only after the run
 //! itself has passed, so that a failure without them is reported in its simplest form.
 
+mod copies;
+
 use crate::draw::{self, Drawn};
 use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
 use crate::liveness::{self, AT_THE_END, Check};
 use crate::operator;
 use crate::panics;
-use crate::passenger::Passenger;
 use crate::registry::Registry;
 use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
+use copies::CopyOracles;
 use kernel::{Progress, World};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -23,7 +25,7 @@ use std::sync::Arc;
 /// Virtual time between two passes of the oracles over the new marks.
 const SLICE: Duration = Duration::from_millis(100);
 /// For how long a run beyond its budget may wait for the same things before it is given up.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A run in progress.
 #[derive(Clone)]
@@ -46,7 +48,7 @@ pub struct Engine {
     /// Copies made for liveness checks, which still have to run.
     copies: Vec<Engine>,
     /// The oracles of the last copy, while this run's marks can stand in for its own.
-    passenger: Option<Passenger>,
+    copy_oracles: Option<CopyOracles>,
     /// The liveness check that this engine was copied for, if any.
     #[doc(hidden)]
     pub check: Option<Check>,
@@ -139,7 +141,7 @@ impl Engine {
             history: None,
             checks: VecDeque::new(),
             copies: Vec::new(),
-            passenger: None,
+            copy_oracles: None,
             check: None,
             follows: None,
             healed: None,
@@ -160,21 +162,21 @@ impl Engine {
     /// Runs until it is over.
     pub fn run_out(&mut self) {
         while !matches!(self.phase, Phase::Over(_)) {
-            let was_stormy = matches!(self.phase, Phase::Storm(_));
+            let was_safety_phase = matches!(self.phase, Phase::Storm(_));
             self.advance();
             // Only here, where no caller can change the world between the healing and the end.
-            if was_stormy && matches!(self.phase, Phase::Calm(_)) {
-                self.passenger = self.copies.last().and_then(|copy| copy.as_passenger_of(&self.world));
+            if was_safety_phase && matches!(self.phase, Phase::Calm(_)) {
+                self.copy_oracles = self.copies.last().and_then(|copy| copy.oracles_to_follow(&self.world));
             }
         }
     }
 
     /// This copy's oracles, if its events will be those of `original`, which has just been healed.
-    fn as_passenger_of(&self, original: &World) -> Option<Passenger> {
+    fn oracles_to_follow(&self, original: &World) -> Option<CopyOracles> {
         let core = self.core();
         let is_same = (self.world.now(), self.world.fingerprint()) == (original.now(), original.fingerprint());
         let is_alike = is_same && matches!(self.phase, Phase::Calm(_)) && self.world.is_whole_around(&core);
-        is_alike.then(|| Passenger { judge: self.judge.clone(), core })
+        is_alike.then(|| CopyOracles { judge: self.judge.clone(), core })
     }
 
     /// Runs to the end and returns the result.
@@ -203,7 +205,7 @@ impl Engine {
             return;
         }
         // First the forks and liveness checks that are due in this slice.
-        while self.stop_before(limit) {}
+        while self.perform_next_stop(limit) {}
         let Some(progress) = self.run_to(limit) else { return };
         self.end_slice(until, progress);
     }
@@ -219,8 +221,8 @@ impl Engine {
         self.slice = Some(limit);
         let next = self.world.next_event_at().map_or(limit, |next| next.min(limit));
         // Events in the same nanosecond come before a fork or a check.
-        if next > Time::ZERO && self.stop_before(Time(next.0 - 1)) {
-            return self.change_over();
+        if next > Time::ZERO && self.perform_next_stop(Time(next.0 - 1)) {
+            return self.switch_to_followed_copy();
         }
         // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
         let stop = self.next_stop().filter(|stop| *stop <= limit);
@@ -228,11 +230,11 @@ impl Engine {
         (self.around_steps)(Some(world.events() + 1));
         let ran = panics::caught(|| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
-        if let Some(Some(progress)) = self.judged(ran) {
-            if !self.stop_before(limit) {
+        if let Some(Some(progress)) = self.check_marks(ran) {
+            if !self.perform_next_stop(limit) {
                 self.end_slice(until, progress);
             }
-            self.change_over();
+            self.switch_to_followed_copy();
         }
     }
 
@@ -242,7 +244,7 @@ impl Engine {
         Engine { follows: check, ..self }
     }
 
-    fn change_over(&mut self) {
+    fn switch_to_followed_copy(&mut self) {
         if let Some(copy) = self.copies.pop_if(|copy| copy.check == self.follows) {
             *self = copy;
         }
@@ -261,7 +263,7 @@ impl Engine {
         }
         let world = &mut self.world;
         let ran = panics::caught(|| world.run_until(limit));
-        self.judged(ran)
+        self.check_marks(ran)
     }
 
     /// Takes the marks recorded since the last call. Empty unless the engine is [`Engine::recording`].
@@ -270,10 +272,10 @@ impl Engine {
     }
 
     /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn judged<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
+    fn check_marks<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
-        if let Some(passenger) = &mut self.passenger {
-            passenger.observe(&self.marks);
+        if let Some(copy_oracles) = &mut self.copy_oracles {
+            copy_oracles.observe(&self.marks);
         }
         let judge = &mut self.judge;
         let sound = self.marks.iter().all(|mark| judge.observe(mark));
@@ -282,7 +284,7 @@ impl Engine {
         }
         self.marks.clear();
         match ran {
-            _ if !sound => self.phase = Phase::Over(self.judged_unsound()),
+            _ if !sound => self.phase = Phase::Over(self.end_after_violation()),
             Err(caught) => self.phase = Phase::Over(End::Panicked(caught)),
             Ok(ran) => return Some(ran),
         }
@@ -291,7 +293,7 @@ impl Engine {
 
     /// How a run with a broken invariant ends. If faults destroyed more data than the budget allows, a loss of data is
     /// not a violation: the run is hopeless.
-    fn judged_unsound(&mut self) -> End {
+    fn end_after_violation(&mut self) -> End {
         let loss = self.judge.violation().filter(|violation| violation.loss);
         match loss {
             Some(loss) if self.scenario.is_beyond_budget(self.world.damaged()) => {
@@ -339,15 +341,16 @@ impl Engine {
     fn end_slice(&mut self, until: Time, progress: Progress) {
         self.slice = None;
         // Beyond the budget a copy ends by other rules. And the run's lists of files are not the copy's.
-        let mut passenger = self.passenger.take().filter(|_| !self.scenario.is_beyond_budget(self.world.damaged()));
-        let has_passed = passenger.as_mut().and_then(|it| it.has_passed(&self.world));
+        let mut copy_oracles =
+            self.copy_oracles.take().filter(|_| !self.scenario.is_beyond_budget(self.world.damaged()));
+        let has_passed = copy_oracles.as_mut().and_then(|it| it.has_passed(&self.world));
         if has_passed == Some(true) {
             self.copies.pop();
         }
         self.phase = self.next_phase(until, progress);
         match self.phase {
             Phase::Over(End::Converged | End::Hopeless) => self.run_copies(),
-            _ => self.passenger = passenger.filter(|_| has_passed.is_none()),
+            _ => self.copy_oracles = copy_oracles.filter(|_| has_passed.is_none()),
         }
     }
 
@@ -371,7 +374,7 @@ impl Engine {
             }
             Phase::Calm(_) if late => self.give_up(),
             Phase::Calm(_) => {
-                if self.is_stuck_for_good() {
+                if self.is_stalled_beyond_budget() {
                     self.give_up()
                 } else {
                     self.phase.clone()
@@ -383,11 +386,12 @@ impl Engine {
 
     /// Whether the run is beyond its budget and has stopped making progress. Such a run need not converge, and would
     /// spend the rest of its time restarting a process that has lost its data.
-    fn is_stuck_for_good(&mut self) -> bool {
+    fn is_stalled_beyond_budget(&mut self) -> bool {
         if self.world.now() < self.awaited.1 || !self.scenario.is_beyond_budget(self.world.damaged()) {
             return false;
         }
-        let before = std::mem::replace(&mut self.awaited, (self.judge.panel.pending(), self.world.now() + PATIENCE));
+        let before =
+            std::mem::replace(&mut self.awaited, (self.judge.panel.pending(), self.world.now() + STALL_TIMEOUT));
         !before.0.is_empty() && before.0 == self.awaited.0
     }
 
@@ -399,7 +403,7 @@ impl Engine {
         if self.judge.panel.wants_files() {
             let core = self.core();
             self.marks.extend(core.into_iter().filter_map(|node| self.world.listing(node)));
-            if self.judged(Ok(())).is_none() {
+            if self.check_marks(Ok(())).is_none() {
                 return false;
             }
         }
@@ -414,7 +418,7 @@ impl Engine {
 
     /// Runs to the next fork or liveness check of the storm up to `limit` and performs it; `false` if there is none. If
     /// both are due at the same moment, the fork comes first.
-    fn stop_before(&mut self, limit: Time) -> bool {
+    fn perform_next_stop(&mut self, limit: Time) -> bool {
         if !matches!(self.phase, Phase::Storm(_)) {
             return false;
         }

@@ -27,7 +27,6 @@ mod operator;
 pub mod panics;
 #[doc(hidden)]
 pub mod parallel;
-mod passenger;
 pub mod places;
 #[doc(hidden)]
 pub mod program;

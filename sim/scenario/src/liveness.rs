@@ -41,9 +41,9 @@ pub fn draw(scenario: &Scenario, drawn: &Drawn) -> Vec<Check> {
     moments.sort_unstable();
     moments.push(AT_THE_END);
     let cores = (0..moments.len()).map(|nth| draw_core(scenario, &mut draws.stream(&format!("liveness/core/{nth}"))));
-    let everybody = all(scenario).len();
+    let node_count = all(scenario).len();
     let checks = moments.into_iter().zip(cores).map(|(at, core)| Check { at, core });
-    checks.filter(|check| check.at != AT_THE_END || check.core.len() < everybody).collect()
+    checks.filter(|check| check.at != AT_THE_END || check.core.len() < node_count).collect()
 }
 
 /// Every node.
@@ -64,18 +64,18 @@ fn draw_core(scenario: &Scenario, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
     core
 }
 
-/// Improves a core without changing its size. Leaving out a healthy node tests nothing, so `stricken` nodes are left
+/// Improves a core without changing its size. Leaving out a healthy node tests nothing, so `faulty` nodes are left
 /// out before others of their role. But a core with too few intact nodes could not converge, so `damaged` nodes are
 /// left out first if necessary.
 pub fn leave_out(
     scenario: &Scenario,
     core: &BTreeSet<NodeId>,
-    stricken: &BTreeSet<NodeId>,
+    faulty: &BTreeSet<NodeId>,
     damaged: &BTreeSet<NodeId>,
 ) -> BTreeSet<NodeId> {
     let mut better = core.clone();
     for (group, nodes) in scenario.members() {
-        exchange(&mut better, &nodes, stricken);
+        exchange(&mut better, &nodes, faulty);
         let whole = nodes.iter().filter(|node| better.contains(node) && !damaged.contains(node)).count();
         if whole < group.role.core.of(group.count) {
             exchange(&mut better, &nodes, damaged);

@@ -50,9 +50,9 @@ pub struct Registry {
 
 impl Registry {
     /// An application's roles and judges, together with the oracles that suit every application.
-    pub fn of(roles: Vec<Role>, judges: impl IntoIterator<Item = OracleKind>) -> Registry {
+    pub fn of(roles: Vec<Role>, own: impl IntoIterator<Item = OracleKind>) -> Registry {
         // Of several that object to the same fact, the first is reported. General ones come last.
-        let oracles = judges.into_iter().chain(oracles::all()).collect();
+        let oracles = own.into_iter().chain(oracles::all()).collect();
         Registry { roles, oracles, ..Registry::default() }
     }
 

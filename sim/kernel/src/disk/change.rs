@@ -19,13 +19,13 @@ pub struct Pending {
     synced_by: ProcessId,
     /// Other syncs that cover it, with their ends and processes. They matter if the first is cut short or delayed.
     others: Vec<(u64, ProcessId)>,
-    pub(super) duty: Duty,
+    pub(super) writeback: Writeback,
     pub(super) change: Change,
 }
 
 /// How the page cache and the device treat a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Duty {
+pub(super) enum Writeback {
     /// The next sync makes it durable.
     Usual,
     /// A failed sync has marked its pages clean: later syncs skip it.
@@ -64,8 +64,8 @@ pub enum Change {
 impl Pending {
     pub(super) fn new(doer: Doer, order: u64, change: Change) -> Pending {
         let Doer { process, stamp, .. } = doer;
-        let (durable_at, others, duty) = (u64::MAX, Vec::new(), Duty::Usual);
-        Pending { stamp, by: process, order, durable_at, synced_by: process, others, duty, change }
+        let (durable_at, others, writeback) = (u64::MAX, Vec::new(), Writeback::Usual);
+        Pending { stamp, by: process, order, durable_at, synced_by: process, others, writeback, change }
     }
 
     /// What it changed.
@@ -81,23 +81,23 @@ impl Pending {
     /// Whether a sync that ended by `at` has made it durable.
     #[inline]
     pub fn is_durable(&self, at: u64) -> bool {
-        self.durable_at <= at && self.duty == Duty::Usual
+        self.durable_at <= at && self.writeback == Writeback::Usual
     }
 
     /// Whether it is lost in any power loss, whatever syncs have reported.
     pub fn is_doomed(&self) -> bool {
-        self.duty != Duty::Usual
+        self.writeback != Writeback::Usual
     }
 
     /// Whether the next sync has to write it.
-    pub(super) fn waits(&self) -> bool {
-        self.durable_at == u64::MAX && self.duty != Duty::Abandoned
+    pub(super) fn is_dirty(&self) -> bool {
+        self.durable_at == u64::MAX && self.writeback != Writeback::Abandoned
     }
 
     /// Lets the next sync write it after all.
-    pub(super) fn remember(&mut self) {
-        if self.duty == Duty::Abandoned {
-            self.duty = Duty::Usual;
+    pub(super) fn mark_dirty(&mut self) {
+        if self.writeback == Writeback::Abandoned {
+            self.writeback = Writeback::Usual;
         }
     }
 
@@ -108,7 +108,7 @@ impl Pending {
 
     /// Marks it as covered by a sync. Returns whether the success that this sync reports is false.
     pub(super) fn cover(&mut self, sync: Doer) -> bool {
-        if self.duty == Duty::Abandoned || self.durable_at <= sync.event {
+        if self.writeback == Writeback::Abandoned || self.durable_at <= sync.event {
             return false;
         }
         if self.durable_at <= sync.stamp {
@@ -124,7 +124,7 @@ impl Pending {
     }
 
     /// Changes the end of the syncs of `process` that end after `at`; `u64::MAX` cancels them.
-    pub(super) fn put_off(&mut self, process: ProcessId, at: u64, to: impl Fn(u64) -> u64) {
+    pub(super) fn reschedule_syncs(&mut self, process: ProcessId, at: u64, to: impl Fn(u64) -> u64) {
         if self.durable_at == u64::MAX {
             return;
         }

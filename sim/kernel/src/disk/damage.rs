@@ -102,7 +102,7 @@ impl FileSystem {
 
 impl Inode {
     /// Removes the blemishes that the first `count` pending changes have overwritten. These changes are durable.
-    pub(super) fn mend(&mut self, count: usize) {
+    pub(super) fn clear_overwritten(&mut self, count: usize) {
         let Inode { pending, blemishes, .. } = self;
         for one in &pending[..count] {
             match one.change {

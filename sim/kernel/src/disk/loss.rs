@@ -3,7 +3,7 @@
 //! A power loss keeps what was synced and a legal subset of the rest. [`FileSystem::fates`]
 //! chooses the fate of each change according to the profile; [`FileSystem::leave`] applies it.
 
-use super::change::{Change, Duty, Pending};
+use super::change::{Change, Pending, Writeback};
 use super::fates::{ByChance, Fate, Fates, Sector, Tear, sectors};
 use super::{Body, FileSystem, Ino, Inode, ROOT};
 use crate::draw::fold;
@@ -37,7 +37,7 @@ impl FileSystem {
         for ino in 0..self.inodes.len() as Ino {
             let Some(inode) = self.inodes[ino as usize].as_mut() else { continue };
             // A sync that has not ended guarantees nothing.
-            inode.pending.iter_mut().for_each(|pending| pending.put_off(process, at, |_| u64::MAX));
+            inode.pending.iter_mut().for_each(|pending| pending.reschedule_syncs(process, at, |_| u64::MAX));
             let Some(first) = inode.pending.iter().position(later) else { continue };
             let undone = self.undo_from(ino, first);
             for one in undone.into_iter().filter(|one| !later(&one.pending)) {
@@ -69,7 +69,7 @@ impl FileSystem {
                 }
             }
             if let Some(inode) = self.inodes[*ino as usize].as_mut() {
-                inode.mend(inode.pending.len());
+                inode.clear_overwritten(inode.pending.len());
                 inode.pending.clear();
             }
         }
@@ -184,7 +184,7 @@ impl Loss {
         if pending.is_durable(at) {
             return assert_eq!(*fate, Fate::Kept, "what is durable survives");
         }
-        if let (Duty::Phantom(slot), true) = (pending.duty, pending.durable_at() <= at) {
+        if let (Writeback::Phantom(slot), true) = (pending.writeback, pending.durable_at() <= at) {
             self.phantoms.push(slot as usize);
         }
         match fate {

@@ -15,7 +15,7 @@ pub mod states;
 mod tree;
 
 use crate::settings::{DiskSettings, Profile};
-use change::{Change, Duty, Pending};
+use change::{Change, Pending, Writeback};
 use contract::{DiskError, ProcessId};
 use damage::Blemish;
 use image::Image;
@@ -269,7 +269,7 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(event);
         for pending in inode.pending.iter_mut().filter(|pending| pending.durable_at() == u64::MAX) {
-            pending.duty = Duty::Abandoned;
+            pending.writeback = Writeback::Abandoned;
         }
         Ok(())
     }
@@ -277,7 +277,7 @@ impl FileSystem {
     /// Turns the last change of the inode into one that the device accepts and never writes.
     pub fn forget_last(&mut self, ino: Ino, slot: usize) {
         if let Ok(Some(last)) = self.inode_mut(ino).map(|inode| inode.pending.last_mut()) {
-            last.duty = Duty::Phantom(slot as u32);
+            last.writeback = Writeback::Phantom(slot as u32);
         }
     }
 
@@ -289,7 +289,7 @@ impl FileSystem {
 
     /// Whether this inode has changes for a sync to write.
     pub fn is_dirty(&self, ino: Ino) -> bool {
-        self.inode(ino).is_ok_and(|inode| inode.pending.iter().any(Pending::waits))
+        self.inode(ino).is_ok_and(|inode| inode.pending.iter().any(Pending::is_dirty))
     }
 
     /// How many changes at this path any power loss undoes, although syncs report success.
@@ -329,7 +329,7 @@ impl FileSystem {
             if pending.by == process && pending.stamp > from {
                 pending.stamp = moved(pending.stamp);
             }
-            pending.put_off(process, from, moved);
+            pending.reschedule_syncs(process, from, moved);
         }
     }
 
@@ -377,7 +377,7 @@ impl Inode {
             return;
         }
         if !self.blemishes.is_empty() {
-            self.mend(durable);
+            self.clear_overwritten(durable);
         }
         if durable == self.pending.len() {
             self.pending.clear();
@@ -390,8 +390,8 @@ impl Inode {
     #[inline]
     fn cover(&mut self, sync: Doer) -> bool {
         // A directory's names are written together, so a new name also saves those that a failed sync had abandoned.
-        if matches!(self.body, Body::Directory(_)) && self.pending.iter().any(Pending::waits) {
-            self.pending.iter_mut().for_each(Pending::remember);
+        if matches!(self.body, Body::Directory(_)) && self.pending.iter().any(Pending::is_dirty) {
+            self.pending.iter_mut().for_each(Pending::mark_dirty);
         }
         self.pending.iter_mut().fold(false, |lied, pending| lied | pending.cover(sync))
     }

@@ -4,7 +4,7 @@ use super::{Family, FaultKind};
 use crate::settings::Span;
 
 /// The catalogue entry of one fault kind.
-pub struct Facts {
+pub struct Entry {
     pub kind: FaultKind,
     /// The name in scenario files.
     pub name: &'static str,
@@ -24,7 +24,7 @@ pub struct Facts {
 }
 
 /// Defaults that most kinds share.
-const USUAL: Facts = Facts {
+const USUAL: Entry = Entry {
     kind: FaultKind::ProcessCrash,
     name: "",
     about: "",
@@ -40,8 +40,8 @@ const USUAL: Facts = Facts {
 pub const KINDS: usize = 45;
 
 /// In the order of the enum.
-pub static CATALOGUE: [Facts; KINDS] = [
-    Facts {
+pub static CATALOGUE: [Entry; KINDS] = [
+    Entry {
         kind: FaultKind::ProcessCrash,
         name: "process_crash",
         about: "a process is killed; the page cache survives",
@@ -49,7 +49,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(50, 3_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::PowerLoss,
         name: "power_loss",
         about: "a node loses power; what was not synced is dropped, reordered or torn",
@@ -57,7 +57,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(50, 3_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::DiskFull,
         name: "disk_full",
         about: "ENOSPC on write, fsync, rename and create until relief",
@@ -65,7 +65,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::DiskError,
         name: "disk_error",
         about: "EIO on reads and changes; some of the changes are made all the same",
@@ -74,7 +74,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 100_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::FsyncFailure,
         name: "fsync_failure",
         about: "fsync fails with EIO; perhaps nothing became durable",
@@ -83,7 +83,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 300_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::DelayTail,
         name: "delay_tail",
         about: "some messages are late",
@@ -94,7 +94,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 10_000,
         amount: Span::millis(100, 5_000),
     },
-    Facts {
+    Entry {
         kind: FaultKind::Loss,
         name: "loss",
         about: "some messages are lost",
@@ -103,7 +103,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Duplication,
         name: "duplication",
         about: "some messages arrive twice",
@@ -112,7 +112,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Reordering,
         name: "reordering",
         about: "some messages are overtaken by later ones",
@@ -123,7 +123,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 100_000,
         amount: Span::millis(1, 100),
     },
-    Facts {
+    Entry {
         kind: FaultKind::LateReplay,
         name: "late_replay",
         about: "some messages arrive again much later",
@@ -134,7 +134,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 20_000,
         amount: Span::millis(5_000, 60_000),
     },
-    Facts {
+    Entry {
         kind: FaultKind::Partition,
         name: "partition",
         about: "a node is cut off from all others",
@@ -143,7 +143,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(200, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::OneWayPartition,
         name: "one_way_partition",
         about: "a node can send but not hear, or hear but not send",
@@ -152,7 +152,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(200, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::PartialPartition,
         name: "partial_partition",
         about: "two nodes cannot reach each other while both reach the rest",
@@ -161,7 +161,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(200, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Pause,
         name: "pause",
         about: "a node stands still while time passes for the others",
@@ -169,7 +169,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(100, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ClockSkew,
         name: "clock_skew",
         about: "a node's wall clock is wrong",
@@ -179,7 +179,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         amount: Span::millis(10, 60_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ClockDrift,
         name: "clock_drift",
         about: "a node's clocks run fast or slow",
@@ -189,7 +189,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::SlowDisk,
         name: "slow_disk",
         about: "a node's disk calls take much longer",
@@ -199,7 +199,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         amount: Span::millis(5, 500),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ReadOnly,
         name: "read_only",
         about: "a node's file system is read-only until it is mounted anew",
@@ -208,7 +208,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(200, 8_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Clog,
         name: "clog",
         about: "messages are held back and then arrive all at once",
@@ -217,7 +217,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(200, 8_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::HostLoss,
         name: "host_loss",
         about: "a node loses its disk and returns empty",
@@ -227,7 +227,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::FsyncLie,
         name: "fsync_lie",
         about: "fsync fails once, then reports success with the pages lost",
@@ -235,7 +235,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 5_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::HungDisk,
         name: "hung_disk",
         about: "disk calls do not return until relief",
@@ -245,7 +245,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 200_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::InodeExhaustion,
         name: "inode_exhaustion",
         about: "no new file can be created while writes succeed",
@@ -253,7 +253,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::TooManyOpen,
         name: "too_many_open",
         about: "opening a file fails with EMFILE",
@@ -262,7 +262,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 500_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ShortIo,
         name: "short_io",
         about: "reads and writes transfer fewer bytes than asked",
@@ -271,7 +271,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 200_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::BitRot,
         name: "bit_rot",
         about: "bits of durable data flip at rest",
@@ -282,7 +282,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 300_000,
         amount: Span::millis(0, 0),
     },
-    Facts {
+    Entry {
         kind: FaultKind::LatentError,
         name: "latent_error",
         about: "a sector cannot be read until it is written over",
@@ -293,7 +293,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 300_000,
         amount: Span::millis(0, 0),
     },
-    Facts {
+    Entry {
         kind: FaultKind::MisdirectedWrite,
         name: "misdirected_write",
         about: "a write lands in the wrong place and reports success",
@@ -304,7 +304,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         amount: Span::millis(0, 0),
     },
-    Facts {
+    Entry {
         kind: FaultKind::MisdirectedRead,
         name: "misdirected_read",
         about: "a read returns what another place holds",
@@ -314,7 +314,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::PhantomWrite,
         name: "phantom_write",
         about: "a write reports success and never reaches the disk",
@@ -325,7 +325,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         chance_ppm: 50_000,
         amount: Span::millis(0, 0),
     },
-    Facts {
+    Entry {
         kind: FaultKind::Swizzle,
         name: "swizzle",
         about: "several nodes are clogged one after the other and freed in another order",
@@ -334,7 +334,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 5_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Reset,
         name: "reset",
         about: "a connection breaks inside a frame",
@@ -343,7 +343,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1, 500),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::HalfOpen,
         name: "half_open",
         about: "one end of a connection is gone and the other does not know",
@@ -351,7 +351,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::SlowReceiver,
         name: "slow_receiver",
         about: "a node reads slowly and its bounded buffers overflow",
@@ -360,7 +360,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         amount: Span::millis(1, 50),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::Zombie,
         name: "zombie",
         about: "a node stands still and resumes with its queued sends intact",
@@ -369,7 +369,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1_000, 15_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::VersionSkew,
         name: "version_skew",
         about: "a node runs another build for a while, then is rolled back",
@@ -378,7 +378,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1_000, 15_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ClockJump,
         name: "clock_jump",
         about: "a node's wall clock jumps, and half of the time far",
@@ -386,7 +386,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         amount: Span::millis(1_000, 86_400_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ClockFreeze,
         name: "clock_freeze",
         about: "a node's wall clock stands still",
@@ -394,7 +394,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(500, 10_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::LeapSecond,
         name: "leap_second",
         about: "a second is repeated or smeared",
@@ -402,7 +402,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(2_000, 20_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ProcessLoss,
         name: "process_loss",
         about: "one of several processes of a kind ends for good while another runs on",
@@ -411,7 +411,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1, 1),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::OtherUsers,
         name: "other_users",
         about: "processes of one machine may not know more of each other than that they run",
@@ -420,7 +420,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(2_000, 20_000),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::ChildCrash,
         name: "child_crash",
         about: "a child actor fails; its supervisor decides what follows",
@@ -428,14 +428,14 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1, 1),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::NodeJoin,
         name: "node_join",
         about: "a node that was missing since the start joins",
         lasts: Span::millis(1, 1),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::NodeLeave,
         name: "node_leave",
         about: "a node leaves for good, with its disk",
@@ -443,7 +443,7 @@ pub static CATALOGUE: [Facts; KINDS] = [
         lasts: Span::millis(1, 1),
         ..USUAL
     },
-    Facts {
+    Entry {
         kind: FaultKind::SlowMachine,
         name: "slow_machine",
         about: "a node is slow but alive, in processor, disk and network at once",
@@ -459,10 +459,10 @@ mod tests {
 
     #[test]
     fn the_order_is_that_of_the_enum_and_names_are_unique() {
-        for (place, facts) in CATALOGUE.iter().enumerate() {
-            assert_eq!((facts.kind as usize, FaultKind::ALL[place]), (place, facts.kind));
-            assert_eq!(FaultKind::from_name(facts.name), Some(facts.kind));
-            assert!(facts.every.least <= facts.every.most && facts.lasts.least <= facts.lasts.most);
+        for (place, entry) in CATALOGUE.iter().enumerate() {
+            assert_eq!((entry.kind as usize, FaultKind::ALL[place]), (place, entry.kind));
+            assert_eq!(FaultKind::from_name(entry.name), Some(entry.kind));
+            assert!(entry.every.least <= entry.every.most && entry.lasts.least <= entry.lasts.most);
         }
     }
 }

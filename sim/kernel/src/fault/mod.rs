@@ -3,7 +3,7 @@
 mod catalogue;
 
 use crate::settings::Span;
-use catalogue::{CATALOGUE, Facts, KINDS};
+use catalogue::{CATALOGUE, Entry, KINDS};
 use contract::NodeId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -223,29 +223,29 @@ impl FaultKind {
         all
     };
 
-    fn facts(self) -> &'static Facts {
+    fn entry(self) -> &'static Entry {
         &CATALOGUE[self as usize]
     }
 
     /// The name in scenario files.
     pub fn name(self) -> &'static str {
-        self.facts().name
+        self.entry().name
     }
 
     /// A one-line description.
     pub fn about(self) -> &'static str {
-        self.facts().about
+        self.entry().about
     }
 
     /// What it strikes.
     pub fn family(self) -> Family {
-        self.facts().family
+        self.entry().family
     }
 
     /// Whether it destroys durable data, so that only another replica can repair it. The
     /// scenario's budget limits how many nodes of a role may suffer such faults.
     pub fn damages(self) -> bool {
-        self.facts().damages
+        self.entry().damages
     }
 
     /// All kinds but those that change which machines there are, and so suit only a system with machines to spare.
@@ -260,7 +260,7 @@ impl FaultKind {
 
     /// A spec with this kind's usual strength, for the runner to adjust.
     pub fn usual(self, targets: Vec<NodeId>) -> FaultSpec {
-        let &Facts { kind, every, lasts, chance_ppm, amount, .. } = self.facts();
+        let &Entry { kind, every, lasts, chance_ppm, amount, .. } = self.entry();
         FaultSpec {
             kind,
             targets,

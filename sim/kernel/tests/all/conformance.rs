@@ -42,22 +42,22 @@ fn a_host_that_loses_all_messages_fails_every_case_with_messages() {
     }
 }
 
-fn run(case: &Case, world: &mut World, patience: Duration) -> Result<(), String> {
+fn run(case: &Case, world: &mut World, timeout: Duration) -> Result<(), String> {
     let mut run = Run::of(case);
-    while world.now() < Time(0) + patience {
+    while world.now() < Time(0) + timeout {
         let mut marks = Vec::new();
         world.take_marks(&mut marks);
         match run.see(&marks)? {
             Next::Passed => return Ok(()),
-            Next::Strike(strike) => apply(case, strike, world),
+            Next::Strike(injection) => apply(case, injection, world),
             Next::Wait => drop(world.run_until(Time(world.now().0 + LOOK))),
         }
     }
     Err("it takes too long".to_owned())
 }
 
-fn apply(case: &Case, strike: Strike, world: &mut World) {
-    match strike {
+fn apply(case: &Case, injection: Strike, world: &mut World) {
+    match injection {
         Strike::Kill { node } => {
             let victims = case.processes().filter(|(_, on, _)| *on == node);
             victims.for_each(|(process, _, _)| world.crash(process, Duration::from_millis(30)));

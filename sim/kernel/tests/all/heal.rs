@@ -129,7 +129,7 @@ fn what_stands_still_outside_stands_still_and_what_does_inside_resumes() {
 }
 
 #[test]
-fn ailments_and_wrong_clocks_stay_outside_and_end_inside() {
+fn disk_faults_and_wrong_clocks_stay_outside_and_end_inside() {
     for (kind, inside) in [(FaultKind::DiskError, false), (FaultKind::ReadOnly, false), (FaultKind::DiskError, true)] {
         let core: &[u32] = if inside { &[0, 1, 2, 3, 4] } else { &[0, 1, 3, 4] };
         let (_, marks) = healed(fault(kind), core, MIDST);
@@ -171,8 +171,8 @@ fn nothing_breaks_after_healing_whatever_was_broken_before() {
         let settings = Settings { faults: all.collect(), ..Settings::default() };
         let mut world = World::new(probe::plan(5), &settings, seed);
         world.run_until(Time(9 * SECOND + seed * 77_777_777));
-        let strikes = |world: &World| world.fault_counts().iter().map(|(_, count)| count.asked).sum::<u64>();
-        let before = strikes(&world);
+        let occurrences = |world: &World| world.fault_counts().iter().map(|(_, count)| count.asked).sum::<u64>();
+        let before = occurrences(&world);
         let core: Vec<u32> = (0..5).filter(|node| (seed >> node) & 1 == 0).collect();
         world.heal_core(&nodes(&core));
         // Messages that were held back before healing arrive within the length of the longest occurrence.
@@ -192,7 +192,7 @@ fn nothing_breaks_after_healing_whatever_was_broken_before() {
                 assert!(count(&marks, node, "probe.heard") > 250, "{}", context());
             }
         }
-        assert_eq!(strikes(&world), before, "seed {seed}");
+        assert_eq!(occurrences(&world), before, "seed {seed}");
     }
 }
 

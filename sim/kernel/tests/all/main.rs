@@ -1,10 +1,10 @@
 //! The tests of the kernel. They are one program, which builds faster than several.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-mod ailments;
 mod conformance;
 mod details;
 mod disk;
+mod disk_faults;
 mod heal;
 mod probe;
 mod profiles;

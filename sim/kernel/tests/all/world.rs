@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-fn stormy() -> Settings {
+fn all_faults() -> Settings {
     let everyone: Vec<NodeId> = (0..5).map(NodeId).collect();
     let faults = FaultKind::on_fixed_machines()
         .map(|kind| FaultSpec { every: Span::millis(100, 2_000), ..kind.usual(everyone.clone()) });
@@ -20,13 +20,13 @@ fn stormy() -> Settings {
 #[test]
 fn equal_seeds_give_equal_runs_event_by_event_and_others_do_not() {
     for seed in 0..10 {
-        let mut a = World::new(probe::plan(5), &stormy(), seed);
-        let mut b = World::new(probe::plan(5), &stormy(), seed);
+        let mut a = World::new(probe::plan(5), &all_faults(), seed);
+        let mut b = World::new(probe::plan(5), &all_faults(), seed);
         for _ in 0..3_000 {
             assert_eq!(a.step_until(Time::MAX), b.step_until(Time::MAX));
             assert_eq!(a.fingerprint(), b.fingerprint());
         }
-        let mut c = World::new(probe::plan(5), &stormy(), seed + 1_000);
+        let mut c = World::new(probe::plan(5), &all_faults(), seed + 1_000);
         c.run_until(a.now());
         assert_ne!(a.fingerprint(), c.fingerprint());
     }
@@ -35,7 +35,7 @@ fn equal_seeds_give_equal_runs_event_by_event_and_others_do_not() {
 #[test]
 fn a_copy_goes_on_as_the_original_would_have() {
     for seed in 0..10 {
-        let mut original = World::new(probe::plan(5), &stormy(), seed);
+        let mut original = World::new(probe::plan(5), &all_faults(), seed);
         original.run_until(Time(3_000_000_000));
         let mut copy = original.clone();
         original.run_until(Time(6_000_000_000));
@@ -51,18 +51,18 @@ fn a_copy_goes_on_as_the_original_would_have() {
 
 #[test]
 fn stepping_and_running_are_the_same_and_narration_changes_nothing() {
-    let mut stepped = World::new(probe::plan(5), &stormy(), 7);
+    let mut stepped = World::new(probe::plan(5), &all_faults(), 7);
     while stepped.now() < Time(2_000_000_000) {
         stepped.step_until(Time::MAX);
     }
-    let mut run = World::new(probe::plan(5), &Settings { narrate: true, trace_capacity: 3, ..stormy() }, 7);
+    let mut run = World::new(probe::plan(5), &Settings { narrate: true, trace_capacity: 3, ..all_faults() }, 7);
     run.run_until(stepped.now());
     assert_eq!(stepped.fingerprint(), run.fingerprint());
 }
 
 #[test]
 fn a_narrated_run_tells_each_message_from_its_sending_to_its_end() {
-    let settings = Settings { narrate: true, trace_capacity: 1 << 20, ..stormy() };
+    let settings = Settings { narrate: true, trace_capacity: 1 << 20, ..all_faults() };
     let mut world = World::new(probe::plan(5), &settings, 7);
     world.run_until(Time(2_000_000_000));
     let mut sent = BTreeMap::new();
@@ -91,7 +91,7 @@ fn a_narrated_run_tells_each_message_from_its_sending_to_its_end() {
         }
     }
     assert!(ended > 100 && calls > 100, "{ended} messages ended, {calls} disk calls");
-    let mut quiet = World::new(probe::plan(5), &stormy(), 7);
+    let mut quiet = World::new(probe::plan(5), &all_faults(), 7);
     quiet.run_until(Time(2_000_000_000));
     assert!(quiet.happenings().all(|happening| happening.notes.is_empty()), "only narrated runs keep notes");
 }
@@ -221,7 +221,7 @@ fn a_pause_inside_a_span_puts_off_the_later_effects() {
 
 #[test]
 fn a_run_that_goes_round_in_circles_is_exhausted_not_endless() {
-    let settings = Settings { events_max: 5_000, ..stormy() };
+    let settings = Settings { events_max: 5_000, ..all_faults() };
     let mut world = World::new(probe::plan(5), &settings, 1);
     assert_eq!(world.run_until(Time(u64::MAX)), kernel::Progress::Exhausted);
     // The last step may be a connection reset, which records one event per message in flight.
@@ -230,7 +230,7 @@ fn a_run_that_goes_round_in_circles_is_exhausted_not_endless() {
 
 #[test]
 fn marks_come_out_in_the_order_of_time_and_only_once_they_are_certain() {
-    let mut world = World::new(probe::plan(5), &stormy(), 11);
+    let mut world = World::new(probe::plan(5), &all_faults(), 11);
     let (mut all, mut some) = (Vec::new(), Vec::new());
     for slice in 1..200 {
         world.run_until(Time(slice * 50_000_000));
@@ -268,8 +268,8 @@ fn healing_ends_every_fault_and_brings_everyone_back() {
             assert!(rounds > 140, "probe {process} works again, seed {seed}, {rounds} rounds: {:?}", world.waiting());
         }
         assert!(marks.iter().all(|seen| seen.mark.kind != "probe.error"), "no errors after healing, seed {seed}");
-        let strikes = |counts: &[(FaultKind, FaultCount)]| counts.iter().map(|(_, count)| count.asked).sum::<u64>();
-        assert_eq!(strikes(&settled), strikes(&world.fault_counts()));
+        let occurrences = |counts: &[(FaultKind, FaultCount)]| counts.iter().map(|(_, count)| count.asked).sum::<u64>();
+        assert_eq!(occurrences(&settled), occurrences(&world.fault_counts()));
     }
 }
 
@@ -372,12 +372,12 @@ fn a_zombie_that_dies_has_not_sent_what_was_queued() {
 fn a_node_without_another_build_never_meets_version_skew() {
     let skew = FaultKind::VersionSkew.usual(vec![NodeId(0), NodeId(1)]);
     let skew = FaultSpec { every: Span::millis(5, 50), lasts: Span::millis(5, 50), ..skew };
-    let mut struck = World::new(busy_plan(), &Settings { faults: vec![skew], ..Settings::default() }, 3);
-    struck.run_until(Time(1_000_000_000));
-    let count = struck.fault_counts()[0].1;
+    let mut skewed = World::new(busy_plan(), &Settings { faults: vec![skew], ..Settings::default() }, 3);
+    skewed.run_until(Time(1_000_000_000));
+    let count = skewed.fault_counts()[0].1;
     assert!(count.asked > 10 && count.fired == 0, "{count:?}");
     let mut marks = Vec::new();
-    struck.take_marks(&mut marks);
+    skewed.take_marks(&mut marks);
     assert_eq!(steps(&marks, "busy.step"), (0..10).collect::<Vec<_>>(), "it runs as ever");
 }
 

@@ -85,7 +85,7 @@ pub struct Effects {
 
 impl State {
     /// All processes are about to boot.
-    pub fn new(plan: &Plan, judges: &[OracleKind], bounds: Bounds) -> State {
+    pub fn new(plan: &Plan, oracles: &[OracleKind], bounds: Bounds) -> State {
         let works = |process: &&ProcessPlan| is_workload(plan, process.node.0 as usize);
         let down = Process { cell: None, key: 0, draws: 0 };
         State {
@@ -99,7 +99,7 @@ impl State {
             timers: Vec::new(),
             working: plan.processes.iter().filter(works).count(),
             marks: Vec::new(),
-            panel: Rc::new(Panel::new(judges)),
+            panel: Rc::new(Panel::new(oracles)),
             told: 0,
             last: None,
         }

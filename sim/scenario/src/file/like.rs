@@ -106,8 +106,8 @@ fn read_expect(top: &Section<'_>, sound: &Scenario) -> Expect {
     let Some(section) = top.section("expect") else { return Expect::default() };
     section.required("defect");
     let expect = parse::read_expect(&section);
-    let judges = |name: &str| sound.expect.oracles.is_empty() || sound.expect.oracles.contains(&name);
-    for name in expect.oracles.iter().chain(&expect.caught_by).filter(|name| !judges(name)) {
+    let is_used = |name: &str| sound.expect.oracles.is_empty() || sound.expect.oracles.contains(&name);
+    for name in expect.oracles.iter().chain(&expect.caught_by).filter(|name| !is_used(name)) {
         let place = ["oracles", "caught_by", "defect"].into_iter().find_map(|key| section.key_place(key));
         let help = format!("`{}` asks {}", sound.path, listed(sound.expect.oracles.iter().copied()));
         let place = place.unwrap_or_else(|| section.place.clone());

@@ -335,8 +335,8 @@ impl Scenario {
 
     /// Whether damage to these nodes exceeds the budget, so that no copy is guaranteed to remain.
     pub fn is_beyond_budget(&self, damaged: &BTreeSet<NodeId>) -> bool {
-        let struck = self.members().map(|(_, nodes)| nodes.iter().filter(|node| damaged.contains(node)).count());
-        struck.zip(&self.budget.damage).any(|(struck, allowed)| struck > *allowed)
+        let counts = self.members().map(|(_, nodes)| nodes.iter().filter(|node| damaged.contains(node)).count());
+        counts.zip(&self.budget.damage).any(|(count, allowed)| count > *allowed)
     }
 
     /// The index of a node's group.

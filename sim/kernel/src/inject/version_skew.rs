@@ -33,7 +33,7 @@ impl World {
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let it = &self.processes[process.0 as usize];
             if it.is_up() && self.plan.other_builds.contains_key(&process) {
-                self.storm.fired(slot);
+                self.faults.fired(slot);
                 let wait = self.restart_wait(process);
                 self.end(process, reason, wait);
             }
@@ -62,7 +62,7 @@ impl World {
             self.nodes[node.0 as usize].skewed_by.filter(|_| self.runs_other(it))
         });
         if let Some(slot) = skewed {
-            self.storm.fired(slot);
+            self.faults.fired(slot);
         }
     }
 }

@@ -27,12 +27,12 @@ fn errors(world: &mut World, until: u64) -> Vec<String> {
     let mut marks: Vec<Observed> = Vec::new();
     world.run_until(Time(until));
     world.take_marks(&mut marks);
-    let struck = marks.into_iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.error");
-    struck.filter_map(|seen| seen.mark.text("error").map(str::to_owned)).collect()
+    let faulty = marks.into_iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.error");
+    faulty.filter_map(|seen| seen.mark.text("error").map(str::to_owned)).collect()
 }
 
 #[test]
-fn two_faults_of_one_kind_strike_one_node_and_end_each_at_its_time() {
+fn two_faults_of_one_kind_affect_one_node_and_end_each_at_its_time() {
     let mut world = world(vec![fault(FaultKind::DiskError, 2), fault(FaultKind::DiskError, 6)], 1);
     let both = errors(&mut world, 3 * SECOND).len();
     let one = errors(&mut world, 7 * SECOND).len();
@@ -54,7 +54,7 @@ fn a_fault_that_ends_within_a_handler_spares_its_later_calls() {
 }
 
 #[test]
-fn which_error_a_call_meets_does_not_depend_on_what_struck_first() {
+fn which_error_a_call_meets_does_not_depend_on_which_fault_began_first() {
     let spec = |kind, after: u64| FaultSpec {
         every: Span::exactly(Duration::from_millis(after)),
         chance_ppm: 1_000_000,
@@ -89,11 +89,11 @@ fn a_disk_that_hangs_is_repaired_with_its_calls() {
 fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
     let mut world = world(vec![FaultSpec { chance_ppm: 1_000_000, ..fault(FaultKind::HungDisk, 3) }], 1);
     world.run_until(Time(990_000_000));
-    let struck_at = (0..200).find(|_| {
+    let injected_at = (0..200).find(|_| {
         world.run_until(Time(world.now().0 + 1_000_000));
         !world.stricken().is_empty()
     });
-    assert!(struck_at.is_some(), "it strikes at second 1, and no call has met it yet");
+    assert!(injected_at.is_some(), "it strikes at second 1, and no call has met it yet");
     world.heal_core(&[NodeId(1)]);
     let mut marks = Vec::new();
     world.run_until(Time(2 * SECOND));
@@ -107,13 +107,13 @@ fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
 
 #[test]
 fn healing_leaves_what_is_destroyed() {
-    let strikes = |kind| FaultSpec { chance_ppm: 1_000_000, ..fault(kind, 1) };
-    let mut world = world(vec![strikes(FaultKind::LatentError), strikes(FaultKind::BitRot)], 1);
+    let certain = |kind| FaultSpec { chance_ppm: 1_000_000, ..fault(kind, 1) };
+    let mut world = world(vec![certain(FaultKind::LatentError), certain(FaultKind::BitRot)], 1);
     world.run_until(Time(3 * SECOND));
     world.heal();
     world.run_until(Time(4 * SECOND));
     assert_eq!(world.damaged().iter().copied().collect::<Vec<_>>(), [NodeId(0)]);
-    let [struck, well] = [0, 1].map(|node| world.read_file(NodeId(node), "probe.log").expect("it was written"));
+    let [faulty, healthy] = [0, 1].map(|node| world.read_file(NodeId(node), "probe.log").expect("it was written"));
     let rotten = |bytes: &[u8]| bytes.chunks(700).filter(|record| record.iter().any(|byte| *byte != record[0])).count();
-    assert_eq!((rotten(&struck), rotten(&well)), (1, 0));
+    assert_eq!((rotten(&faulty), rotten(&healthy)), (1, 0));
 }

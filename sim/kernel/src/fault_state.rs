@@ -1,7 +1,5 @@
 //! The state of all fault slots: their occurrences, effects and damage. When faults strike,
-//! and what they do, is in [`strike`].
-
-pub mod strike;
+//! and what they do, is in [`crate::inject`].
 
 use crate::draw::Identity;
 use crate::fault::FaultCount;
@@ -25,10 +23,10 @@ pub struct Decision {
 
 /// The state of all fault slots of a world.
 #[derive(Clone, Debug)]
-pub struct Storm {
+pub struct FaultState {
     /// Whether faults can still strike. Healing ends them for good.
-    rages: bool,
-    slots: Vec<Slot>,
+    is_active: bool,
+    pub slots: Vec<SlotState>,
     /// How many slots wait for a mark.
     armed: u32,
     counts: Vec<FaultCount>,
@@ -39,25 +37,25 @@ pub struct Storm {
 
 /// The state of one fault slot.
 #[derive(Clone, Debug, Default)]
-struct Slot {
+pub struct SlotState {
     /// Occurrences begun.
     occurrence: u32,
     /// The nodes that the current occurrence affects.
-    active: Vec<NodeId>,
+    pub active: Vec<NodeId>,
     /// Waits for a mark of a target: see [`crate::FaultSpec::after`].
     armed: bool,
     /// The process whose mark it waited for, until it strikes.
-    sprung: Option<ProcessId>,
+    pending_trigger: Option<ProcessId>,
     /// The process whose mark the current occurrence waited for.
-    witness: Option<ProcessId>,
+    triggered_by: Option<ProcessId>,
 }
 
-impl Storm {
+impl FaultState {
     /// Creates `slots` slots, none of which has struck yet.
-    pub fn new(slots: usize) -> Storm {
-        Storm {
-            rages: true,
-            slots: vec![Slot::default(); slots],
+    pub fn new(slots: usize) -> FaultState {
+        FaultState {
+            is_active: true,
+            slots: vec![SlotState::default(); slots],
             armed: 0,
             counts: vec![FaultCount::default(); slots],
             decisions: Vec::new(),
@@ -67,21 +65,21 @@ impl Storm {
 
     /// Adds a slot; returns its number.
     pub fn add_slot(&mut self) -> usize {
-        self.slots.push(Slot::default());
+        self.slots.push(SlotState::default());
         self.counts.push(FaultCount::default());
         self.slots.len() - 1
     }
 
     /// Whether faults can still strike.
-    pub fn rages(&self) -> bool {
-        self.rages
+    pub fn is_active(&self) -> bool {
+        self.is_active
     }
 
     /// Ends all strikes, and the faults active on `sound` nodes (by index).
-    pub fn end(&mut self, sound: &[bool]) {
-        self.rages = false;
+    pub fn heal(&mut self, in_core: &[bool]) {
+        self.is_active = false;
         for slot in &mut self.slots {
-            slot.active.retain(|node| !sound[node.0 as usize]);
+            slot.active.retain(|node| !in_core[node.0 as usize]);
         }
     }
 
@@ -97,12 +95,12 @@ impl Storm {
     }
 
     /// The process whose mark the current occurrence waited for.
-    pub fn witness(&self, slot: usize) -> Option<ProcessId> {
-        self.slots[slot].witness
+    pub fn triggered_by(&self, slot: usize) -> Option<ProcessId> {
+        self.slots[slot].triggered_by
     }
 
     /// Whether an occurrence is active on that node.
-    pub fn is_active(&self, slot: usize, node: NodeId) -> bool {
+    pub fn is_active_on(&self, slot: usize, node: NodeId) -> bool {
         self.slots[slot].active.contains(&node)
     }
 
@@ -118,13 +116,13 @@ impl Storm {
     }
 
     /// Counts and logs a fault's effect on a message.
-    pub fn meets(&mut self, now: u64, slot: usize, node: NodeId, message: Identity) {
+    pub fn fired_on_message(&mut self, now: u64, slot: usize, node: NodeId, message: Identity) {
         self.fired(slot);
-        self.decides(now, slot, node, message);
+        self.record_decision(now, slot, node, message);
     }
 
     /// Logs that a fault affects a message.
-    pub fn decides(&mut self, now: u64, slot: usize, node: NodeId, message: Identity) {
+    pub fn record_decision(&mut self, now: u64, slot: usize, node: NodeId, message: Identity) {
         self.decisions.push(Decision { at: now, slot: slot as u32, node, key: message.0, message: true });
     }
 
@@ -139,7 +137,7 @@ impl Storm {
     }
 
     /// Records that durable data of a node was destroyed.
-    pub fn damages(&mut self, node: NodeId) {
+    pub fn record_damage(&mut self, node: NodeId) {
         self.damaged.insert(node);
     }
 
@@ -150,20 +148,20 @@ impl Storm {
 
     /// Begins the next occurrence of a slot and returns its number. If the slot `waits` for a
     /// mark that has not come yet, arms it instead.
-    fn begin(&mut self, slot: usize, waits: bool) -> Option<u32> {
+    pub fn begin(&mut self, slot: usize, waits: bool) -> Option<u32> {
         let it = &mut self.slots[slot];
-        if waits && it.sprung.is_none() {
+        if waits && it.pending_trigger.is_none() {
             it.armed = true;
             self.armed += 1;
             return None;
         }
         it.occurrence += 1;
-        it.witness = it.sprung.take();
+        it.triggered_by = it.pending_trigger.take();
         Some(it.occurrence)
     }
 
     /// Records that the current occurrence of a slot strikes `victims`; `target` is the one that was drawn.
-    fn strikes(&mut self, now: u64, slot: usize, target: NodeId, victims: &[NodeId]) {
+    pub fn activate(&mut self, now: u64, slot: usize, target: NodeId, victims: &[NodeId]) {
         let it = &mut self.slots[slot];
         it.active = victims.to_vec();
         let key = u64::from(it.occurrence);
@@ -172,19 +170,19 @@ impl Storm {
     }
 
     /// Tells an armed slot that `process` made the mark it waited for; `false` if it was not armed.
-    fn spring(&mut self, slot: usize, process: ProcessId) -> bool {
+    pub fn trigger(&mut self, slot: usize, process: ProcessId) -> bool {
         let it = &mut self.slots[slot];
         if !it.armed {
             return false;
         }
         it.armed = false;
-        it.sprung = Some(process);
+        it.pending_trigger = Some(process);
         self.armed -= 1;
         true
     }
 
     /// Ends the current occurrence; returns the nodes it struck.
-    fn relieve(&mut self, slot: usize) -> Vec<NodeId> {
+    pub fn deactivate(&mut self, slot: usize) -> Vec<NodeId> {
         std::mem::take(&mut self.slots[slot].active)
     }
 }

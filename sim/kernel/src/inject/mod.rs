@@ -1,9 +1,14 @@
 //! Faults in action: when they strike, what they do, and how they end.
 
+pub mod disk;
+mod network;
+mod process;
+mod version_skew;
+
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
 use crate::fault::{FaultKind, FaultSpec, Scope};
-use crate::net::{Cut, Way, Window};
+use crate::net::{Cut, Direction, Window};
 use crate::note::Note;
 use crate::operator::Task;
 use crate::settings::Span;
@@ -36,18 +41,18 @@ impl World {
             let (at, (lasts, gap, target)) =
                 (next, draw_occurrence(&mut self.occurrence_stream(slot, occurrence), spec));
             next = next.saturating_add((lasts + gap).max(1));
-            let strikes = spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence));
-            let victims = if strikes { self.victims(spec, target) } else { Vec::new() };
+            let is_selected = spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence));
+            let victims = if is_selected { self.victims(spec, target) } else { Vec::new() };
             (Duration::from_nanos(at), Duration::from_nanos(lasts), victims)
         })
     }
 
-    pub(crate) fn schedule_first_strikes(&mut self) {
+    pub(crate) fn schedule_first_occurrences(&mut self) {
         let settings = Arc::clone(&self.settings);
         for (slot, spec) in settings.faults.iter().enumerate() {
             if !spec.targets.is_empty() && spec.limit > 0 {
                 let wait = draw_span(&mut self.occurrence_stream(slot, 0), spec.every);
-                self.queue.push(wait, Event::Strike(slot as u32));
+                self.queue.push(wait, Event::BeginOccurrence(slot as u32));
                 if spec.kind == FaultKind::NodeJoin {
                     spec.targets.iter().for_each(|target| self.nodes[target.0 as usize].absent = true);
                 }
@@ -61,19 +66,19 @@ impl World {
         self.draw.stream(StreamFor::Fault, (u64::from(key) << 32) | u64::from(occurrence))
     }
 
-    pub(crate) fn strike(&mut self, slot: usize) {
-        if !self.storm.rages() {
+    pub(crate) fn begin_occurrence(&mut self, slot: usize) {
+        if !self.faults.is_active() {
             return;
         }
         let settings = Arc::clone(&self.settings);
         let spec = &settings.faults[slot];
         let is_action = spec.action().is_some();
         let awaits_mark = spec.after.is_some() && !is_action;
-        let Some(occurrence) = self.storm.begin(slot, awaits_mark) else { return };
+        let Some(occurrence) = self.faults.begin(slot, awaits_mark) else { return };
         let mut rng = self.occurrence_stream(slot, occurrence);
         let (lasts, gap, drawn) = draw_occurrence(&mut rng, spec);
-        let target = self.storm.witness(slot).map_or(drawn, |process| self.topology.node_of(process));
-        let is_unfinished = is_action && !self.storm.slots[slot].active.is_empty();
+        let target = self.faults.triggered_by(slot).map_or(drawn, |process| self.topology.node_of(process));
+        let is_unfinished = is_action && !self.faults.slots[slot].active.is_empty();
         if !is_unfinished && spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence)) {
             let event = self.trace.record(What::Strike, self.now, 0, target.0, slot as u32, occurrence, lasts);
             let victims = if spec.kind == FaultKind::Swizzle {
@@ -81,7 +86,7 @@ impl World {
             } else {
                 self.victims(spec, target)
             };
-            self.storm.strikes(self.now, slot, target, &victims);
+            self.faults.activate(self.now, slot, target, &victims);
             if self.trace.narrates() {
                 self.trace.note(event, Note::Struck(victims.clone()));
             }
@@ -92,14 +97,14 @@ impl World {
                     // All victims get the same draws, and so the same offset, chance and length.
                     self.apply(slot, spec, victim, lasts, &mut rng.clone());
                 }
-                self.queue.push(self.now + lasts, Event::Relief(slot as u32));
+                self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
             }
         }
         if occurrence < spec.limit {
             // A fault that waits for a mark is armed before its victim is back, to catch the first mark
             // after the restart.
             let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
-            self.queue.push(self.now + wait.max(1), Event::Strike(slot as u32));
+            self.queue.push(self.now + wait.max(1), Event::BeginOccurrence(slot as u32));
         }
     }
 
@@ -116,27 +121,27 @@ impl World {
     /// Schedules the strikes of armed slots that waited for this mark.
     #[cold]
     pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, kind: &str) {
-        if !self.storm.rages() {
+        if !self.faults.is_active() {
             return;
         }
         let node = self.topology.node_of(process);
         let settings = Arc::clone(&self.settings);
         for (slot, spec) in settings.faults.iter().enumerate() {
             let meant = spec.after.as_deref() == Some(kind) && spec.targets.contains(&node);
-            if !meant || !self.storm.spring(slot, process) {
+            if !meant || !self.faults.trigger(slot, process) {
                 continue;
             }
-            let mut rng = self.occurrence_stream(slot, (1 << 30) | self.storm.occurrence(slot));
+            let mut rng = self.occurrence_stream(slot, (1 << 30) | self.faults.occurrence(slot));
             let octave = rng.next_u64() % TRIGGER_OCTAVES;
             let delay = within(rng.next_u64(), 1, 1 << octave);
-            self.queue.push(at.max(self.now) + delay, Event::Strike(slot as u32));
+            self.queue.push(at.max(self.now) + delay, Event::BeginOccurrence(slot as u32));
         }
     }
 
     fn apply(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, lasts: u64, rng: &mut ChaCha8Rng) {
         use FaultKind as F;
         match spec.kind {
-            F::ProcessCrash | F::PowerLoss => self.crash_or_ambush(slot, spec, target, lasts, rng),
+            F::ProcessCrash | F::PowerLoss => self.inject_crash(slot, spec, target, lasts, rng),
             F::DelayTail | F::Loss | F::Duplication | F::Reordering | F::LateReplay | F::Clog => {
                 self.net.open(self.window(slot, spec, target, lasts));
             }
@@ -158,12 +163,12 @@ impl World {
             | F::LatentError
             | F::MisdirectedWrite
             | F::MisdirectedRead
-            | F::PhantomWrite => self.ail(slot, spec, target, lasts, rng),
+            | F::PhantomWrite => self.inject_disk_fault(slot, spec, target, lasts, rng),
             F::Swizzle => {} // `swizzle` has clogged all victims already.
             F::Reset => self.reset(slot, spec, target, rng),
             F::HalfOpen => self.half_open(slot, spec, target, lasts, rng),
             F::SlowReceiver => {
-                self.net.open(Window { way: Way::Inward, ..self.window(slot, spec, target, lasts) });
+                self.net.open(Window { direction: Direction::Inward, ..self.window(slot, spec, target, lasts) });
             }
             F::SlowMachine => {
                 for kind in [F::SlowReceiver, F::SlowDisk, F::DelayTail] {
@@ -191,26 +196,26 @@ impl World {
         }
     }
 
-    pub(crate) fn relieve(&mut self, slot: usize) {
-        if !self.storm.rages() {
+    pub(crate) fn end_occurrence(&mut self, slot: usize) {
+        if !self.faults.is_active() {
             return; // After healing, the nodes outside the core stay as they are.
         }
-        let victims = self.storm.relieve(slot);
+        let victims = self.faults.deactivate(slot);
         let Some(&target) = victims.first() else { return };
         let kind = self.settings.faults[slot].kind;
-        self.trace.record(What::Relief, self.now, 0, target.0, slot as u32, self.storm.occurrence(slot), 0);
-        self.net.relieve(slot);
+        self.trace.record(What::Relief, self.now, 0, target.0, slot as u32, self.faults.occurrence(slot), 0);
+        self.net.heal_slot(slot);
         for victim in victims {
-            self.relieve_node(slot, kind, victim);
+            self.end_occurrence_on(slot, kind, victim);
         }
     }
 
-    fn relieve_node(&mut self, slot: usize, kind: FaultKind, target: NodeId) {
+    fn end_occurrence_on(&mut self, slot: usize, kind: FaultKind, target: NodeId) {
         self.roll_back(Some(slot), target);
         self.lift_quotas(Some(slot), target);
         let now = self.now;
         let node = &mut self.nodes[target.0 as usize];
-        node.ailments.end(slot);
+        node.disk_faults.end(slot);
         node.clock.relieve(slot);
         node.users.take_if(|(by, _)| *by == slot);
         if kind == FaultKind::ClockDrift {
@@ -223,15 +228,15 @@ impl World {
         let mut peers = self.peers(spec, target);
         let drawn = peers.get(index(rng.next_u64(), peers.len())).copied();
         // A zone is cut off as a whole: its nodes still reach each other.
-        let as_one = spec.scope == Scope::Zone;
-        let zone = if as_one { self.victims(spec, target) } else { Vec::new() };
+        let is_zone = spec.scope == Scope::Zone;
+        let zone = if is_zone { self.victims(spec, target) } else { Vec::new() };
         peers.retain(|peer| !zone.contains(peer));
         let one_way = spec.kind == FaultKind::OneWayPartition;
         let peers = match spec.kind {
             FaultKind::PartialPartition => drawn.map(|drawn| vec![drawn]),
-            _ if spec.peers.is_empty() && !as_one => None,
+            _ if spec.peers.is_empty() && !is_zone => None,
             _ => Some(peers),
         };
-        Cut { slot, kind: spec.kind, target, peers, as_one, outward: !one_way || hears, inward: !one_way || !hears }
+        Cut { slot, kind: spec.kind, target, peers, is_zone, outward: !one_way || hears, inward: !one_way || !hears }
     }
 }

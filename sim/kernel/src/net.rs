@@ -1,6 +1,4 @@
-//! Links between nodes: latencies, and what faults do to messages in transit. Connection faults are in [`links`].
-
-mod links;
+//! Links between nodes: latencies, and what faults do to messages in transit. Connection faults are in [`crate::inject`].
 
 use crate::draw::{Draw, Identity, Purpose, hits, within};
 use crate::fault::FaultKind;
@@ -23,7 +21,7 @@ pub struct Window {
     /// The node whose messages are affected.
     pub target: NodeId,
     /// In which direction, seen from the target.
-    pub way: Way,
+    pub direction: Direction,
     /// Probability per message, in parts per million.
     pub ppm: u32,
     /// The delay that it adds.
@@ -44,7 +42,7 @@ pub struct Window {
 
 /// Which messages of its target a window affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     /// Those it sends and those it receives.
     Both,
     /// Those it sends.
@@ -64,7 +62,7 @@ pub struct Cut {
     /// The nodes it is cut off from; `None` for all others.
     pub peers: Option<Vec<NodeId>>,
     /// Whether the target is cut off together with its zone, whose nodes still reach each other.
-    pub as_one: bool,
+    pub is_zone: bool,
     /// Whether messages from the target are lost.
     pub outward: bool,
     /// Whether messages to the target are lost.
@@ -80,28 +78,28 @@ pub struct Net {
     windows: Vec<Window>,
     cuts: Vec<Cut>,
     /// Windows of slow receivers. They affect messages on arrival, not in transit.
-    slow: Vec<Window>,
+    pub slow: Vec<Window>,
 }
 
 /// What happens to one message in transit.
 #[derive(Clone, Debug, Default)]
-pub struct Journey {
+pub struct Delivery {
     /// Delay of the message; `None` if it is lost.
     pub arrives: Option<u64>,
     /// Delay of a second copy, if there is one.
     pub again: Option<u64>,
     /// The slots of the faults that affected it.
-    pub struck: Vec<usize>,
+    pub slots: Vec<usize>,
 }
 
 impl Window {
     /// Whether it can affect a message that is sent at that time, before any random draw.
     pub fn touches(&self, message: Identity, sent: u64, from: NodeId, to: NodeId) -> bool {
-        (self.from..self.until).contains(&sent) && self.names(message, from, to)
+        (self.from..self.until).contains(&sent) && self.matches(message, from, to)
     }
 
     /// Whether the message's direction, peer and identity are among those that it can affect.
-    pub fn names(&self, message: Identity, from: NodeId, to: NodeId) -> bool {
+    pub fn matches(&self, message: Identity, from: NodeId, to: NodeId) -> bool {
         self.other_end(from, to).is_some_and(|other| self.is_for(other))
             && self.only.as_ref().is_none_or(|only| only.contains(&message.0))
     }
@@ -109,8 +107,8 @@ impl Window {
     /// The target's peer, if the message's direction matches the window's.
     fn other_end(&self, from: NodeId, to: NodeId) -> Option<NodeId> {
         match self.target {
-            target if target == from && self.way != Way::Inward => Some(to),
-            target if target == to && self.way != Way::Outward => Some(from),
+            target if target == from && self.direction != Direction::Inward => Some(to),
+            target if target == to && self.direction != Direction::Outward => Some(from),
             _ => None,
         }
     }
@@ -144,7 +142,7 @@ impl Net {
     }
 
     /// Ends the link faults of a slot's occurrence.
-    pub fn relieve(&mut self, slot: usize) {
+    pub fn heal_slot(&mut self, slot: usize) {
         self.windows.retain(|window| window.slot != slot);
         self.cuts.retain(|cut| cut.slot != slot);
         self.slow.retain(|window| window.slot != slot);
@@ -152,26 +150,26 @@ impl Net {
 
     /// Ends all faults on links between `sound` nodes (by index). Those now active on other
     /// links last forever. From now on, latencies are at their minimum.
-    pub fn heal(&mut self, sound: &[bool], now: u64) {
-        let is_sound = |node: NodeId| sound[node.0 as usize];
-        let broken: Vec<NodeId> = (0..sound.len() as u32).map(NodeId).filter(|node| !is_sound(*node)).collect();
+    pub fn heal(&mut self, in_core: &[bool], now: u64) {
+        let is_in_core = |node: NodeId| in_core[node.0 as usize];
+        let broken: Vec<NodeId> = (0..in_core.len() as u32).map(NodeId).filter(|node| !is_in_core(*node)).collect();
         self.windows.retain_mut(|window| {
-            if is_sound(window.target) {
+            if is_in_core(window.target) {
                 let named = |node: &NodeId| window.peers.is_empty() || window.peers.contains(node);
                 window.peers = broken.iter().copied().filter(named).collect();
             }
-            let stays = !(is_sound(window.target) && window.peers.is_empty());
+            let stays = !(is_in_core(window.target) && window.peers.is_empty());
             let is_open = (window.from..window.until).contains(&now);
             window.until = FOREVER;
             stays && is_open
         });
         self.cuts.retain_mut(|cut| {
-            if is_sound(cut.target) {
+            if is_in_core(cut.target) {
                 cut.peers = Some(match cut.peers.take() {
-                    Some(peers) => peers.into_iter().filter(|peer| !is_sound(*peer)).collect(),
+                    Some(peers) => peers.into_iter().filter(|peer| !is_in_core(*peer)).collect(),
                     None => broken.clone(),
                 });
-            } else if cut.as_one {
+            } else if cut.is_zone {
                 // Nodes of its zone that are repaired are no longer on its side.
                 cut.peers = None;
             }
@@ -179,7 +177,7 @@ impl Net {
         });
         self.slow.retain_mut(|window| {
             window.until = FOREVER;
-            !is_sound(window.target)
+            !is_in_core(window.target)
         });
         (self.latency.1, self.local.1) = (self.latency.0, self.local.0);
     }
@@ -214,7 +212,7 @@ impl Net {
     }
 
     /// The slot of a window that may affect messages between the nodes, in that direction.
-    pub fn hindrance(&self, from: NodeId, to: NodeId) -> Option<usize> {
+    pub fn window_between(&self, from: NodeId, to: NodeId) -> Option<usize> {
         let meets = |window: &&Window| window.other_end(from, to).is_some_and(|other| window.is_for(other));
         self.windows.iter().chain(&self.slow).find(meets).map(|window| window.slot)
     }
@@ -229,16 +227,16 @@ impl Net {
     }
 
     /// Draws what happens to a message between two nodes while faults are active.
-    pub fn journey(&mut self, draw: &Draw, message: Identity, sent: u64, from: NodeId, to: NodeId) -> Journey {
+    pub fn delivery(&mut self, draw: &Draw, message: Identity, sent: u64, from: NodeId, to: NodeId) -> Delivery {
         let (mut delay, mut held) = (self.latency(draw, message, false), 0);
-        let mut journey = Journey::default();
+        let mut delivery = Delivery::default();
         if let Some(slot) = self.cut_between(from, to) {
-            journey.struck.push(slot);
-            return journey;
+            delivery.slots.push(slot);
+            return delivery;
         }
         let slowest = self.latency.1;
         for window in self.windows.iter_mut().filter(|window| window.touches(message, sent, from, to)) {
-            if journey.struck.last() == Some(&window.slot) {
+            if delivery.slots.last() == Some(&window.slot) {
                 continue; // One occurrence struck both ends; it affects the message only once.
             }
             let bits = draw.slot_bits(message, window.key as usize);
@@ -246,23 +244,23 @@ impl Net {
             if !always && !hits(bits, window.ppm) {
                 continue;
             }
-            journey.struck.push(window.slot);
+            delivery.slots.push(window.slot);
             let amount_bits = crate::draw::fold(bits | 1, 0x9fb2_1c65_1e98_df25 ^ message.0);
             let amount = window.amount.draw(amount_bits);
             match window.kind {
                 FaultKind::HalfOpen if window.room > 0 => {
                     window.room -= 1;
-                    return Journey { struck: journey.struck, ..Journey::default() };
+                    return Delivery { slots: delivery.slots, ..Delivery::default() };
                 }
                 // Two clogs on one link both end when the later one does.
                 _ if always => held = held.max(window.until - sent),
-                FaultKind::Loss => return journey,
-                FaultKind::Duplication => journey.again = Some(delay + within(amount_bits, 0, slowest)),
-                FaultKind::LateReplay => journey.again = Some(delay + amount),
+                FaultKind::Loss => return delivery,
+                FaultKind::Duplication => delivery.again = Some(delay + within(amount_bits, 0, slowest)),
+                FaultKind::LateReplay => delivery.again = Some(delay + amount),
                 _ => delay = (delay + amount).min(FOREVER),
             }
         }
-        journey.arrives = Some(delay + held);
-        journey
+        delivery.arrives = Some(delay + held);
+        delivery
     }
 }

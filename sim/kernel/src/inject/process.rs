@@ -4,7 +4,7 @@ use crate::draw::{Identity, Step, StreamFor, index};
 use crate::event::{Event, Message};
 use crate::fault::{FaultKind, FaultSpec, Scope};
 use crate::net::FOREVER;
-use crate::process::Ambush;
+use crate::process::DeferredCrash;
 use crate::queue::Revision;
 use crate::trace::What;
 use crate::world::World;
@@ -17,7 +17,7 @@ use rand_core::Rng;
 use std::sync::Arc;
 
 /// A crash that waits for an effect strikes at one of this many next effects.
-const AMBUSH_EFFECTS: u64 = 12;
+const DEFERRED_EFFECTS_MAX: u64 = 12;
 /// Marks the random stream that decides what a power loss leaves.
 const LOSS_STREAM: u32 = 1 << 31;
 
@@ -35,7 +35,7 @@ impl World {
     }
 
     /// Half of the crashes strike now; the others wait for one of the victim's next effects.
-    pub(crate) fn crash_or_ambush(
+    pub(crate) fn inject_crash(
         &mut self,
         slot: usize,
         spec: &FaultSpec,
@@ -47,17 +47,17 @@ impl World {
         let Some(&drawn) = all.get(index(rng.next_u64(), all.len())) else { return };
         // If the fault waited for a mark, the process that made it is in the middle of what follows,
         // such as its recovery.
-        let witness = self.storm.witness(slot).filter(|process| all.contains(process));
-        let victim = witness.unwrap_or(drawn);
+        let triggered_by = self.faults.triggered_by(slot).filter(|process| all.contains(process));
+        let victim = triggered_by.unwrap_or(drawn);
         let power = spec.kind == FaultKind::PowerLoss;
         // A fault on many nodes strikes them all in the same instant, and one that waited for a mark
         // strikes right after it.
         let may_wait = spec.scope == Scope::Node && spec.after.is_none();
         let waits = rng.next_u64().is_multiple_of(2) && may_wait;
-        let effects_left = (rng.next_u64() % AMBUSH_EFFECTS) as u32;
+        let effects_left = (rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
         if waits {
-            let ambush = Ambush { slot: slot as u32, effects_left, down_for: lasts, power };
-            self.processes[victim.0 as usize].ambush = Some(ambush);
+            let deferred_crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
+            self.processes[victim.0 as usize].deferred_crash = Some(deferred_crash);
         } else if power {
             self.lose_power(slot, target, lasts);
         } else {
@@ -66,16 +66,16 @@ impl World {
     }
 
     /// Carries out a crash that waited for an effect.
-    pub(crate) fn spring(&mut self, victim: ProcessId, incarnation: u32, ambush: Ambush) {
+    pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, deferred_crash: DeferredCrash) {
         let it = &self.processes[victim.0 as usize];
-        if !self.storm.rages() || it.incarnation != incarnation {
+        if !self.faults.is_active() || it.incarnation != incarnation {
             return;
         }
-        let (slot, node) = (ambush.slot as usize, it.node);
-        if ambush.power {
-            self.lose_power(slot, node, ambush.down_for);
+        let (slot, node) = (deferred_crash.slot as usize, it.node);
+        if deferred_crash.power {
+            self.lose_power(slot, node, deferred_crash.down_for);
         } else {
-            self.kill(slot, victim, ambush.down_for);
+            self.kill(slot, victim, deferred_crash.down_for);
         }
     }
 
@@ -85,7 +85,7 @@ impl World {
         let all = self.topology.on(target).iter().copied();
         let spare: Vec<ProcessId> = all.filter(|process| self.is_spare(*process)).collect();
         let Some(&victim) = spare.get(index(rng.next_u64(), spare.len())) else { return };
-        self.storm.fired(slot);
+        self.faults.fired(slot);
         self.processes[victim.0 as usize].lost = true;
         self.end(victim, "lost", 0);
     }
@@ -97,7 +97,7 @@ impl World {
             |id: &ProcessId| self.processes[id.0 as usize].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
         let parents: Vec<ProcessId> = self.topology.on(target).iter().copied().filter(has_child).collect();
         let Some(&process) = parents.get(index(rng.next_u64(), parents.len())) else { return };
-        self.storm.fired(slot);
+        self.faults.fired(slot);
         let (incarnation, cause) = (self.processes[process.0 as usize].incarnation, self.trace.events());
         self.queue
             .push(self.now, Event::Alarm { process, incarnation, alarm, cause, identity: Identity(rng.next_u64()) });
@@ -106,7 +106,7 @@ impl World {
     /// Boots a node that has been missing since the start.
     pub(crate) fn join(&mut self, slot: usize, target: NodeId) {
         if std::mem::take(&mut self.nodes[target.0 as usize].absent) {
-            self.storm.fired(slot);
+            self.faults.fired(slot);
             self.topology
                 .on(target)
                 .iter()
@@ -116,10 +116,10 @@ impl World {
 
     /// Ends all processes of a node for good.
     pub(crate) fn leave(&mut self, slot: usize, target: NodeId) {
-        self.storm.damages(target);
+        self.faults.record_damage(target);
         for &process in Arc::clone(self.topology.on(target)).iter() {
             if !std::mem::replace(&mut self.processes[process.0 as usize].lost, true) {
-                self.storm.fired(slot);
+                self.faults.fired(slot);
                 self.end(process, "lost", 0);
             }
         }
@@ -152,7 +152,7 @@ impl World {
     /// Kills one process; it starts again after `lasts`.
     fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
         if self.processes[victim.0 as usize].is_up() {
-            self.storm.fired(slot);
+            self.faults.fired(slot);
             self.end(victim, "crash", lasts);
         }
     }
@@ -228,10 +228,10 @@ impl World {
 
     pub(crate) fn lose_power(&mut self, slot: usize, target: NodeId, lasts: u64) {
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
-        let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.storm.occurrence(slot);
+        let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);
         if self.switch_off(target, lasts, &mut rng) {
-            self.storm.fired(slot);
+            self.faults.fired(slot);
         }
     }
 
@@ -251,7 +251,7 @@ impl World {
             self.trace.narrate(format!("unsynced changes: {dropped} dropped, {torn} torn, {kept} kept"));
         }
         for slot in loss.phantoms {
-            self.storm.fired(slot);
+            self.faults.fired(slot);
         }
         anyone_up || loss.dropped + loss.torn > 0
     }
@@ -266,7 +266,7 @@ impl World {
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let it = &mut self.processes[process.0 as usize];
             if it.is_up() {
-                self.storm.fired(slot);
+                self.faults.fired(slot);
             }
             let inside_a_span = it.busy_until > now;
             if it.hung_until > now {

@@ -1,7 +1,5 @@
 //! Storage faults: how they start and end on a node's disk, and what they destroy at once.
-//! Their effects on disk calls are in [`calls`].
-
-pub mod calls;
+//! Their effects on disk calls are in [`crate::inject::disk`].
 
 use crate::disk::{FileSystem, Ino};
 use crate::draw::{Identity, Step, hits, within};
@@ -16,46 +14,46 @@ use std::collections::BTreeSet;
 
 /// The active storage faults of a node, in the order of their slots.
 #[derive(Clone, Debug, Default)]
-pub struct Ailments(Vec<Ailment>);
+pub struct DiskFaults(pub Vec<DiskFault>);
 
 #[derive(Clone, Debug)]
-struct Ailment {
+pub struct DiskFault {
     /// The fault slot.
-    slot: usize,
+    pub slot: usize,
     /// Keys its random draws.
-    key: usize,
-    kind: FaultKind,
+    pub key: usize,
+    pub kind: FaultKind,
     /// Probability per call, in parts per million.
-    ppm: u32,
+    pub ppm: u32,
     /// The least and the greatest delay that it adds to a call, in nanoseconds.
-    amount: (u64, u64),
+    pub amount: (u64, u64),
     /// When the occurrence ends, in true time.
-    until: u64,
+    pub until: u64,
     /// Bytes that still fit on a full disk.
-    room: u64,
+    pub room: u64,
     /// The files for which it has already failed a sync.
-    owned_up: BTreeSet<Ino>,
+    pub failed_syncs: BTreeSet<Ino>,
 }
 
 /// A full disk still accepts up to this many bytes, so that the last write is short.
 const LAST_BYTES: u64 = 8_192;
 
-impl Ailments {
+impl DiskFaults {
     /// Whether no storage fault is active. Calls on a healthy disk check nothing else.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    fn add(&mut self, ailment: Ailment) {
-        self.0.push(ailment);
+    fn add(&mut self, fault: DiskFault) {
+        self.0.push(fault);
         // Sorted, so that the error a call gets does not depend on which fault struck first.
-        self.0.sort_by_key(|ailment| ailment.slot);
+        self.0.sort_by_key(|fault| fault.slot);
     }
 
     /// Ends the slot's occurrence.
     pub fn end(&mut self, slot: usize) {
-        self.0.retain(|ailment| ailment.slot != slot);
+        self.0.retain(|fault| fault.slot != slot);
     }
 
     /// Ends all of them.
@@ -64,19 +62,26 @@ impl Ailments {
     }
 
     /// Makes all of them permanent.
-    pub fn stay_for_ever(&mut self) {
-        self.0.iter_mut().for_each(|ailment| ailment.until = FOREVER);
+    pub fn make_permanent(&mut self) {
+        self.0.iter_mut().for_each(|fault| fault.until = FOREVER);
     }
 }
 
 impl World {
     /// Starts a storage fault on a node.
-    pub(crate) fn ail(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, lasts: u64, rng: &mut ChaCha8Rng) {
+    pub(crate) fn inject_disk_fault(
+        &mut self,
+        slot: usize,
+        spec: &FaultSpec,
+        target: NodeId,
+        lasts: u64,
+        rng: &mut ChaCha8Rng,
+    ) {
         match spec.kind {
             FaultKind::HostLoss => self.lose_host(slot, target, lasts),
-            FaultKind::BitRot | FaultKind::LatentError => self.decay(slot, spec, target, rng.next_u64()),
+            FaultKind::BitRot | FaultKind::LatentError => self.corrupt_at_rest(slot, spec, target, rng.next_u64()),
             kind => {
-                self.nodes[target.0 as usize].ailments.add(Ailment {
+                self.nodes[target.0 as usize].disk_faults.add(DiskFault {
                     slot,
                     key: self.settings.fault_key(slot) as usize,
                     kind,
@@ -84,14 +89,14 @@ impl World {
                     amount: (nanos(spec.amount.least), nanos(spec.amount.most)),
                     until: self.now + lasts,
                     room: within(rng.next_u64(), 0, LAST_BYTES),
-                    owned_up: BTreeSet::new(),
+                    failed_syncs: BTreeSet::new(),
                 });
             }
         }
     }
 
     /// Ends a hung call of `process` now, and moves the effects that it delayed forward by the time saved.
-    pub(crate) fn unhang(&mut self, process: ProcessId) {
+    pub(crate) fn end_hung_call(&mut self, process: ProcessId) {
         let it = &mut self.processes[process.0 as usize];
         let rest = it.hung_until.saturating_sub(self.now);
         if rest > 0 && it.busy_until >= it.hung_until {
@@ -108,12 +113,12 @@ impl World {
         let fresh = FileSystem::of(&self.settings.disk);
         let gone = std::mem::replace(&mut self.nodes[target.0 as usize].disk, fresh);
         if !gone.is_new() {
-            self.storm.damages(target);
+            self.faults.record_damage(target);
         }
     }
 
     /// Flips bits or makes sectors unreadable at rest. Each file has its own random draws.
-    fn decay(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, bits: u64) {
+    fn corrupt_at_rest(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, bits: u64) {
         let (draw, now, key) = (self.draw, self.now, self.settings.fault_key(slot) as usize);
         for ino in self.nodes[target.0 as usize].disk.files() {
             let about = |nth| draw.slot_bits(Identity(bits).then(Step::Disk, ino, nth), key);
@@ -126,7 +131,7 @@ impl World {
                 _ => (disk.spoil(ino, about(1), slot, now), "a sector becomes unreadable at byte"),
             };
             let Some(place) = place else { continue };
-            self.storm.damages(target);
+            self.faults.record_damage(target);
             if self.trace.narrates() {
                 let path = self.nodes[target.0 as usize].disk.path_of(ino).unwrap_or_default();
                 self.trace.narrate(format!("{what} {place} of {path}"));

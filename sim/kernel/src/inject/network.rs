@@ -1,10 +1,10 @@
 //! Connection faults: nodes clogged in turn, connections that break in the middle of a frame,
 //! half-open connections and slow receivers.
 
-use super::{FOREVER, Way, Window};
 use crate::draw::{Identity, index, within};
 use crate::event::{Event, Message};
 use crate::fault::{FaultSpec, Scope};
+use crate::net::{Direction, FOREVER, Window};
 use crate::queue::Revision;
 use crate::world::{World, encoded};
 use contract::codec::Frame;
@@ -19,7 +19,7 @@ impl World {
             slot,
             kind: spec.kind,
             target,
-            way: Way::Both,
+            direction: Direction::Both,
             ppm: spec.chance_ppm,
             amount: spec.amount,
             from: self.now,
@@ -79,8 +79,8 @@ impl World {
     ) {
         let peers = self.peers(spec, target);
         let Some(&peer) = peers.get(index(rng.next_u64(), peers.len())) else { return };
-        let way = if rng.next_u64().is_multiple_of(2) { Way::Outward } else { Way::Inward };
-        self.net.open(Window { way, peers: vec![peer], ..self.window(slot, spec, target, lasts) });
+        let direction = if rng.next_u64().is_multiple_of(2) { Direction::Outward } else { Direction::Inward };
+        self.net.open(Window { direction, peers: vec![peer], ..self.window(slot, spec, target, lasts) });
     }
 
     /// Breaks the target's connections to one of its peers, or to all (drawn). Messages in flight
@@ -90,9 +90,9 @@ impl World {
         let Some(&peer) = peers.get(index(rng.next_u64(), peers.len())) else { return };
         let peers = if rng.next_u64().is_multiple_of(2) { peers } else { vec![peer] };
         let window = Window { peers, ..self.window(slot, spec, target, 0) };
-        let lost = self.take_under_way(&window);
+        let lost = self.take_in_flight(&window);
         for message in &lost {
-            self.storm.meets(self.now, slot, self.topology.node_of(message.from), message.identity);
+            self.faults.fired_on_message(self.now, slot, self.topology.node_of(message.from), message.identity);
             self.lose(message);
         }
         if let Some(last) = lost.last() {
@@ -105,7 +105,7 @@ impl World {
 
     /// Removes the messages in flight on the window's links from the queue and returns them in
     /// the order in which they were sent. Late replays are not on any connection and stay.
-    fn take_under_way(&mut self, window: &Window) -> Vec<Message> {
+    fn take_in_flight(&mut self, window: &Window) -> Vec<Message> {
         let (now, topology) = (self.now, &self.topology);
         let mut taken = Vec::new();
         self.queue.revise(|_, event| {
@@ -113,7 +113,7 @@ impl World {
             let Some(to) = topology.find(message.to) else { return Revision::Keep };
             let from = topology.node_of(message.from);
             let left = message.sent <= now && message.copied_by.is_none() && from != to;
-            if !left || !window.names(message.identity, from, to) {
+            if !left || !window.matches(message.identity, from, to) {
                 return Revision::Keep;
             }
             taken.push(message.clone());
@@ -131,7 +131,7 @@ impl World {
         for window in self.net.slow.iter().filter(|window| window.touches(message, self.now, a, b)) {
             let bits = self.draw.slot_bits(message, window.key as usize);
             longer = (longer + window.amount.draw(bits)).min(FOREVER);
-            self.storm.meets(self.now, window.slot, a, message);
+            self.faults.fired_on_message(self.now, window.slot, a, message);
         }
         longer
     }
@@ -146,7 +146,7 @@ impl World {
         let held = waiting.iter().filter(|event| matches!(event, Event::Message(_))).count();
         let full = held >= self.settings.network.buffer;
         if full {
-            self.storm.meets(self.now, slot, a, message.identity);
+            self.faults.fired_on_message(self.now, slot, a, message.identity);
         }
         full
     }

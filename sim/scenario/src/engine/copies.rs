@@ -11,12 +11,12 @@ use std::collections::BTreeSet;
 
 /// The oracles of a copy, which follow the original run.
 #[derive(Clone)]
-pub(crate) struct Passenger {
+pub(crate) struct CopyOracles {
     pub(crate) judge: Judge,
     pub(crate) core: BTreeSet<NodeId>,
 }
 
-impl Passenger {
+impl CopyOracles {
     /// Processes the run's next marks.
     pub(crate) fn observe(&mut self, marks: &[Observed]) {
         marks.iter().for_each(|mark| _ = self.judge.observe(mark));

@@ -1,12 +1,12 @@
 //! How storage faults affect disk calls. Every random choice is keyed by the call's identity
 //! and the fault's slot. A fault counts as fired if it changed what the call did.
 
-use super::{Ailment, Ailments};
 use crate::disk::{Doer, Ino};
+use crate::disk_fault::{DiskFault, DiskFaults};
 use crate::draw::{Draw, Identity, Step, hits, within};
 use crate::fault::FaultKind;
 use crate::settings::Profile;
-use crate::syscall::Scope;
+use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::DiskError;
 use std::ops::Range;
@@ -31,7 +31,7 @@ pub(crate) struct Refusal {
 
 /// What a disk call is about to do, as far as faults distinguish it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Errand {
+pub(crate) enum Operation {
     /// Open an existing file for reading.
     OpenToRead,
     /// Open an existing file for writing.
@@ -55,28 +55,30 @@ pub(crate) enum Errand {
 }
 
 /// The error with which a fault refuses an errand, and its probability in parts per million.
-fn refusal(kind: FaultKind, errand: Errand, ppm: u32) -> Option<(DiskError, u32)> {
-    use Errand as E;
+fn refusal(kind: FaultKind, operation: Operation, ppm: u32) -> Option<(DiskError, u32)> {
     use FaultKind as F;
-    let syncs = matches!(errand, E::Sync | E::SyncClean);
-    let changes = !matches!(errand, E::OpenToRead | E::Read | E::SyncClean);
+    use Operation as E;
+    let syncs = matches!(operation, E::Sync | E::SyncClean);
+    let changes = !matches!(operation, E::OpenToRead | E::Read | E::SyncClean);
     match kind {
-        F::TooManyOpen if matches!(errand, E::OpenToRead | E::OpenToWrite | E::Create) => {
+        F::TooManyOpen if matches!(operation, E::OpenToRead | E::OpenToWrite | E::Create) => {
             Some((DiskError::TooManyOpen, ppm))
         }
         F::ReadOnly if changes => Some((DiskError::ReadOnly, ALWAYS_PPM)),
         F::DiskError if !syncs => Some((DiskError::Io, ppm)),
         F::FsyncFailure if syncs => Some((DiskError::Io, ppm)),
-        F::InodeExhaustion if matches!(errand, E::Create | E::MakeDirectory) => Some((DiskError::NoSpace, ALWAYS_PPM)),
-        F::DiskFull if matches!(errand, E::Create | E::MakeDirectory | E::Rename) => {
+        F::InodeExhaustion if matches!(operation, E::Create | E::MakeDirectory) => {
+            Some((DiskError::NoSpace, ALWAYS_PPM))
+        }
+        F::DiskFull if matches!(operation, E::Create | E::MakeDirectory | E::Rename) => {
             Some((DiskError::NoSpace, FULL_NAME_PPM))
         }
-        F::DiskFull if errand == E::Sync => Some((DiskError::NoSpace, FULL_SYNC_PPM)),
+        F::DiskFull if operation == E::Sync => Some((DiskError::NoSpace, FULL_SYNC_PPM)),
         _ => None,
     }
 }
 
-impl Ailment {
+impl DiskFault {
     /// Whether it is of this kind and still lasts at `time`.
     fn is(&self, kind: FaultKind, time: u64) -> bool {
         self.kind == kind && time <= self.until
@@ -88,39 +90,39 @@ impl Ailment {
     }
 }
 
-impl Ailments {
+impl DiskFaults {
     /// The faults of one kind that affect a call made at `time`. A handler runs ahead of the world's clock, so a
     /// fault that is still listed may have ended by then.
-    fn met(&self, kind: FaultKind, draw: &Draw, about: Identity, time: u64) -> impl Iterator<Item = &Ailment> {
+    fn affecting(&self, kind: FaultKind, draw: &Draw, about: Identity, time: u64) -> impl Iterator<Item = &DiskFault> {
         self.0.iter().filter(move |it| it.is(kind, time) && hits(it.bits(draw, about, 0), it.ppm))
     }
 }
 
-impl Scope<'_> {
-    fn ailments(&mut self) -> &mut Ailments {
-        &mut self.world.nodes[self.node.0 as usize].ailments
+impl ProcessHost<'_> {
+    fn disk_faults(&mut self) -> &mut DiskFaults {
+        &mut self.world.nodes[self.node.0 as usize].disk_faults
     }
 
     /// The faults of one kind that affect the call: the slot of each, and random bits for its effect.
-    fn met(&mut self, kind: FaultKind, about: Identity) -> Vec<(usize, u64)> {
+    fn affecting(&mut self, kind: FaultKind, about: Identity) -> Vec<(usize, u64)> {
         let (draw, time) = (self.world.draw, self.local);
-        self.ailments().met(kind, &draw, about, time).map(|it| (it.slot, it.bits(&draw, about, 1))).collect()
+        self.disk_faults().affecting(kind, &draw, about, time).map(|it| (it.slot, it.bits(&draw, about, 1))).collect()
     }
 
     /// How long a call takes if it normally takes `usual`. A slow disk adds a delay; a hung one
     /// returns at the end of the occurrence.
     #[cold]
     pub(crate) fn prolonged(&mut self, about: Identity, usual: u64) -> u64 {
-        let World { nodes, processes, storm, draw, .. } = &mut *self.world;
-        let ailments = &nodes[self.node.0 as usize].ailments;
+        let World { nodes, processes, faults, draw, .. } = &mut *self.world;
+        let disk_faults = &nodes[self.node.0 as usize].disk_faults;
         let mut time = usual;
-        for slow in ailments.met(FaultKind::SlowDisk, draw, about, self.local) {
-            storm.fired(slow.slot);
+        for slow in disk_faults.affecting(FaultKind::SlowDisk, draw, about, self.local) {
+            faults.fired(slow.slot);
             time = time.saturating_add(within(slow.bits(draw, about, 1), slow.amount.0, slow.amount.1));
         }
-        for hung in ailments.met(FaultKind::HungDisk, draw, about, self.local) {
+        for hung in disk_faults.affecting(FaultKind::HungDisk, draw, about, self.local) {
             if hung.until > self.local.saturating_add(time) {
-                storm.fired(hung.slot);
+                faults.fired(hung.slot);
                 time = hung.until - self.local;
                 processes[self.process.0 as usize].hung_until = hung.until;
             }
@@ -131,16 +133,16 @@ impl Scope<'_> {
     /// Whether the disk refuses the errand. A failing device may report the error after the work
     /// was done; a full or read-only file system refuses it beforehand.
     #[cold]
-    pub(crate) fn refusal(&mut self, about: Identity, errand: Errand) -> Option<Refusal> {
+    pub(crate) fn refusal(&mut self, about: Identity, operation: Operation) -> Option<Refusal> {
         let (draw, time) = (self.world.draw, self.local);
-        let refuses = |it: &Ailment| {
-            let (error, ppm) = refusal(it.kind, errand, it.ppm).filter(|_| time <= it.until)?;
-            let changes = !matches!(errand, Errand::Read | Errand::OpenToRead | Errand::OpenToWrite);
+        let refuses = |it: &DiskFault| {
+            let (error, ppm) = refusal(it.kind, operation, it.ppm).filter(|_| time <= it.until)?;
+            let changes = !matches!(operation, Operation::Read | Operation::OpenToRead | Operation::OpenToWrite);
             let done = error == DiskError::Io && changes && hits(it.bits(&draw, about, 2), DONE_PPM);
             hits(it.bits(&draw, about, 0), ppm).then_some((it.slot, Refusal { error, done }))
         };
-        let (slot, refusal) = self.ailments().0.iter().find_map(refuses)?;
-        self.world.storm.fired(slot);
+        let (slot, refusal) = self.disk_faults().0.iter().find_map(refuses)?;
+        self.world.faults.fired(slot);
         Some(refusal)
     }
 
@@ -148,9 +150,9 @@ impl Scope<'_> {
     #[cold]
     pub(crate) fn shortened(&mut self, about: Identity, whole: usize) -> usize {
         let mut count = whole;
-        for (slot, bits) in self.met(FaultKind::ShortIo, about) {
+        for (slot, bits) in self.affecting(FaultKind::ShortIo, about) {
             if count > 1 {
-                self.world.storm.fired(slot);
+                self.world.faults.fired(slot);
                 count = within(bits, 1, count as u64 - 1) as usize;
             }
         }
@@ -160,12 +162,12 @@ impl Scope<'_> {
     /// How many of `wanted` new bytes fit on a full disk.
     #[cold]
     pub(crate) fn last_room(&mut self, wanted: u64) -> u64 {
-        let World { nodes, storm, .. } = &mut *self.world;
+        let World { nodes, faults, .. } = &mut *self.world;
         let mut room = wanted;
-        let ailments = nodes[self.node.0 as usize].ailments.0.iter_mut();
-        for full in ailments.filter(|it| it.is(FaultKind::DiskFull, self.local)) {
+        let disk_faults = nodes[self.node.0 as usize].disk_faults.0.iter_mut();
+        for full in disk_faults.filter(|it| it.is(FaultKind::DiskFull, self.local)) {
             if wanted > full.room {
-                storm.fired(full.slot);
+                faults.fired(full.slot);
             }
             room = room.min(full.room);
             full.room -= wanted.min(full.room);
@@ -176,16 +178,16 @@ impl Scope<'_> {
     /// Fails the first sync of each dirty file or directory, and marks its pages clean. Journaled
     /// directories are spared, because a file system does not survive a failed write to its journal.
     #[cold]
-    pub(crate) fn fails_and_forgets(&mut self, ino: Ino) -> Result<(), DiskError> {
+    pub(crate) fn fail_first_sync(&mut self, ino: Ino) -> Result<(), DiskError> {
         let journaled = self.disk().profile() != Profile::PosixMin && self.disk().directory(ino).is_ok();
         if journaled || !self.disk().is_dirty(ino) {
             return Ok(());
         }
         let time = self.local;
-        let mut lies = self.ailments().0.iter_mut().filter(|it| it.is(FaultKind::FsyncLie, time));
-        let Some(slot) = lies.find_map(|it| it.owned_up.insert(ino).then_some(it.slot)) else { return Ok(()) };
+        let mut lies = self.disk_faults().0.iter_mut().filter(|it| it.is(FaultKind::FsyncLie, time));
+        let Some(slot) = lies.find_map(|it| it.failed_syncs.insert(ino).then_some(it.slot)) else { return Ok(()) };
         let event = self.world.now;
-        self.world.storm.fired(slot);
+        self.world.faults.fired(slot);
         self.disk().abandon(ino, event)?;
         Err(DiskError::Io)
     }
@@ -193,7 +195,7 @@ impl Scope<'_> {
     /// Writes the bytes to another place if a fault says so, and returns whether it did. The
     /// intended range keeps its contents, and the file grows as if it had been written.
     #[cold]
-    pub(crate) fn misplaced(
+    pub(crate) fn misdirect_write(
         &mut self,
         about: Identity,
         (ino, offset): (Ino, usize),
@@ -201,7 +203,7 @@ impl Scope<'_> {
         doer: Doer,
     ) -> Result<bool, DiskError> {
         let end = offset + bytes.len();
-        for (slot, bits) in self.met(FaultKind::MisdirectedWrite, about) {
+        for (slot, bits) in self.affecting(FaultKind::MisdirectedWrite, about) {
             let process = self.process;
             let Some((victim, start)) = self.disk().elsewhere(process, (ino, offset..end), bits) else { continue };
             let mut room = self.disk().len(victim)? - start;
@@ -212,7 +214,7 @@ impl Scope<'_> {
                 self.disk().resize(ino, end, doer)?;
             }
             self.disk().write(victim, start, &bytes[..bytes.len().min(room)], doer)?;
-            self.world.storm.fired(slot);
+            self.world.faults.fired(slot);
             self.damage(|disk| format!("written to byte {start} of {}", disk.path_of(victim).unwrap_or_default()));
             return Ok(true);
         }
@@ -222,21 +224,21 @@ impl Scope<'_> {
     /// Makes the device drop the write just made, if a fault says so. The fault counts as fired
     /// when a power loss reveals it, and as damage once a sync has reported success.
     #[cold]
-    pub(crate) fn forgotten(&mut self, about: Identity, ino: Ino) {
-        if let Some((slot, _)) = self.met(FaultKind::PhantomWrite, about).first() {
+    pub(crate) fn make_phantom(&mut self, about: Identity, ino: Ino) {
+        if let Some((slot, _)) = self.affecting(FaultKind::PhantomWrite, about).first() {
             self.disk().forget_last(ino, *slot);
         }
     }
 
     /// Replaces the bytes just read with those of another place, if a fault says so.
     #[cold]
-    pub(crate) fn misread(
+    pub(crate) fn misdirect_read(
         &mut self,
         about: Identity,
         (ino, offset): (Ino, usize),
         into: &mut [u8],
     ) -> Result<(), DiskError> {
-        for (slot, bits) in self.met(FaultKind::MisdirectedRead, about) {
+        for (slot, bits) in self.affecting(FaultKind::MisdirectedRead, about) {
             let right = (ino, offset..offset + into.len());
             let process = self.process;
             let Some((other, start)) = self.disk().elsewhere(process, right, bits) else { continue };
@@ -244,7 +246,7 @@ impl Scope<'_> {
             self.disk().read(other, start, &mut wrong)?;
             if wrong != into {
                 into.copy_from_slice(&wrong);
-                self.world.storm.fired(slot);
+                self.world.faults.fired(slot);
             }
         }
         Ok(())
@@ -252,17 +254,20 @@ impl Scope<'_> {
 
     /// Checks a read for corruption at rest. An unreadable sector fails it; a flipped bit does not.
     #[cold]
-    pub(crate) fn meets_blemishes(&mut self, ino: Ino, range: Range<usize>) -> Result<(), DiskError> {
-        let met: Vec<(usize, bool)> =
+    pub(crate) fn check_corruption(&mut self, ino: Ino, range: Range<usize>) -> Result<(), DiskError> {
+        let affecting: Vec<(usize, bool)> =
             self.disk().blemishes(ino, range).map(|blemish| (blemish.slot, blemish.unreadable)).collect();
-        let fails = met.iter().any(|(_, unreadable)| *unreadable);
-        met.iter().filter(|(_, unreadable)| *unreadable == fails).for_each(|(slot, _)| self.world.storm.fired(*slot));
+        let fails = affecting.iter().any(|(_, unreadable)| *unreadable);
+        affecting
+            .iter()
+            .filter(|(_, unreadable)| *unreadable == fails)
+            .for_each(|(slot, _)| self.world.faults.fired(*slot));
         if fails { Err(DiskError::Io) } else { Ok(()) }
     }
 
     /// Records that durable data of this node was lost or corrupted.
     pub(crate) fn damage(&mut self, what: impl FnOnce(&crate::disk::FileSystem) -> String) {
-        self.world.storm.damages(self.node);
+        self.world.faults.record_damage(self.node);
         if self.world.trace.narrates() {
             let text = what(&self.world.nodes[self.node.0 as usize].disk);
             self.world.trace.narrate(text);
