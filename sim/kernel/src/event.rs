@@ -1,7 +1,6 @@
 //! The events that a world schedules.
 
 use crate::draw::Identity;
-use crate::process::DeferredCrash;
 use crate::queue::Touch;
 use contract::timer::Alarm;
 use contract::{Payload, ProcessId};
@@ -22,6 +21,20 @@ pub struct Message {
     /// The length of its encoding, once it waits in a send queue.
     pub bytes: Option<u32>,
     pub payload: Box<dyn Payload>,
+}
+
+/// A crash scheduled by a number of effects instead of a time. Random times rarely fall
+/// between two effects of a fast handler, but that is where recovery bugs show.
+#[derive(Clone, Copy, Debug)]
+pub struct DeferredCrash {
+    /// The fault slot that scheduled it.
+    pub slot: u32,
+    /// Effects until it strikes; 0 strikes before the next one.
+    pub effects_left: u32,
+    /// How long the victim stays down.
+    pub down_for: u64,
+    /// Whether the whole node loses power.
+    pub power: bool,
 }
 
 /// A scheduled event.

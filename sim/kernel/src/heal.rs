@@ -1,9 +1,9 @@
 //! Healing: faults end, and what they broke is repaired, or stays broken for good.
 
 use crate::event::Event;
-use crate::net::FOREVER;
 use crate::process::{Node, Process};
 use crate::queue::Revision;
+use crate::span::FOREVER;
 use crate::world::World;
 use contract::NodeId;
 use std::collections::BTreeSet;

@@ -27,6 +27,7 @@ mod peek;
 mod process;
 pub mod queue;
 pub mod settings;
+mod span;
 mod syscall;
 mod topology;
 pub mod trace;

@@ -2,14 +2,12 @@
 
 use crate::draw::{Draw, Identity, Purpose, hits, within};
 use crate::fault::FaultKind;
-use crate::settings::{NetworkSettings, Span};
+use crate::settings::NetworkSettings;
+use crate::span::{FOREVER, Span};
 use contract::NodeId;
 use contract::time::nanos;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Later than any run gets, and small enough that sums of times do not overflow.
-pub const FOREVER: u64 = u64::MAX / 8;
 
 /// A period in which a fault affects messages from or to a node.
 #[derive(Clone, Debug)]

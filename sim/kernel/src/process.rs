@@ -3,7 +3,7 @@
 use crate::clock::Clock;
 use crate::disk::{FileSystem, Ino};
 use crate::disk_fault::DiskFaults;
-use crate::event::Event;
+use crate::event::{DeferredCrash, Event};
 use crate::settings::DiskSettings;
 use contract::cell::{Blueprint, Cell};
 use contract::{NodeId, Pid};
@@ -18,20 +18,6 @@ pub struct Handle {
     pub writable: bool,
     /// Whether it holds a shared lock on the file.
     pub locked: bool,
-}
-
-/// A crash scheduled by a number of effects instead of a time. Random times rarely fall
-/// between two effects of a fast handler, but that is where recovery bugs show.
-#[derive(Clone, Copy, Debug)]
-pub struct DeferredCrash {
-    /// The fault slot that scheduled it.
-    pub slot: u32,
-    /// Effects until it strikes; 0 strikes before the next one.
-    pub effects_left: u32,
-    /// How long the victim stays down.
-    pub down_for: u64,
-    /// Whether the whole node loses power.
-    pub power: bool,
 }
 
 /// One process slot.

@@ -2,10 +2,10 @@
 
 use crate::draw::{Identity, Purpose, Step, hits, name_hash};
 use crate::effect::{Effect, EffectKind};
-use crate::event::{Event, Message};
+use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
 use crate::note::Note;
-use crate::process::{DeferredCrash, Process};
+use crate::process::Process;
 use crate::world::World;
 use contract::disk::Storage;
 use contract::host::{Identity as SystemIdentity, Liveness};

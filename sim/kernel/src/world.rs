@@ -198,7 +198,7 @@ impl World {
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, deferred_crash } => {
-                self.run_deferred_crash(process, incarnation, deferred_crash)
+                self.run_deferred_crash(process, incarnation, deferred_crash);
             }
         }
     }

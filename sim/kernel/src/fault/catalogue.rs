@@ -1,7 +1,7 @@
 //! Every fault kind with its name, description and usual strength.
 
 use super::{Family, FaultKind};
-use crate::settings::Span;
+use crate::span::Span;
 
 /// The catalogue entry of one fault kind.
 pub struct Entry {

@@ -2,7 +2,7 @@
 
 mod catalogue;
 
-use crate::settings::Span;
+use crate::span::Span;
 use catalogue::{CATALOGUE, Entry, KINDS};
 use contract::NodeId;
 use std::collections::BTreeSet;

@@ -1,14 +1,18 @@
 //! How storage faults affect disk calls. Every random choice is keyed by the call's identity
 //! and the fault's slot. A fault counts as fired if it changed what the call did.
 
-use crate::disk::{Doer, Ino};
+use crate::disk::{Doer, FileSystem, Ino};
 use crate::disk_fault::{DiskFault, DiskFaults};
 use crate::draw::{Draw, Identity, Step, hits, within};
-use crate::fault::FaultKind;
+use crate::fault::{FaultKind, FaultSpec};
 use crate::settings::Profile;
 use crate::syscall::ProcessHost;
 use crate::world::World;
-use contract::DiskError;
+use contract::time::nanos;
+use contract::{DiskError, NodeId, ProcessId};
+use rand_chacha::ChaCha8Rng;
+use rand_core::Rng;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// With a full disk, this share of syncs fails (delayed allocation), in parts per million.
@@ -19,6 +23,9 @@ const FULL_NAME_PPM: u32 = 500_000;
 const ALWAYS_PPM: u32 = 1_000_000;
 /// The share of changes and syncs that take effect although a failing device reports an error, in parts per million.
 const DONE_PPM: u32 = 500_000;
+
+/// A full disk still accepts up to this many bytes, so that the last write is short.
+const LAST_BYTES: u64 = 8_192;
 
 /// Why the disk refuses a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +102,79 @@ impl DiskFaults {
     /// fault that is still listed may have ended by then.
     fn affecting(&self, kind: FaultKind, draw: &Draw, about: Identity, time: u64) -> impl Iterator<Item = &DiskFault> {
         self.0.iter().filter(move |it| it.is(kind, time) && hits(it.bits(draw, about, 0), it.ppm))
+    }
+}
+
+impl World {
+    /// Starts a storage fault on a node.
+    pub(crate) fn inject_disk_fault(
+        &mut self,
+        slot: usize,
+        spec: &FaultSpec,
+        target: NodeId,
+        lasts: u64,
+        rng: &mut ChaCha8Rng,
+    ) {
+        match spec.kind {
+            FaultKind::HostLoss => self.lose_host(slot, target, lasts),
+            FaultKind::BitRot | FaultKind::LatentError => self.corrupt_at_rest(slot, spec, target, rng.next_u64()),
+            kind => {
+                self.nodes[target.0 as usize].disk_faults.add(DiskFault {
+                    slot,
+                    key: self.settings.fault_key(slot) as usize,
+                    kind,
+                    ppm: spec.chance_ppm,
+                    amount: (nanos(spec.amount.least), nanos(spec.amount.most)),
+                    until: self.now + lasts,
+                    room: within(rng.next_u64(), 0, LAST_BYTES),
+                    failed_syncs: BTreeSet::new(),
+                });
+            }
+        }
+    }
+
+    /// Ends a hung call of `process` now, and moves the effects that it delayed forward by the time saved.
+    pub(crate) fn end_hung_call(&mut self, process: ProcessId) {
+        let it = &mut self.processes[process.0 as usize];
+        let rest = it.hung_until.saturating_sub(self.now);
+        if rest > 0 && it.busy_until >= it.hung_until {
+            it.busy_until -= rest;
+            it.hung_until = self.now;
+            self.shift_effects(process, -(rest as i64));
+            self.schedule_wake(process);
+        }
+    }
+
+    /// Cuts the node's power and replaces its disk with an empty one.
+    fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
+        self.lose_power(slot, target, lasts);
+        let fresh = FileSystem::of(&self.settings.disk);
+        let gone = std::mem::replace(&mut self.nodes[target.0 as usize].disk, fresh);
+        if !gone.is_new() {
+            self.faults.record_damage(target);
+        }
+    }
+
+    /// Flips bits or makes sectors unreadable at rest. Each file has its own random draws.
+    fn corrupt_at_rest(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, bits: u64) {
+        let (draw, now, key) = (self.draw, self.now, self.settings.fault_key(slot) as usize);
+        for ino in self.nodes[target.0 as usize].disk.files() {
+            let about = |nth| draw.slot_bits(Identity(bits).then(Step::Disk, ino, nth), key);
+            if !hits(about(0), spec.chance_ppm) {
+                continue;
+            }
+            let disk = &mut self.nodes[target.0 as usize].disk;
+            let (place, what) = match spec.kind {
+                FaultKind::BitRot => (disk.rot(ino, [about(1), about(2)], slot, now), "a bit flips in byte"),
+                _ => (disk.spoil(ino, about(1), slot, now), "a sector becomes unreadable at byte"),
+            };
+            let Some(place) = place else { continue };
+            self.faults.record_damage(target);
+            if self.trace.narrates() {
+                let path = self.nodes[target.0 as usize].disk.path_of(ino).unwrap_or_default();
+                self.trace.narrate(format!("{what} {place} of {path}"));
+            }
+        }
     }
 }
 
@@ -266,7 +346,7 @@ impl ProcessHost<'_> {
     }
 
     /// Records that durable data of this node was lost or corrupted.
-    pub(crate) fn damage(&mut self, what: impl FnOnce(&crate::disk::FileSystem) -> String) {
+    pub(crate) fn damage(&mut self, what: impl FnOnce(&FileSystem) -> String) {
         self.world.faults.record_damage(self.node);
         if self.world.trace.narrates() {
             let text = what(&self.world.nodes[self.node.0 as usize].disk);

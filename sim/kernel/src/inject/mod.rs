@@ -11,7 +11,7 @@ use crate::fault::{FaultKind, FaultSpec, Scope};
 use crate::net::{Cut, Direction, Window};
 use crate::note::Note;
 use crate::operator::Task;
-use crate::settings::Span;
+use crate::span::Span;
 use crate::trace::What;
 use crate::world::World;
 use contract::{Duration, NodeId, ProcessId};

@@ -4,8 +4,9 @@
 use crate::draw::{Identity, index, within};
 use crate::event::{Event, Message};
 use crate::fault::{FaultSpec, Scope};
-use crate::net::{Direction, FOREVER, Window};
+use crate::net::{Direction, Window};
 use crate::queue::Revision;
+use crate::span::FOREVER;
 use crate::world::{World, encoded};
 use contract::codec::Frame;
 use contract::{NodeId, ProcessId};

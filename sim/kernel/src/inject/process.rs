@@ -1,11 +1,10 @@
 //! Crashes, power losses and pauses, and the effects that each of them undoes or delays.
 
 use crate::draw::{Identity, Step, StreamFor, index};
-use crate::event::{Event, Message};
+use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::{FaultKind, FaultSpec, Scope};
-use crate::net::FOREVER;
-use crate::process::DeferredCrash;
 use crate::queue::Revision;
+use crate::span::FOREVER;
 use crate::trace::What;
 use crate::world::World;
 use contract::cell::Farewell;
