@@ -1,11 +1,10 @@
 //! Every fault kind with its name, description and usual strength.
 
-use super::{Family, FaultKind};
+use super::Family;
 use crate::span::Span;
 
 /// The catalogue entry of one fault kind.
-pub struct Entry {
-    pub kind: FaultKind,
+pub(super) struct Entry {
     /// The name in scenario files.
     pub name: &'static str,
     /// A one-line description.
@@ -23,9 +22,8 @@ pub struct Entry {
     pub amount: Span,
 }
 
-/// Defaults that most kinds share.
+/// The values of the fields that a kind leaves out.
 const USUAL: Entry = Entry {
-    kind: FaultKind::ProcessCrash,
     name: "",
     about: "",
     family: Family::Process,
@@ -36,422 +34,334 @@ const USUAL: Entry = Entry {
     amount: Span::millis(0, 0),
 };
 
-/// How many kinds there are.
-pub const KINDS: usize = 45;
+/// Declares the variants of [`FaultKind`] together with their entries, so that the two cannot disagree.
+macro_rules! catalogue {
+    ($($(#[$doc:meta])* $kind:ident($name:literal, $family:expr) { $($field:ident: $value:expr,)* })*) => {
+        /// A kind of fault. The book's chapter on faults says how a correct system reacts to each.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum FaultKind {
+            $($(#[$doc])* $kind,)*
+        }
 
-/// In the order of the enum.
-pub static CATALOGUE: [Entry; KINDS] = [
-    Entry {
-        kind: FaultKind::ProcessCrash,
-        name: "process_crash",
+        const KINDS: usize = [$($name),*].len();
+        static ENTRIES: [Entry; KINDS] = [$(Entry { name: $name, family: $family, $($field: $value,)* ..USUAL }),*];
+
+        impl FaultKind {
+            /// Every kind, in the order of the book's table.
+            pub const ALL: [FaultKind; KINDS] = [$(FaultKind::$kind),*];
+
+            pub(super) fn entry(self) -> &'static Entry {
+                &ENTRIES[self as usize]
+            }
+        }
+    };
+}
+
+// `FaultKind` is released and exhaustive, so a new kind is a breaking change. Decision 0067 has the alternative.
+catalogue! {
+    /// One process of the target is killed; the page cache survives. Restarts after `lasts`.
+    ProcessCrash("process_crash", Family::Process) {
         about: "a process is killed; the page cache survives",
-        family: Family::Process,
         lasts: Span::millis(50, 3_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::PowerLoss,
-        name: "power_loss",
+    }
+    /// The target loses power: unsynced data is dropped, reordered or torn by sector. Boots after `lasts`.
+    PowerLoss("power_loss", Family::Process) {
         about: "a node loses power; what was not synced is dropped, reordered or torn",
-        family: Family::Process,
         lasts: Span::millis(50, 3_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::DiskFull,
-        name: "disk_full",
+    }
+    /// The target's disk is full for `lasts`: ENOSPC on write (short first), fsync, rename and create.
+    DiskFull("disk_full", Family::Storage) {
         about: "ENOSPC on write, fsync, rename and create until relief",
-        family: Family::Storage,
         lasts: Span::millis(500, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::DiskError,
-        name: "disk_error",
+    }
+    /// Reads and changes on the target fail with EIO with probability `chance` for `lasts`. Half
+    /// of the failed changes (writes, creations, renames, unlinks) take effect anyway.
+    DiskError("disk_error", Family::Storage) {
         about: "EIO on reads and changes; some of the changes are made all the same",
-        family: Family::Storage,
         lasts: Span::millis(100, 3_000),
         chance_ppm: 100_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::FsyncFailure,
-        name: "fsync_failure",
+    }
+    /// fsync on the target fails with EIO with probability `chance` for `lasts`. Half of the failed syncs
+    /// made the data durable anyway; after the others it stays dirty, and a later sync can still write it.
+    FsyncFailure("fsync_failure", Family::Storage) {
         about: "fsync fails with EIO; perhaps nothing became durable",
-        family: Family::Storage,
         lasts: Span::millis(100, 3_000),
         chance_ppm: 300_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::DelayTail,
-        name: "delay_tail",
+    }
+    /// Messages touching the target are late by `amount` with probability `chance`.
+    DelayTail("delay_tail", Family::Network) {
         about: "some messages are late",
-        family: Family::Network,
-        damages: false,
         every: Span::millis(0, 5_000),
-        lasts: Span::millis(1_000, 10_000),
         chance_ppm: 10_000,
         amount: Span::millis(100, 5_000),
-    },
-    Entry {
-        kind: FaultKind::Loss,
-        name: "loss",
+    }
+    /// Messages touching the target are lost with probability `chance`.
+    Loss("loss", Family::Network) {
         about: "some messages are lost",
-        family: Family::Network,
         every: Span::millis(0, 5_000),
         chance_ppm: 50_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Duplication,
-        name: "duplication",
+    }
+    /// Messages touching the target arrive twice with probability `chance`.
+    Duplication("duplication", Family::Network) {
         about: "some messages arrive twice",
-        family: Family::Network,
         every: Span::millis(0, 5_000),
         chance_ppm: 50_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Reordering,
-        name: "reordering",
+    }
+    /// Messages touching the target are overtaken: held back by up to `amount` with probability `chance`.
+    Reordering("reordering", Family::Network) {
         about: "some messages are overtaken by later ones",
-        family: Family::Network,
-        damages: false,
         every: Span::millis(0, 5_000),
-        lasts: Span::millis(1_000, 10_000),
         chance_ppm: 100_000,
         amount: Span::millis(1, 100),
-    },
-    Entry {
-        kind: FaultKind::LateReplay,
-        name: "late_replay",
+    }
+    /// Messages touching the target arrive a second time after `amount` (seconds to minutes),
+    /// with probability `chance`.
+    LateReplay("late_replay", Family::Network) {
         about: "some messages arrive again much later",
-        family: Family::Network,
-        damages: false,
         every: Span::millis(0, 5_000),
-        lasts: Span::millis(1_000, 10_000),
         chance_ppm: 20_000,
         amount: Span::millis(5_000, 60_000),
-    },
-    Entry {
-        kind: FaultKind::Partition,
-        name: "partition",
+    }
+    /// The target is cut off from its peers (every other node, or `peers`), both ways, for `lasts`.
+    Partition("partition", Family::Network) {
         about: "a node is cut off from all others",
-        family: Family::Network,
         every: Span::millis(2_000, 20_000),
         lasts: Span::millis(200, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::OneWayPartition,
-        name: "one_way_partition",
+    }
+    /// The target receives nothing from its peers, or they receive nothing from it (drawn), for `lasts`.
+    OneWayPartition("one_way_partition", Family::Network) {
         about: "a node can send but not hear, or hear but not send",
-        family: Family::Network,
         every: Span::millis(2_000, 20_000),
         lasts: Span::millis(200, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::PartialPartition,
-        name: "partial_partition",
+    }
+    /// The link between the target and one of its peers is cut while both reach the rest, for `lasts`.
+    PartialPartition("partial_partition", Family::Network) {
         about: "two nodes cannot reach each other while both reach the rest",
-        family: Family::Network,
         every: Span::millis(2_000, 20_000),
         lasts: Span::millis(200, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Pause,
-        name: "pause",
+    }
+    /// All processes of the target are paused for `lasts` while its clocks keep running.
+    Pause("pause", Family::Process) {
         about: "a node stands still while time passes for the others",
-        family: Family::Process,
         lasts: Span::millis(100, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ClockSkew,
-        name: "clock_skew",
+    }
+    /// The target's wall clock is off by up to `amount`, either way, for `lasts`.
+    ClockSkew("clock_skew", Family::Clock) {
         about: "a node's wall clock is wrong",
-        family: Family::Clock,
         every: Span::millis(0, 10_000),
         lasts: Span::millis(5_000, 30_000),
         amount: Span::millis(10, 60_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ClockDrift,
-        name: "clock_drift",
+    }
+    /// The target's clocks run fast or slow by up to `chance` (a fraction) for `lasts`.
+    ClockDrift("clock_drift", Family::Clock) {
         about: "a node's clocks run fast or slow",
-        family: Family::Clock,
         every: Span::millis(0, 10_000),
         lasts: Span::millis(5_000, 30_000),
         chance_ppm: 50_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::SlowDisk,
-        name: "slow_disk",
+    }
+    /// Disk calls on the target take `amount` longer, with probability `chance`, for `lasts`.
+    SlowDisk("slow_disk", Family::Storage) {
         about: "a node's disk calls take much longer",
-        family: Family::Storage,
         lasts: Span::millis(500, 10_000),
         chance_ppm: 300_000,
         amount: Span::millis(5, 500),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ReadOnly,
-        name: "read_only",
+    }
+    /// The target's file system is read-only for `lasts`: every change, and every sync with
+    /// something to write, fails with EROFS.
+    ReadOnly("read_only", Family::Storage) {
         about: "a node's file system is read-only until it is mounted anew",
-        family: Family::Storage,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 8_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Clog,
-        name: "clog",
+    }
+    /// Messages touching the target are held for the rest of the occurrence, and then arrive all at once.
+    Clog("clog", Family::Network) {
         about: "messages are held back and then arrive all at once",
-        family: Family::Network,
         every: Span::millis(2_000, 20_000),
         lasts: Span::millis(200, 8_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::HostLoss,
-        name: "host_loss",
+    }
+    /// The target loses power and the contents of its disk. It returns with an empty disk after `lasts`.
+    HostLoss("host_loss", Family::Process) {
         about: "a node loses its disk and returns empty",
-        family: Family::Process,
         damages: true,
         every: Span::millis(10_000, 40_000),
         lasts: Span::millis(500, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::FsyncLie,
-        name: "fsync_lie",
+    }
+    /// In each occurrence, the first fsync of each dirty file on the target fails with EIO and marks its pages
+    /// clean. Later ones report success without writing them (fsyncgate). Reads still return the data until
+    /// the power fails. Directories are affected too, except under the profiles of journaling file systems.
+    FsyncLie("fsync_lie", Family::Storage) {
         about: "fsync fails once, then reports success with the pages lost",
-        family: Family::Storage,
         lasts: Span::millis(500, 5_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::HungDisk,
-        name: "hung_disk",
+    }
+    /// A disk call on the target hangs until the end of the occurrence, with probability `chance`.
+    HungDisk("hung_disk", Family::Storage) {
         about: "disk calls do not return until relief",
-        family: Family::Storage,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(500, 15_000),
         chance_ppm: 200_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::InodeExhaustion,
-        name: "inode_exhaustion",
+    }
+    /// Creating a file or a directory on the target fails with ENOSPC for `lasts`, although bytes are free.
+    /// (Each disk also has a limit on inodes, `DiskSettings::inodes`. Reaching it does not count as a fault.)
+    InodeExhaustion("inode_exhaustion", Family::Storage) {
         about: "no new file can be created while writes succeed",
-        family: Family::Storage,
         lasts: Span::millis(500, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::TooManyOpen,
-        name: "too_many_open",
+    }
+    /// Opening a file on the target fails with EMFILE with probability `chance` for `lasts`.
+    TooManyOpen("too_many_open", Family::Storage) {
         about: "opening a file fails with EMFILE",
-        family: Family::Storage,
         lasts: Span::millis(500, 8_000),
         chance_ppm: 500_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ShortIo,
-        name: "short_io",
+    }
+    /// Reads and writes on the target transfer only some of the bytes, at least one, with
+    /// probability `chance` for `lasts`.
+    ShortIo("short_io", Family::Storage) {
         about: "reads and writes transfer fewer bytes than asked",
-        family: Family::Storage,
         every: Span::millis(0, 5_000),
         chance_ppm: 200_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::BitRot,
-        name: "bit_rot",
+    }
+    /// Flips one durable bit in each file of the target with probability `chance`. The bit stays
+    /// flipped until it is overwritten. Fires when a read covers it.
+    BitRot("bit_rot", Family::Storage) {
         about: "bits of durable data flip at rest",
-        family: Family::Storage,
         damages: true,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(500, 3_000),
         chance_ppm: 300_000,
-        amount: Span::millis(0, 0),
-    },
-    Entry {
-        kind: FaultKind::LatentError,
-        name: "latent_error",
+    }
+    /// Makes one durable sector in each file of the target unreadable with probability `chance`:
+    /// reads fail with EIO until the whole sector is overwritten. Fires when a read covers it.
+    LatentError("latent_error", Family::Storage) {
         about: "a sector cannot be read until it is written over",
-        family: Family::Storage,
         damages: true,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(500, 3_000),
         chance_ppm: 300_000,
-        amount: Span::millis(0, 0),
-    },
-    Entry {
-        kind: FaultKind::MisdirectedWrite,
-        name: "misdirected_write",
+    }
+    /// A write on the target goes, with probability `chance`, to another sector of the same file or of another file
+    /// of the same process. The intended range keeps its old contents, and the file grows as if it had been written.
+    MisdirectedWrite("misdirected_write", Family::Storage) {
         about: "a write lands in the wrong place and reports success",
-        family: Family::Storage,
         damages: true,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 3_000),
         chance_ppm: 50_000,
-        amount: Span::millis(0, 0),
-    },
-    Entry {
-        kind: FaultKind::MisdirectedRead,
-        name: "misdirected_read",
+    }
+    /// A read on the target returns, with probability `chance`, the bytes of another sector, of
+    /// the same file or of another file of the same process. Fires if they differ.
+    MisdirectedRead("misdirected_read", Family::Storage) {
         about: "a read returns what another place holds",
-        family: Family::Storage,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 3_000),
         chance_ppm: 50_000,
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::PhantomWrite,
-        name: "phantom_write",
+    }
+    /// A write on the target never becomes durable, with probability `chance`, although fsync reports
+    /// success. From that fsync on, the node counts as damaged. Fires when a power loss drops the write.
+    PhantomWrite("phantom_write", Family::Storage) {
         about: "a write reports success and never reaches the disk",
-        family: Family::Storage,
         damages: true,
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 3_000),
         chance_ppm: 50_000,
-        amount: Span::millis(0, 0),
-    },
-    Entry {
-        kind: FaultKind::Swizzle,
-        name: "swizzle",
+    }
+    /// The target and about half of all nodes are clogged one by one in the first half of the occurrence,
+    /// and released in another order in the second. With a wider scope, they are chosen from its victims.
+    Swizzle("swizzle", Family::Network) {
         about: "several nodes are clogged one after the other and freed in another order",
-        family: Family::Network,
         every: Span::millis(5_000, 20_000),
         lasts: Span::millis(500, 5_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Reset,
-        name: "reset",
+    }
+    /// Breaks the target's connections to one of its peers, or to all (drawn). Messages in flight
+    /// are lost, the last one in the middle of its frame. Later messages use new connections.
+    Reset("reset", Family::Network) {
         about: "a connection breaks inside a frame",
-        family: Family::Network,
         every: Span::millis(1_000, 10_000),
         lasts: Span::millis(1, 500),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::HalfOpen,
-        name: "half_open",
+    }
+    /// One direction of one of the target's links (drawn) is dead, and the sender notices only when the
+    /// connection times out at the end of the occurrence. The first messages fill the send buffer and
+    /// are lost with it. Later ones wait for the next connection and arrive stale. A one-way partition,
+    /// by contrast, loses all messages of all peers, including those in flight when it begins.
+    HalfOpen("half_open", Family::Network) {
         about: "one end of a connection is gone and the other does not know",
-        family: Family::Network,
         lasts: Span::millis(500, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::SlowReceiver,
-        name: "slow_receiver",
+    }
+    /// Processes of the target take `amount` longer for each message. Messages that do not fit
+    /// into their receive buffers meanwhile are lost.
+    SlowReceiver("slow_receiver", Family::Network) {
         about: "a node reads slowly and its bounded buffers overflow",
-        family: Family::Network,
         lasts: Span::millis(500, 5_000),
         amount: Span::millis(1, 50),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::Zombie,
-        name: "zombie",
+    }
+    /// Like `pause`, but messages in flight from the target to other nodes are also held back
+    /// until it resumes. If it dies first, they are never sent.
+    Zombie("zombie", Family::Process) {
         about: "a node stands still and resumes with its queued sends intact",
-        family: Family::Process,
         every: Span::millis(5_000, 20_000),
         lasts: Span::millis(1_000, 15_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::VersionSkew,
-        name: "version_skew",
+    }
+    /// Restarts the target's processes in their other build, if they have one, on the existing
+    /// files, and rolls them back at the end. Messages travel as bytes from then on.
+    /// Fires for each restart, and for each message that one build refuses from the other.
+    VersionSkew("version_skew", Family::Process) {
         about: "a node runs another build for a while, then is rolled back",
-        family: Family::Process,
         every: Span::millis(5_000, 20_000),
         lasts: Span::millis(1_000, 15_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ClockJump,
-        name: "clock_jump",
+    }
+    /// The target's wall clock jumps by up to `amount`, either way, or to just before the seconds
+    /// overflow 31 or 32 bits. It is corrected after `lasts`.
+    ClockJump("clock_jump", Family::Clock) {
         about: "a node's wall clock jumps, and half of the time far",
-        family: Family::Clock,
         amount: Span::millis(1_000, 86_400_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ClockFreeze,
-        name: "clock_freeze",
+    }
+    /// The target's wall clock is frozen for `lasts` while its monotonic clock keeps running.
+    ClockFreeze("clock_freeze", Family::Clock) {
         about: "a node's wall clock stands still",
-        family: Family::Clock,
         lasts: Span::millis(500, 10_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::LeapSecond,
-        name: "leap_second",
+    }
+    /// The target's wall clock repeats one second, or smears it over the occurrence (drawn).
+    LeapSecond("leap_second", Family::Clock) {
         about: "a second is repeated or smeared",
-        family: Family::Clock,
         lasts: Span::millis(2_000, 20_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ProcessLoss,
-        name: "process_loss",
+    }
+    /// One of several processes of a kind on the target (`worker-0`, `worker-1`) ends and never
+    /// restarts, not even after healing. The last of its kind is spared.
+    ProcessLoss("process_loss", Family::Process) {
         about: "one of several processes of a kind ends for good while another runs on",
-        family: Family::Process,
         every: Span::millis(3_000, 30_000),
         lasts: Span::millis(1, 1),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::OtherUsers,
-        name: "other_users",
+    }
+    /// The target's processes are split between two users (drawn) for `lasts`. Of another user's
+    /// process, the process table shows only that it is running. Fires when a process looks one up.
+    OtherUsers("other_users", Family::Process) {
         about: "processes of one machine may not know more of each other than that they run",
-        family: Family::Process,
         every: Span::millis(0, 10_000),
         lasts: Span::millis(2_000, 20_000),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::ChildCrash,
-        name: "child_crash",
+    }
+    /// A running child of one of the target's processes fails between two of its events. Its supervisor decides what follows.
+    ChildCrash("child_crash", Family::Process) {
         about: "a child actor fails; its supervisor decides what follows",
         every: Span::millis(10, 2_000),
         lasts: Span::millis(1, 1),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::NodeJoin,
-        name: "node_join",
+    }
+    /// All targets are missing at the start of the run. Each occurrence lets its target join, and healing lets the rest.
+    NodeJoin("node_join", Family::Process) {
         about: "a node that was missing since the start joins",
         lasts: Span::millis(1, 1),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::NodeLeave,
-        name: "node_leave",
+    }
+    /// The target leaves with its disk and never returns, not even after healing.
+    NodeLeave("node_leave", Family::Process) {
         about: "a node leaves for good, with its disk",
         damages: true,
         lasts: Span::millis(1, 1),
-        ..USUAL
-    },
-    Entry {
-        kind: FaultKind::SlowMachine,
-        name: "slow_machine",
+    }
+    /// The target is slow but alive: each message takes `amount` longer to handle and, with probability
+    /// `chance`, so do its disk calls and the messages on its links.
+    SlowMachine("slow_machine", Family::Process) {
         about: "a node is slow but alive, in processor, disk and network at once",
         chance_ppm: 1_000_000,
         amount: Span::millis(1, 20),
-        ..USUAL
-    },
-];
+    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -459,9 +369,10 @@ mod tests {
 
     #[test]
     fn the_order_is_that_of_the_enum_and_names_are_unique() {
-        for (place, entry) in CATALOGUE.iter().enumerate() {
-            assert_eq!((entry.kind as usize, FaultKind::ALL[place]), (place, entry.kind));
-            assert_eq!(FaultKind::from_name(entry.name), Some(entry.kind));
+        for (place, kind) in FaultKind::ALL.into_iter().enumerate() {
+            let entry = kind.entry();
+            assert_eq!(kind as usize, place);
+            assert_eq!(FaultKind::from_name(entry.name), Some(kind));
             assert!(entry.every.least <= entry.every.most && entry.lasts.least <= entry.lasts.most);
         }
     }
