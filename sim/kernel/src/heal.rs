@@ -13,7 +13,7 @@ impl World {
     /// Ends every fault for good, repairs links, clocks and disks, and resumes or restarts all
     /// processes. The same as [`World::heal_core`] with every node.
     pub fn heal(&mut self) {
-        self.heal_core(&(0..self.nodes.len() as u32).map(NodeId).collect::<Vec<_>>());
+        self.heal_core(&self.node_ids().collect::<Vec<_>>());
     }
 
     /// Ends all faults for good. Among the nodes of `core`, links, clocks and disks are repaired,
@@ -21,10 +21,10 @@ impl World {
     /// broken outside the core stays broken forever, so that the system cannot rely on it: links
     /// stay cut or slow, disks stay faulty, and processes stay down or paused. Nothing new breaks.
     pub fn heal_core(&mut self, core: &[NodeId]) {
-        let in_core: Vec<bool> = (0..self.nodes.len() as u32).map(|node| core.contains(&NodeId(node))).collect();
+        let in_core: Vec<bool> = self.node_ids().map(|node| core.contains(&node)).collect();
         self.faults.heal(&in_core);
         self.net.heal(&in_core, self.now);
-        for process in &mut self.processes {
+        for process in self.processes.iter_mut() {
             process.deferred_crash = None;
         }
         self.make_faults_permanent(&in_core);
@@ -44,7 +44,7 @@ impl World {
         self.net.is_quiet()
             && !self.net.is_slow()
             && self.stricken().is_empty()
-            && (0..).zip(&self.nodes).all(|(node, it)| core.contains(&NodeId(node)) || is_whole(it))
+            && (0..).zip(self.nodes.iter()).all(|(node, it)| core.contains(&NodeId(node)) || is_whole(it))
             && self.processes.iter().all(|it| core.contains(&it.node) || runs(it))
     }
 
@@ -58,8 +58,8 @@ impl World {
         let (processes, nodes, now) = (&self.processes, &self.nodes, self.now);
         self.queue.revise(|_, event| match event {
             Event::Boot { process, .. } => {
-                let process = &processes[process.0 as usize];
-                let node = &nodes[process.node.0 as usize];
+                let process = &processes[*process];
+                let node = &nodes[process.node];
                 // A process that merely awaits its first start is not broken.
                 let is_broken = process.incarnation > 0 || node.off || node.paused_until > now;
                 let stranded = !in_core[process.node.0 as usize] && !process.is_up() && is_broken;
@@ -67,19 +67,19 @@ impl World {
             }
             _ => Revision::Keep,
         });
-        for index in (0..in_core.len()).filter(|index| !in_core[*index]) {
-            self.nodes[index].disk_faults.make_permanent();
-            if self.nodes[index].paused_until > now {
-                self.pause_forever(NodeId(index as u32));
+        for node in self.node_ids().filter(|node| !in_core[node.0 as usize]) {
+            self.nodes[node].disk_faults.make_permanent();
+            if self.nodes[node].paused_until > now {
+                self.pause_forever(node);
             }
         }
     }
 
     /// Makes a node's pause endless.
     fn pause_forever(&mut self, node: NodeId) {
-        self.nodes[node.0 as usize].paused_until = FOREVER;
+        self.nodes[node].paused_until = FOREVER;
         for &process in Arc::clone(self.topology.on(node)).iter() {
-            self.processes[process.0 as usize].busy_until += FOREVER;
+            self.processes[process].busy_until += FOREVER;
             self.shift_effects(process, FOREVER as i64);
         }
     }
@@ -89,14 +89,14 @@ impl World {
         self.roll_back(None, target);
         self.lift_quotas(None, target);
         let processes = Arc::clone(self.topology.on(target));
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         node.disk_faults.end_all();
         node.users = None;
         node.absent = false;
         node.clock.heal(self.now);
         node.off_until = self.now;
         for &process in processes.iter() {
-            let it = &self.processes[process.0 as usize];
+            let it = &self.processes[process];
             if !it.is_up() {
                 let after = it.incarnation;
                 self.queue.push(self.now, Event::Boot { process, after });

@@ -57,13 +57,13 @@ impl World {
     #[cold]
     pub(crate) fn shed(&mut self, from: contract::ProcessId, to: contract::ProcessId) {
         // Each is encoded only once: a link to a paused process holds thousands, and every arrival needs their sum.
-        for event in self.processes[to.0 as usize].mailbox.iter_mut().skip(self.limits.mailbox) {
+        for event in self.processes[to].mailbox.iter_mut().skip(self.limits.mailbox) {
             if let Event::Message(it @ Message { bytes: None, .. }) = event {
                 it.bytes = Some(encoded(&*it.payload).len() as u32);
             }
         }
         loop {
-            let waiting = self.processes[to.0 as usize].mailbox.iter().enumerate();
+            let waiting = self.processes[to].mailbox.iter().enumerate();
             let messages =
                 waiting.filter_map(|(at, it)| if let Event::Message(it) = it { Some((at, it)) } else { None });
             let queued: Vec<_> = messages.skip(self.limits.mailbox).filter(|(_, it)| it.from == from).collect();
@@ -72,7 +72,7 @@ impl World {
             if !self.is_local(message) && queued.len() <= self.limits.mailbox && bytes() <= self.limits.queue_bytes() {
                 return;
             }
-            let Some(Event::Message(message)) = self.processes[to.0 as usize].mailbox.remove(oldest) else { return };
+            let Some(Event::Message(message)) = self.processes[to].mailbox.remove(oldest) else { return };
             self.lose(&message);
             self.add_mark(to, self.now, self.trace.events(), mark!("system.overflow", from = from.0));
         }

@@ -4,7 +4,7 @@
 use crate::draw::Draw;
 use crate::fault::FaultSpec;
 use crate::world::{Progress, World};
-use contract::{NodeId, Time};
+use contract::Time;
 use std::sync::Arc;
 
 impl World {
@@ -50,11 +50,11 @@ impl World {
         for slot in 0..self.settings.faults.len() {
             self.end_occurrence(slot);
         }
-        for process in &mut self.processes {
+        for process in self.processes.iter_mut() {
             process.deferred_crash = None;
         }
-        for node in 0..self.nodes.len() as u32 {
-            self.repair(NodeId(node));
+        for node in self.node_ids() {
+            self.repair(node);
         }
     }
 
@@ -72,7 +72,7 @@ impl World {
     /// [`World::lasting`] is then right only for decisions made after this.
     pub fn reseed(&mut self, seed: u64) {
         self.draw = Draw::new(seed);
-        let processes = (0..).zip(&self.processes);
+        let processes = (0..).zip(self.processes.iter());
         self.streams = processes.map(|(id, process)| self.draw.process_stream(id, process.incarnation)).collect();
     }
 }

@@ -67,9 +67,9 @@ impl<'w> Narrator<'_, 'w> {
 
     /// A current path of an open file.
     fn path(&self, file: File) -> String {
-        let handles = &self.host.world.processes[self.host.process.0 as usize].handles;
+        let handles = &self.host.world.processes[self.host.process].handles;
         let Some(handle) = handles.get(file.0 as usize).copied().flatten() else { return format!("#{}", file.0) };
-        let disk = &self.host.world.nodes[self.host.node.0 as usize].disk;
+        let disk = &self.host.world.nodes[self.host.node].disk;
         disk.path_of(handle.ino).unwrap_or_else(|| format!("#{} (unlinked)", file.0))
     }
 }
@@ -122,7 +122,7 @@ impl Host for Narrator<'_, '_> {
 
 impl Storage for Narrator<'_, '_> {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
-        let disk = &self.host.world.nodes[self.host.node.0 as usize].disk;
+        let disk = &self.host.world.nodes[self.host.node].disk;
         let creates = matches!(mode, Open::Create | Open::CreateNew) && disk.resolve(path).is_err();
         let (call, detail) = if creates { ("create", String::new()) } else { ("open", format!("{mode:?}")) };
         self.noted(call, path, detail, |host| host.open(path, mode))

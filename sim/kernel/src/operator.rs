@@ -71,12 +71,12 @@ impl World {
 
     /// Whether a process has started and is not about to end.
     pub fn is_up(&self, process: ProcessId) -> bool {
-        self.processes[process.0 as usize].is_up()
+        self.processes[process].is_up()
     }
 
     /// Keeps a node's processes from starting until [`World::start_node`].
     pub fn hold_node(&mut self, node: NodeId) {
-        self.nodes[node.0 as usize].held = true;
+        self.nodes[node].held = true;
     }
 
     /// Ends a node's processes after their current handlers, and holds it. Returns whether those have finished.
@@ -84,7 +84,7 @@ impl World {
         self.hold_node(node);
         let processes = Arc::clone(self.topology.on(node));
         for &process in processes.iter() {
-            let it = &self.processes[process.0 as usize];
+            let it = &self.processes[process];
             if it.is_up() {
                 let at = it.busy_until.max(self.now);
                 let event = self.trace.record(What::Halt, self.now, 0, process.0, 0, it.incarnation, 0);
@@ -93,15 +93,15 @@ impl World {
                 self.faults.fired(task.slot);
             }
         }
-        processes.iter().all(|process| self.processes[process.0 as usize].busy_until <= self.now)
+        processes.iter().all(|process| self.processes[*process].busy_until <= self.now)
     }
 
     /// Starts a held node, with its processes as `plan` builds them.
     pub fn start_node(&mut self, task: &Task, node: NodeId, plan: &Plan) {
-        self.nodes[node.0 as usize].held = false;
+        self.nodes[node].held = false;
         self.faults.fired(task.slot);
         for &process in self.topology.on(node).iter() {
-            let it = &mut self.processes[process.0 as usize];
+            let it = &mut self.processes[process];
             it.blueprint = Arc::clone(&plan.processes[process.0 as usize].blueprint);
             self.queue.push(self.now, Event::Boot { process, after: it.incarnation });
         }
@@ -109,7 +109,7 @@ impl World {
 
     /// Whether a file was ever created on a node's disk, other than those for which a real node stamps no disk.
     pub fn has_held_data(&self, node: NodeId) -> bool {
-        self.nodes[node.0 as usize].disk.has_held_data
+        self.nodes[node].disk.has_held_data
     }
 
     /// Copies what is visible on a node's disk.
@@ -134,13 +134,13 @@ impl World {
         let mut own = self.swap_disk(node, files)?;
         // Unmounting flushes the page cache.
         own.hand_over();
-        self.nodes[node.0 as usize].unmounted.get_or_insert(Box::new(own));
+        self.nodes[node].unmounted.get_or_insert(Box::new(own));
         Ok(())
     }
 
     /// Gives a stopped node its own disk back. Returns whether it had another.
     pub fn mount_own_disk(&mut self, node: NodeId) -> bool {
-        let node = &mut self.nodes[node.0 as usize];
+        let node = &mut self.nodes[node];
         let Some(own) = node.unmounted.take() else { return false };
         assert!(node.held, "only a stopped node gets another disk");
         node.disk = *own;
@@ -150,7 +150,7 @@ impl World {
     /// Leaves at most `free` bytes on the disks of a task's nodes. Unless that is permanent, the task finishes by itself.
     pub fn fill_disks(&mut self, task: &Task, free: u64, is_permanent: bool) {
         for node in &task.nodes {
-            let disk = &mut self.nodes[node.0 as usize].disk;
+            let disk = &mut self.nodes[*node].disk;
             disk.add_quota(Quota { slot: task.slot, bytes: disk.used().saturating_add(free), is_permanent });
         }
         self.faults.fired(task.slot);
@@ -160,7 +160,7 @@ impl World {
     }
 
     pub(crate) fn lift_quotas(&mut self, slot: Option<usize>, node: NodeId) {
-        let node = &mut self.nodes[node.0 as usize];
+        let node = &mut self.nodes[node];
         node.disk.lift_quotas(slot);
         if let Some(own) = &mut node.unmounted {
             own.lift_quotas(slot);
@@ -169,7 +169,7 @@ impl World {
 
     /// Returns the disk that the node had.
     fn swap_disk(&mut self, node: NodeId, files: &Files) -> Result<FileSystem, DiskError> {
-        assert!(self.nodes[node.0 as usize].held, "only a stopped node gets another disk");
+        assert!(self.nodes[node].held, "only a stopped node gets another disk");
         let mut disk = FileSystem::of(&self.settings.disk);
         let doer = Doer { process: ProcessId(u32::MAX), stamp: 0, event: 0 };
         for (path, bytes) in files {
@@ -181,7 +181,7 @@ impl World {
             }
         }
         disk.hand_over();
-        Ok(std::mem::replace(&mut self.nodes[node.0 as usize].disk, disk))
+        Ok(std::mem::replace(&mut self.nodes[node].disk, disk))
     }
 
     /// Drops the messages in flight between these nodes, as happens when both ends of a connection are gone.

@@ -90,7 +90,7 @@ impl World {
     /// many events wait for it.
     pub fn standing(&self, process: ProcessId) -> String {
         let Some(it) = self.processes.get(process.0 as usize) else { return "no such process".to_owned() };
-        let paused = self.nodes[it.node.0 as usize].paused_until;
+        let paused = self.nodes[it.node].paused_until;
         let how = match it.is_up() {
             false => "down".to_owned(),
             true if paused > self.now => format!("paused until {}", Time(paused)),

@@ -6,8 +6,9 @@ use crate::disk_fault::DiskFaults;
 use crate::event::{DeferredCrash, Event};
 use crate::settings::DiskSettings;
 use contract::cell::{Blueprint, Cell};
-use contract::{NodeId, Pid};
+use contract::{NodeId, Pid, ProcessId};
 use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut, Index, IndexMut};
 use std::sync::Arc;
 
 /// An open file of one incarnation.
@@ -137,3 +138,41 @@ impl Node {
         pid
     }
 }
+
+/// The processes or the nodes of a world, indexed by their ids.
+#[derive(Clone)]
+pub(crate) struct Table<T>(pub Vec<T>);
+
+impl<T> Deref for Table<T> {
+    type Target = [T];
+    fn deref(&self) -> &[T] {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Table<T> {
+    fn deref_mut(&mut self) -> &mut [T] {
+        &mut self.0
+    }
+}
+
+macro_rules! index_by {
+    ($id:ty => $item:ty) => {
+        impl Index<$id> for Table<$item> {
+            type Output = $item;
+            #[inline(always)]
+            fn index(&self, id: $id) -> &$item {
+                &self.0[id.0 as usize]
+            }
+        }
+
+        impl IndexMut<$id> for Table<$item> {
+            #[inline(always)]
+            fn index_mut(&mut self, id: $id) -> &mut $item {
+                &mut self.0[id.0 as usize]
+            }
+        }
+    };
+}
+index_by!(ProcessId => Process);
+index_by!(NodeId => Node);

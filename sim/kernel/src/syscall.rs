@@ -49,7 +49,7 @@ impl<'w> ProcessHost<'w> {
     pub fn new(world: &'w mut World, process: ProcessId, event: u64, identity: Identity) -> ProcessHost<'w> {
         let node = world.topology.node_of(process);
         let local = world.now;
-        let Process { last_now, deferred_crash, .. } = world.processes[process.0 as usize];
+        let Process { last_now, deferred_crash, .. } = world.processes[process];
         ProcessHost {
             world,
             process,
@@ -77,7 +77,7 @@ impl<'w> ProcessHost<'w> {
         if self.read_drifting.get() | self.read_date.get().is_some() | self.kept_from.get().is_some() {
             self.count_faults();
         }
-        self.world.processes[self.process.0 as usize].last_now = self.last_now.get();
+        self.world.processes[self.process].last_now = self.last_now.get();
         self.local
     }
 
@@ -89,7 +89,7 @@ impl<'w> ProcessHost<'w> {
         }
         if let Some(at) = self.read_date.get() {
             let World { nodes, faults, .. } = &mut *self.world;
-            nodes[self.node.0 as usize].clock.falsified(at).for_each(|slot| faults.fired(slot));
+            nodes[self.node].clock.falsified(at).for_each(|slot| faults.fired(slot));
         }
         if let Some(slot) = self.kept_from.get() {
             self.world.faults.fired(slot);
@@ -138,7 +138,7 @@ impl<'w> ProcessHost<'w> {
     #[cold]
     fn count_down(&mut self, stamp: u64) {
         let Some(mut deferred_crash) = self.deferred_crash.take() else { return };
-        let incarnation = self.world.processes[self.process.0 as usize].incarnation;
+        let incarnation = self.world.processes[self.process].incarnation;
         if deferred_crash.effects_left == 0 {
             // A crash one nanosecond earlier undoes this effect and all later ones.
             let at = stamp.saturating_sub(1).max(self.world.now);
@@ -147,7 +147,7 @@ impl<'w> ProcessHost<'w> {
             deferred_crash.effects_left -= 1;
             self.deferred_crash = Some(deferred_crash);
         }
-        self.world.processes[self.process.0 as usize].deferred_crash = self.deferred_crash;
+        self.world.processes[self.process].deferred_crash = self.deferred_crash;
     }
 
     fn clock_fault(&mut self, kind: FaultKind) {
@@ -166,14 +166,14 @@ impl Host for ProcessHost<'_> {
     }
 
     fn identity(&self) -> SystemIdentity {
-        let process = &self.world.processes[self.process.0 as usize];
-        let boot = self.world.nodes[self.node.0 as usize].boot;
+        let process = &self.world.processes[self.process];
+        let boot = self.world.nodes[self.node].boot;
         SystemIdentity { pid: process.pid, started: process.started, boot, host: u64::from(self.node.0) }
     }
 
     fn liveness(&self, pid: Pid) -> Liveness {
         // While a handler runs, its cell is out of its slot, so `is_up` would be wrong for this process.
-        let me = &self.world.processes[self.process.0 as usize];
+        let me = &self.world.processes[self.process];
         if me.pid == pid {
             return Liveness::Alive { started: me.started };
         }
@@ -183,12 +183,12 @@ impl Host for ProcessHost<'_> {
             self.kept_from.set(Some(slot));
             return Liveness::NotPermitted;
         }
-        Liveness::Alive { started: self.world.processes[found.0 as usize].started }
+        Liveness::Alive { started: self.world.processes[found].started }
     }
 
     #[inline]
     fn now(&self) -> Time {
-        let clock = &self.world.nodes[self.node.0 as usize].clock;
+        let clock = &self.world.nodes[self.node].clock;
         self.read_drifting.set(self.read_drifting.get() | clock.drifts());
         let reading = clock.monotonic(self.local).0.max(self.last_now.get());
         self.last_now.set(reading);
@@ -196,7 +196,7 @@ impl Host for ProcessHost<'_> {
     }
 
     fn wall(&self) -> Wall {
-        let clock = &self.world.nodes[self.node.0 as usize].clock;
+        let clock = &self.world.nodes[self.node].clock;
         self.read_drifting.set(self.read_drifting.get() | clock.drifts());
         self.read_date.set(Some(self.local));
         clock.wall(self.local)
@@ -225,10 +225,10 @@ impl Host for ProcessHost<'_> {
     #[inline]
     fn arm(&mut self, alarm: Alarm, after: Duration) {
         let identity = self.identity.then(Step::Timer, alarm.slot, 0);
-        let clock = &self.world.nodes[self.node.0 as usize].clock;
+        let clock = &self.world.nodes[self.node].clock;
         self.read_drifting.set(self.read_drifting.get() | clock.drifts());
         let at = self.local.saturating_add(clock.true_span(nanos(after)));
-        let incarnation = self.world.processes[self.process.0 as usize].incarnation;
+        let incarnation = self.world.processes[self.process].incarnation;
         let event = Event::Alarm { process: self.process, incarnation, alarm, cause: self.event, identity };
         self.world.queue.push(at, event);
     }

@@ -62,7 +62,7 @@ impl World {
         if !receiver.is_up() {
             return Some(format!("{name} is down"));
         }
-        if self.nodes[b.0 as usize].paused_until > self.now {
+        if self.nodes[b].paused_until > self.now {
             return Some(format!("{name} stands still"));
         }
         if a == b {

@@ -52,7 +52,7 @@ impl World {
     /// The files on a node's disk now, as a `system.files` mark for oracles; `None` for a node without processes.
     pub fn listing(&self, node: NodeId) -> Option<Observed> {
         let process = *self.nodes.get(node.0 as usize).and_then(|_| self.topology.on(node).first())?;
-        let incarnation = self.processes[process.0 as usize].incarnation;
+        let incarnation = self.processes[process].incarnation;
         let paths = self.files(node).into_iter().map(|(path, ..)| path);
         let names = paths.filter(|path| !path.ends_with('/')).map(|path| path.trim_start_matches('/').to_owned());
         let mark = mark!("system.files", node = node.0, names = names.collect::<Vec<String>>());

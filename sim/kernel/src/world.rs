@@ -15,7 +15,7 @@ use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
-use crate::process::{Node, Process};
+use crate::process::{Node, Process, Table};
 use crate::queue::Queue;
 use crate::settings::Settings;
 use crate::syscall::ProcessHost;
@@ -48,8 +48,8 @@ pub struct World {
     pub(crate) draw: Draw,
     pub(crate) now: u64,
     pub(crate) queue: Queue<Event>,
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) processes: Vec<Process>,
+    pub(crate) nodes: Table<Node>,
+    pub(crate) processes: Table<Process>,
     pub(crate) topology: Topology,
     /// The random stream of each process, kept apart from what every event reads.
     pub(crate) streams: Vec<ChaCha8Rng>,
@@ -77,8 +77,8 @@ impl World {
             draw,
             now: 0,
             queue: Queue::default(),
-            nodes: plan.nodes.iter().map(|_| Node::new(&settings.disk)).collect(),
-            processes: plan.processes.iter().map(|p| Process::new(p.node, Arc::clone(&p.blueprint))).collect(),
+            nodes: Table(plan.nodes.iter().map(|_| Node::new(&settings.disk)).collect()),
+            processes: Table(plan.processes.iter().map(|p| Process::new(p.node, Arc::clone(&p.blueprint))).collect()),
             streams: vec![draw.stream(StreamFor::Process, 0); plan.processes.len()],
             topology: Topology::of(&plan),
             net: Net::new(&settings.network),
@@ -110,6 +110,10 @@ impl World {
     /// The cluster plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u32).map(NodeId)
     }
 
     /// True virtual time since the start.
@@ -187,7 +191,7 @@ impl World {
         match event {
             Event::Message(message) => self.arrive(message),
             Event::Alarm { process, incarnation, .. } => {
-                let it = &self.processes[process.0 as usize];
+                let it = &self.processes[process];
                 if it.incarnation == incarnation && it.is_up() {
                     if self.must_wait(process) { self.park(process, event) } else { self.handle(event) }
                 }
@@ -216,7 +220,7 @@ impl World {
         if let Some(slot) = message.copied_by {
             self.faults.fired(slot as usize);
         }
-        if !self.processes[to.0 as usize].is_up() {
+        if !self.processes[to].is_up() {
             return self.bounce(message);
         }
         if self.must_wait(to) {
@@ -249,14 +253,14 @@ impl World {
 
     #[inline]
     fn must_wait(&self, process: ProcessId) -> bool {
-        let it = &self.processes[process.0 as usize];
+        let it = &self.processes[process];
         it.busy_until > self.now || !it.mailbox.is_empty()
     }
 
     #[inline(never)]
     fn park(&mut self, process: ProcessId, event: Event) {
         let sender = if let Event::Message(message) = &event { Some(message.from) } else { None };
-        let mailbox = &mut self.processes[process.0 as usize].mailbox;
+        let mailbox = &mut self.processes[process].mailbox;
         mailbox.push_back(event);
         if let Some(from) = sender.filter(|_| mailbox.len() > self.limits.mailbox) {
             self.shed(from, process);
@@ -266,7 +270,7 @@ impl World {
 
     /// Makes sure that a process whose mailbox is not empty takes the next event as soon as it is free.
     pub(crate) fn schedule_wake(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         let free = it.busy_until.max(self.now);
         if !it.mailbox.is_empty() && it.wake_at.is_none_or(|at| at > free) {
             it.wake_at = Some(free);
@@ -276,7 +280,7 @@ impl World {
 
     #[inline(never)]
     fn wake(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         if it.wake_at != Some(self.now) {
             return; // A crash, or the start or end of a pause, has replaced this wake-up.
         }
@@ -295,7 +299,7 @@ impl World {
         match event {
             Event::Message(message) => self.deliver(message),
             Event::Alarm { process, alarm, cause, identity, .. } => {
-                let it = &mut self.processes[process.0 as usize];
+                let it = &mut self.processes[process];
                 let Some(mut cell) = it.cell.take() else { return };
                 if !cell.is_live(alarm) {
                     it.cell = Some(cell);
@@ -313,13 +317,13 @@ impl World {
 
     fn deliver(&mut self, message: Message) {
         let Message { from, to, cause, identity, .. } = message;
-        let Some(mut cell) = self.processes[to.0 as usize].cell.take() else { return };
+        let Some(mut cell) = self.processes[to].cell.take() else { return };
         let protocol = message.payload.protocol();
         let mut bytes = std::mem::take(&mut self.scratch);
         bytes.clear();
         let fits = encode(&*message.payload, &mut bytes) && bytes.len() <= self.limits.message_bytes;
         if !fits && self.drops_oversized(&message) {
-            self.processes[to.0 as usize].cell = Some(cell);
+            self.processes[to].cell = Some(cell);
             return;
         }
         let event = self.trace.record(What::Deliver, self.now, cause, to.0, from.0, protocol.0, xxh3_64(&bytes));
@@ -348,7 +352,7 @@ impl World {
 
     #[inline(always)]
     fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         (it.busy_until, it.cell) = (local, Some(cell));
         if let Err(stop) = result {
             self.stopped(process, local, stop);
@@ -365,7 +369,7 @@ impl World {
                 }
             }
             Stop::Halt(halt) => {
-                self.processes[process.0 as usize].cell = None;
+                self.processes[process].cell = None;
                 self.halt(process, local, &halt);
             }
         }
@@ -373,7 +377,7 @@ impl World {
 
     /// Ends a process that halted. Its supervisor will start it again.
     fn halt(&mut self, process: ProcessId, local: u64, halt: &Halt) {
-        let incarnation = self.processes[process.0 as usize].incarnation;
+        let incarnation = self.processes[process].incarnation;
         let event = self.trace.record(What::Halt, self.now, self.trace.events(), process.0, 0, incarnation, 0);
         if self.trace.narrates() {
             self.trace.narrate(halt.reason.clone());
@@ -387,18 +391,18 @@ impl World {
 
     /// How long a supervisor takes to restart a process.
     pub(crate) fn restart_wait(&self, process: ProcessId) -> u64 {
-        let incarnation = self.processes[process.0 as usize].incarnation;
+        let incarnation = self.processes[process].incarnation;
         self.settings.restart.draw(self.draw.bits(Identity::boot(process.0, incarnation), Purpose::Restart))
     }
 
     /// Drops everything that an incarnation holds, but not its effects.
     pub(crate) fn release(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         it.cell = None;
         it.mailbox.clear();
         it.wake_at = None;
         it.deferred_crash = None;
-        let node = &mut self.nodes[it.node.0 as usize];
+        let node = &mut self.nodes[it.node];
         for handle in it.handles.drain(..).flatten() {
             node.disk.unpin(handle.ino);
             if handle.locked {
@@ -408,8 +412,8 @@ impl World {
     }
 
     fn boot(&mut self, process: ProcessId, after: u32) {
-        let it = &mut self.processes[process.0 as usize];
-        let node = &mut self.nodes[it.node.0 as usize];
+        let it = &mut self.processes[process];
+        let node = &mut self.nodes[it.node];
         if it.is_up() || it.lost || it.incarnation != after || node.absent || node.held {
             return;
         }
@@ -423,7 +427,7 @@ impl World {
             node.clock.boot(self.now);
         }
         let pid = self.free_pid(process);
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         it.incarnation += 1;
         it.pid = pid;
         it.locks_at_exit.clear();
@@ -442,7 +446,7 @@ impl World {
         match result {
             Ok(cell) => self.finish(process, cell, local, Ok(())),
             Err(halt) => {
-                self.processes[process.0 as usize].busy_until = local;
+                self.processes[process].busy_until = local;
                 self.halt(process, local, &halt);
             }
         }
@@ -453,7 +457,7 @@ impl World {
         let on_node = self.topology.on(node);
         let most = self.settings.pid_max.max(on_node.len() as u32 + 2);
         loop {
-            let pid = self.nodes[node.0 as usize].allocate_pid(most);
+            let pid = self.nodes[node].allocate_pid(most);
             if !on_node.iter().any(|other| self.has_pid(*other, pid)) {
                 return pid;
             }
@@ -462,7 +466,7 @@ impl World {
 
     /// Whether a process runs under that id. One that halts runs to the end of its handler, where its exit is marked.
     pub(crate) fn has_pid(&self, process: ProcessId, pid: contract::Pid) -> bool {
-        let it = &self.processes[process.0 as usize];
+        let it = &self.processes[process];
         it.pid == pid && (it.is_up() || self.marks.awaits(process, self.now))
     }
 
@@ -479,7 +483,7 @@ impl World {
         if self.faults.awaits_marks() {
             self.trigger(process, at, &mark.kind);
         }
-        let incarnation = self.processes[process.0 as usize].incarnation;
+        let incarnation = self.processes[process].incarnation;
         self.marks.add(Observed { at: Time(at), process, incarnation, event, mark });
     }
 

@@ -119,7 +119,7 @@ impl World {
             FaultKind::HostLoss => self.lose_host(slot, target, lasts),
             FaultKind::BitRot | FaultKind::LatentError => self.corrupt_at_rest(slot, spec, target, rng.next_u64()),
             kind => {
-                self.nodes[target.0 as usize].disk_faults.add(DiskFault {
+                self.nodes[target].disk_faults.add(DiskFault {
                     slot,
                     key: self.settings.fault_key(slot) as usize,
                     kind,
@@ -135,7 +135,7 @@ impl World {
 
     /// Ends a hung call of `process` now, and moves the effects that it delayed forward by the time saved.
     pub(crate) fn end_hung_call(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process.0 as usize];
+        let it = &mut self.processes[process];
         let rest = it.hung_until.saturating_sub(self.now);
         if rest > 0 && it.busy_until >= it.hung_until {
             it.busy_until -= rest;
@@ -149,7 +149,7 @@ impl World {
     fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
         self.lose_power(slot, target, lasts);
         let fresh = FileSystem::of(&self.settings.disk);
-        let gone = std::mem::replace(&mut self.nodes[target.0 as usize].disk, fresh);
+        let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
         if !gone.is_new() {
             self.faults.record_damage(target);
         }
@@ -158,12 +158,12 @@ impl World {
     /// Flips bits or makes sectors unreadable at rest. Each file has its own random draws.
     fn corrupt_at_rest(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, bits: u64) {
         let (draw, now, key) = (self.draw, self.now, self.settings.fault_key(slot) as usize);
-        for ino in self.nodes[target.0 as usize].disk.files() {
+        for ino in self.nodes[target].disk.files() {
             let about = |nth| draw.slot_bits(Identity(bits).then(Step::Disk, ino, nth), key);
             if !hits(about(0), spec.chance_ppm) {
                 continue;
             }
-            let disk = &mut self.nodes[target.0 as usize].disk;
+            let disk = &mut self.nodes[target].disk;
             let (place, what) = match spec.kind {
                 FaultKind::BitRot => (disk.rot(ino, [about(1), about(2)], slot, now), "a bit flips in byte"),
                 _ => (disk.spoil(ino, about(1), slot, now), "a sector becomes unreadable at byte"),
@@ -171,7 +171,7 @@ impl World {
             let Some(place) = place else { continue };
             self.faults.record_damage(target);
             if self.trace.narrates() {
-                let path = self.nodes[target.0 as usize].disk.path_of(ino).unwrap_or_default();
+                let path = self.nodes[target].disk.path_of(ino).unwrap_or_default();
                 self.trace.narrate(format!("{what} {place} of {path}"));
             }
         }
@@ -180,7 +180,7 @@ impl World {
 
 impl ProcessHost<'_> {
     fn disk_faults(&mut self) -> &mut DiskFaults {
-        &mut self.world.nodes[self.node.0 as usize].disk_faults
+        &mut self.world.nodes[self.node].disk_faults
     }
 
     /// The faults of one kind that affect the call: the slot of each, and random bits for its effect.
@@ -194,7 +194,7 @@ impl ProcessHost<'_> {
     #[cold]
     pub(crate) fn prolonged(&mut self, about: Identity, usual: u64) -> u64 {
         let World { nodes, processes, faults, draw, .. } = &mut *self.world;
-        let disk_faults = &nodes[self.node.0 as usize].disk_faults;
+        let disk_faults = &nodes[self.node].disk_faults;
         let mut time = usual;
         for slow in disk_faults.affecting(FaultKind::SlowDisk, draw, about, self.local) {
             faults.fired(slow.slot);
@@ -204,7 +204,7 @@ impl ProcessHost<'_> {
             if hung.until > self.local.saturating_add(time) {
                 faults.fired(hung.slot);
                 time = hung.until - self.local;
-                processes[self.process.0 as usize].hung_until = hung.until;
+                processes[self.process].hung_until = hung.until;
             }
         }
         time
@@ -244,7 +244,7 @@ impl ProcessHost<'_> {
     pub(crate) fn last_room(&mut self, wanted: u64) -> u64 {
         let World { nodes, faults, .. } = &mut *self.world;
         let mut room = wanted;
-        let disk_faults = nodes[self.node.0 as usize].disk_faults.0.iter_mut();
+        let disk_faults = nodes[self.node].disk_faults.0.iter_mut();
         for full in disk_faults.filter(|it| it.is(FaultKind::DiskFull, self.local)) {
             if wanted > full.room {
                 faults.fired(full.slot);
@@ -349,7 +349,7 @@ impl ProcessHost<'_> {
     pub(crate) fn damage(&mut self, what: impl FnOnce(&FileSystem) -> String) {
         self.world.faults.record_damage(self.node);
         if self.world.trace.narrates() {
-            let text = what(&self.world.nodes[self.node.0 as usize].disk);
+            let text = what(&self.world.nodes[self.node].disk);
             self.world.trace.narrate(text);
         }
     }

@@ -54,7 +54,7 @@ impl World {
                 let wait = draw_span(&mut self.occurrence_stream(slot, 0), spec.every);
                 self.queue.push(wait, Event::BeginOccurrence(slot as u32));
                 if spec.kind == FaultKind::NodeJoin {
-                    spec.targets.iter().for_each(|target| self.nodes[target.0 as usize].absent = true);
+                    spec.targets.iter().for_each(|target| self.nodes[*target].absent = true);
                 }
             }
         }
@@ -182,16 +182,16 @@ impl World {
             F::ChildCrash => self.crash_child(slot, target, rng),
             F::NodeJoin => self.join(slot, target),
             F::NodeLeave => self.leave(slot, target),
-            F::OtherUsers => self.nodes[target.0 as usize].users = Some((slot, rng.next_u64())),
+            F::OtherUsers => self.nodes[target].users = Some((slot, rng.next_u64())),
             F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
-                let clock = &mut self.nodes[target.0 as usize].clock;
+                let clock = &mut self.nodes[target].clock;
                 clock.falsify(slot, clock.draw_error(spec, self.now, lasts, rng));
             }
             F::ClockDrift => {
                 let most = i64::from(spec.chance_ppm);
                 let drift = within(rng.next_u64(), 1, 2 * most as u64 + 1) as i64 - most - 1;
                 let now = self.now;
-                self.nodes[target.0 as usize].clock.set_drift(now, if drift == 0 { most } else { drift });
+                self.nodes[target].clock.set_drift(now, if drift == 0 { most } else { drift });
             }
         }
     }
@@ -214,7 +214,7 @@ impl World {
         self.roll_back(Some(slot), target);
         self.lift_quotas(Some(slot), target);
         let now = self.now;
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         node.disk_faults.end(slot);
         node.clock.relieve(slot);
         node.users.take_if(|(by, _)| *by == slot);

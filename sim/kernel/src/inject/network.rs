@@ -35,7 +35,7 @@ impl World {
     /// The nodes whose links to `target` the fault may affect.
     pub(crate) fn peers(&self, spec: &FaultSpec, target: NodeId) -> Vec<NodeId> {
         let named = |node: &NodeId| *node != target && (spec.peers.is_empty() || spec.peers.contains(node));
-        (0..self.nodes.len() as u32).map(NodeId).filter(named).collect()
+        self.node_ids().filter(named).collect()
     }
 
     /// Clogs the target and about half of the other nodes, one by one in the first half of the
@@ -50,7 +50,7 @@ impl World {
         rng: &mut ChaCha8Rng,
     ) -> Vec<NodeId> {
         let mut clogged = match spec.scope {
-            Scope::Node => (0..self.nodes.len() as u32).map(NodeId).collect(),
+            Scope::Node => self.node_ids().collect(),
             Scope::Zone | Scope::All => self.victims(spec, target),
         };
         clogged.retain(|node| rng.next_u64().is_multiple_of(2) || *node == target);
@@ -143,7 +143,7 @@ impl World {
         let (a, b) = (self.topology.node_of(message.from), self.topology.node_of(message.to));
         let found = self.net.slow.iter().find(|window| window.touches(message.identity, self.now, a, b));
         let Some(slot) = found.map(|window| window.slot) else { return false };
-        let waiting = &self.processes[message.to.0 as usize].mailbox;
+        let waiting = &self.processes[message.to].mailbox;
         let held = waiting.iter().filter(|event| matches!(event, Event::Message(_))).count();
         let full = held >= self.settings.network.buffer;
         if full {

@@ -56,7 +56,7 @@ impl World {
         let effects_left = (rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
         if waits {
             let deferred_crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
-            self.processes[victim.0 as usize].deferred_crash = Some(deferred_crash);
+            self.processes[victim].deferred_crash = Some(deferred_crash);
         } else if power {
             self.lose_power(slot, target, lasts);
         } else {
@@ -66,7 +66,7 @@ impl World {
 
     /// Carries out a crash that waited for an effect.
     pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, deferred_crash: DeferredCrash) {
-        let it = &self.processes[victim.0 as usize];
+        let it = &self.processes[victim];
         if !self.faults.is_active() || it.incarnation != incarnation {
             return;
         }
@@ -85,26 +85,25 @@ impl World {
         let spare: Vec<ProcessId> = all.filter(|process| self.is_spare(*process)).collect();
         let Some(&victim) = spare.get(index(rng.next_u64(), spare.len())) else { return };
         self.faults.fired(slot);
-        self.processes[victim.0 as usize].lost = true;
+        self.processes[victim].lost = true;
         self.end(victim, "lost", 0);
     }
 
     /// Makes a child fail in one of the target's processes that has any. The process itself chooses which.
     pub(crate) fn crash_child(&mut self, slot: usize, target: NodeId, rng: &mut ChaCha8Rng) {
         let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation: rng.next_u32() };
-        let has_child =
-            |id: &ProcessId| self.processes[id.0 as usize].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
+        let has_child = |id: &ProcessId| self.processes[*id].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
         let parents: Vec<ProcessId> = self.topology.on(target).iter().copied().filter(has_child).collect();
         let Some(&process) = parents.get(index(rng.next_u64(), parents.len())) else { return };
         self.faults.fired(slot);
-        let (incarnation, cause) = (self.processes[process.0 as usize].incarnation, self.trace.events());
+        let (incarnation, cause) = (self.processes[process].incarnation, self.trace.events());
         self.queue
             .push(self.now, Event::Alarm { process, incarnation, alarm, cause, identity: Identity(rng.next_u64()) });
     }
 
     /// Boots a node that has been missing since the start.
     pub(crate) fn join(&mut self, slot: usize, target: NodeId) {
-        if std::mem::take(&mut self.nodes[target.0 as usize].absent) {
+        if std::mem::take(&mut self.nodes[target].absent) {
             self.faults.fired(slot);
             self.topology
                 .on(target)
@@ -117,7 +116,7 @@ impl World {
     pub(crate) fn leave(&mut self, slot: usize, target: NodeId) {
         self.faults.record_damage(target);
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            if !std::mem::replace(&mut self.processes[process.0 as usize].lost, true) {
+            if !std::mem::replace(&mut self.processes[process].lost, true) {
                 self.faults.fired(slot);
                 self.end(process, "lost", 0);
             }
@@ -129,7 +128,7 @@ impl World {
         let kind = |process: ProcessId| {
             self.plan.processes[process.0 as usize].name.trim_end_matches(|it: char| it.is_ascii_digit())
         };
-        let is_left = |process: &ProcessId| !self.processes[process.0 as usize].lost;
+        let is_left = |process: &ProcessId| !self.processes[*process].lost;
         let node = self.topology.node_of(process);
         let of_its_kind = |other: &&ProcessId| is_left(other) && kind(**other) == kind(process);
         is_left(&process) && self.topology.on(node).iter().filter(of_its_kind).count() > 1
@@ -143,14 +142,14 @@ impl World {
 
     /// The fault slot that puts two processes of a node under different users, if one does.
     pub(crate) fn keeps_apart(&self, node: NodeId, one: ProcessId, other: ProcessId) -> Option<usize> {
-        let (slot, users) = self.nodes[node.0 as usize].users?;
+        let (slot, users) = self.nodes[node].users?;
         let user = |process: ProcessId| users >> (process.0 % u64::BITS) & 1;
         (user(one) != user(other)).then_some(slot)
     }
 
     /// Kills one process; it starts again after `lasts`.
     fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
-        if self.processes[victim.0 as usize].is_up() {
+        if self.processes[victim].is_up() {
             self.faults.fired(slot);
             self.end(victim, "crash", lasts);
         }
@@ -158,10 +157,10 @@ impl World {
 
     /// Ends an incarnation now. The effects later in its span never happen.
     pub(crate) fn end(&mut self, victim: ProcessId, reason: &'static str, down_for: u64) {
-        let incarnation = self.processes[victim.0 as usize].incarnation;
-        let was_up = self.processes[victim.0 as usize].is_up();
+        let incarnation = self.processes[victim].incarnation;
+        let was_up = self.processes[victim].is_up();
         self.cut(victim);
-        let killed = self.processes[victim.0 as usize].cell.as_mut().filter(|_| reason == "crash");
+        let killed = self.processes[victim].cell.as_mut().filter(|_| reason == "crash");
         let farewells = killed.map(|cell| cell.on_kill()).unwrap_or_default();
         self.release(victim);
         if was_up {
@@ -190,8 +189,8 @@ impl World {
     pub(crate) fn bounce(&mut self, message: Message) {
         self.lose(&message);
         let Message { from, to, identity, payload, .. } = message;
-        let it = &self.processes[to.0 as usize];
-        if it.incarnation == 0 || it.lost || self.nodes[it.node.0 as usize].off {
+        let it = &self.processes[to];
+        if it.incarnation == 0 || it.lost || self.nodes[it.node].off {
             return;
         }
         let Some(payload) = it.blueprint.answer_while_down(payload) else { return };
@@ -211,13 +210,13 @@ impl World {
     /// Undoes the effects of `victim` that are later than now.
     fn cut(&mut self, victim: ProcessId) {
         let now = self.now;
-        let it = &mut self.processes[victim.0 as usize];
+        let it = &mut self.processes[victim];
         if it.busy_until <= now {
             return;
         }
         it.busy_until = now;
         it.hung_until = now;
-        self.nodes[it.node.0 as usize].disk.cut(victim, now);
+        self.nodes[it.node].disk.cut(victim, now);
         self.marks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,
@@ -237,11 +236,11 @@ impl World {
     /// Ends all processes on a node and decides what its disk keeps. Returns whether this had any effect.
     fn switch_off(&mut self, target: NodeId, lasts: u64, rng: &mut ChaCha8Rng) -> bool {
         let all = Arc::clone(self.topology.on(target));
-        let anyone_up = all.iter().any(|process| self.processes[process.0 as usize].is_up());
+        let anyone_up = all.iter().any(|process| self.processes[*process].is_up());
         for &process in all.iter() {
             self.end(process, "power", lasts);
         }
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         node.off = true;
         node.off_until = self.now + lasts;
         let loss = node.disk.power_loss(self.now, rng);
@@ -258,12 +257,12 @@ impl World {
     /// Pauses a node. Effects later in its processes' current spans happen after the pause.
     pub(crate) fn pause(&mut self, slot: usize, target: NodeId, lasts: u64) {
         let now = self.now;
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         // Overlapping pauses add up.
         let lasts = lasts.min(FOREVER.saturating_sub(node.paused_until));
         node.paused_until = node.paused_until.max(now) + lasts;
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &mut self.processes[process.0 as usize];
+            let it = &mut self.processes[process];
             if it.is_up() {
                 self.faults.fired(slot);
             }
@@ -301,11 +300,11 @@ impl World {
     /// Ends a node's pause now, and moves the effects that it delayed forward by the time saved.
     pub(crate) fn resume(&mut self, target: NodeId) {
         let now = self.now;
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         let rest = node.paused_until.saturating_sub(now);
         node.paused_until = now;
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &mut self.processes[process.0 as usize];
+            let it = &mut self.processes[process];
             if rest > 0 && it.busy_until > now {
                 // A process that died in a pause and was then paused again has less time left to wait than its node.
                 it.busy_until = it.busy_until.saturating_sub(rest).max(now);
@@ -321,7 +320,7 @@ impl World {
     pub(crate) fn shift_effects(&mut self, process: ProcessId, by: i64) {
         let now = self.now;
         let moved = |time: u64| time.saturating_add_signed(by).max(now);
-        self.nodes[self.topology.node_of(process).0 as usize].disk.shift(process, now, by);
+        self.nodes[self.topology.node_of(process)].disk.shift(process, now, by);
         self.queue.revise(|time, event| match event {
             Event::Message(message) if message.from == process && message.sent > now => {
                 message.sent = moved(message.sent);

@@ -10,7 +10,7 @@ impl World {
     /// are down will start in it. Does nothing if no process of the node has another build.
     pub(crate) fn change_builds(&mut self, slot: usize, target: NodeId) {
         let has_others = self.topology.on(target).iter().any(|it| self.plan.other_builds.contains_key(it));
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         if !has_others || node.skewed_by.is_some() {
             return;
         }
@@ -23,7 +23,7 @@ impl World {
 
     /// Restarts the processes of a node in their first build if `slot` switched them; `None` matches any slot.
     pub(crate) fn roll_back(&mut self, slot: Option<usize>, target: NodeId) {
-        let node = &mut self.nodes[target.0 as usize];
+        let node = &mut self.nodes[target];
         if let Some(by) = node.skewed_by.take_if(|by| slot.is_none_or(|slot| *by == slot)) {
             self.restart_changed(by, target, "rollback");
         }
@@ -31,7 +31,7 @@ impl World {
 
     fn restart_changed(&mut self, slot: usize, target: NodeId, reason: &'static str) {
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &self.processes[process.0 as usize];
+            let it = &self.processes[process];
             if it.is_up() && self.plan.other_builds.contains_key(&process) {
                 self.faults.fired(slot);
                 let wait = self.restart_wait(process);
@@ -42,13 +42,13 @@ impl World {
 
     /// The build that a process starts in now.
     pub(crate) fn build_of(&self, process: ProcessId) -> &Arc<dyn Blueprint> {
-        let first = &self.processes[process.0 as usize].blueprint;
+        let first = &self.processes[process].blueprint;
         if self.runs_other(process) { &self.plan.other_builds[&process] } else { first }
     }
 
     fn runs_other(&self, process: ProcessId) -> bool {
         let node = self.topology.node_of(process);
-        self.nodes[node.0 as usize].skewed_by.is_some() && self.plan.other_builds.contains_key(&process)
+        self.nodes[node].skewed_by.is_some() && self.plan.other_builds.contains_key(&process)
     }
 
     /// Counts a refused message as an effect of the fault if its two ends run different builds.
@@ -59,7 +59,7 @@ impl World {
         }
         let skewed = [from, to].into_iter().find_map(|it| {
             let node = self.topology.node_of(it);
-            self.nodes[node.0 as usize].skewed_by.filter(|_| self.runs_other(it))
+            self.nodes[node].skewed_by.filter(|_| self.runs_other(it))
         });
         if let Some(slot) = skewed {
             self.faults.fired(slot);
