@@ -4,7 +4,8 @@
 //! be off, jump, freeze or repeat a second. Each such error belongs to the fault slot that caused it.
 
 use crate::draw::within;
-use crate::fault::{FaultKind, FaultSpec};
+use crate::fault::FaultKind;
+use crate::slot::Fault;
 use contract::time::nanos;
 use contract::{Time, Wall};
 use rand_core::Rng;
@@ -116,9 +117,9 @@ impl Clock {
 
     /// Draws the wall-clock error of a fault that strikes now and lasts `lasts`. The draws do not
     /// depend on the clock, so that a fault on several nodes gives all of them the same jump.
-    pub fn draw_error(&self, spec: &FaultSpec, now: u64, lasts: u64, rng: &mut impl Rng) -> Error {
+    pub(crate) fn error_of(&self, fault: &Fault, now: u64, lasts: u64, rng: &mut impl Rng) -> Error {
         let mut draw = |least, most| within(rng.next_u64(), least, most);
-        match spec.kind {
+        match fault.kind {
             FaultKind::ClockFreeze => Error::Frozen(self.wall(now)),
             FaultKind::LeapSecond if draw(0, 1) == 0 => Error::Smeared { since: now, span: lasts },
             // At true time zero, the date is a whole second.
@@ -128,7 +129,7 @@ impl Clock {
                 Error::Offset(overflow - draw(1, (lasts / 2).clamp(1, LEAD)) as i64 - truth(now))
             }
             _ => {
-                let offset = draw(nanos(spec.amount.least), nanos(spec.amount.most));
+                let offset = draw(nanos(fault.amount.least), nanos(fault.amount.most));
                 let offset = i64::try_from(offset).unwrap_or(i64::MAX);
                 Error::Offset(if draw(0, 1) == 0 { -offset } else { offset })
             }
@@ -244,7 +245,7 @@ mod tests {
         assert_eq!(clock.monotonic(800_000), Time(1_000_000));
     }
 
-    fn spec(kind: FaultKind) -> FaultSpec {
+    fn spec(kind: FaultKind) -> crate::FaultSpec {
         kind.usual(Vec::new())
     }
 

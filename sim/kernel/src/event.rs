@@ -7,7 +7,7 @@ use contract::{Payload, ProcessId};
 
 /// A message in transit.
 #[derive(Clone)]
-pub struct Message {
+pub(crate) struct Message {
     pub from: ProcessId,
     pub to: ProcessId,
     /// When it is sent, in true time. A sender that dies before that never sends it.
@@ -26,7 +26,7 @@ pub struct Message {
 /// A crash scheduled by a number of effects instead of a time. Random times rarely fall
 /// between two effects of a fast handler, but that is where recovery bugs show.
 #[derive(Clone, Copy, Debug)]
-pub struct DeferredCrash {
+pub(crate) struct DeferredCrash {
     /// The fault slot that scheduled it.
     pub slot: u32,
     /// Effects until it strikes; 0 strikes before the next one.
@@ -39,7 +39,7 @@ pub struct DeferredCrash {
 
 /// A scheduled event.
 #[derive(Clone)]
-pub enum Event {
+pub(crate) enum Event {
     /// A message arrives.
     Message(Message),
     /// A timer fires.

@@ -1,5 +1,4 @@
-//! The state of all fault slots: their occurrences, effects and damage. When faults strike,
-//! and what they do, is in [`crate::inject`].
+//! The state of all slots: their occurrences, effects and damage. [`crate::inject`] drives it.
 
 use crate::draw::Identity;
 use crate::fault::FaultCount;
@@ -23,10 +22,10 @@ pub struct Decision {
 
 /// The state of all fault slots of a world.
 #[derive(Clone, Debug)]
-pub struct FaultState {
+pub(crate) struct FaultState {
     /// Whether faults can still strike. Healing ends them for good.
     is_active: bool,
-    pub slots: Vec<SlotState>,
+    slots: Vec<SlotState>,
     /// How many slots wait for a mark.
     armed: u32,
     counts: Vec<FaultCount>,
@@ -37,11 +36,11 @@ pub struct FaultState {
 
 /// The state of one fault slot.
 #[derive(Clone, Debug, Default)]
-pub struct SlotState {
+struct SlotState {
     /// Occurrences begun.
     occurrence: u32,
     /// The nodes that the current occurrence affects.
-    pub active: Vec<NodeId>,
+    active: Vec<NodeId>,
     /// Waits for a mark of a target: see [`crate::FaultSpec::after`].
     armed: bool,
     /// The process whose mark it waited for, until it strikes.
@@ -99,9 +98,9 @@ impl FaultState {
         self.slots[slot].triggered_by
     }
 
-    /// Whether an occurrence is active on that node.
-    pub fn is_active_on(&self, slot: usize, node: NodeId) -> bool {
-        self.slots[slot].active.contains(&node)
+    /// The nodes that the current occurrence of a slot affects.
+    pub fn victims(&self, slot: usize) -> &[NodeId] {
+        &self.slots[slot].active
     }
 
     /// The nodes on which each slot is active.

@@ -2,8 +2,18 @@
 //!
 //! A [`World`] is a value: it can be cloned, stepped, healed and inspected. It knows no
 //! component and no scenario file; a runner gives it a plan, [`Settings`] and a seed.
+//!
+//! | to understand | read |
+//! |---|---|
+//! | the event loop | `world.rs`, `event.rs` |
+//! | what a handler can call | `syscall.rs`, `disk_calls.rs` |
+//! | which faults exist | `fault/catalogue.rs` |
+//! | when a fault occurs, and what it does | `inject/mod.rs` |
+//! | what a power loss leaves | `disk/mod.rs` |
+//! | why a seed repeats its run | `draw.rs` |
 
 pub mod clock;
+mod compat;
 mod details;
 pub mod disk;
 mod disk_calls;
@@ -27,6 +37,7 @@ mod peek;
 mod process;
 pub mod queue;
 pub mod settings;
+mod slot;
 mod span;
 mod syscall;
 mod topology;

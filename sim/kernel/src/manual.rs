@@ -39,7 +39,7 @@ impl World {
         }
         let slot = self.faults.add_slot();
         let once = FaultSpec { limit: 1, after: None, occurrences: None, ..spec };
-        Arc::make_mut(&mut self.settings).faults.push(once);
+        Arc::make_mut(&mut self.slots).push(once.to_slot(slot));
         self.begin_occurrence(slot);
         true
     }
@@ -47,7 +47,7 @@ impl World {
     /// Ends every active fault, resumes paused processes, repairs disks and clocks, and restarts
     /// stopped processes. Later faults strike as they would have; [`World::heal`] ends those too.
     pub fn relieve_all(&mut self) {
-        for slot in 0..self.settings.faults.len() {
+        for slot in 0..self.slots.len() {
             self.end_occurrence(slot);
         }
         for process in self.processes.iter_mut() {
@@ -60,7 +60,7 @@ impl World {
 
     /// Lets the times of messages and disk calls vary from now on, even if the settings or healing made them exact.
     pub fn loosen(&mut self) {
-        let crate::Settings { network, disk, .. } = std::sync::Arc::make_mut(&mut self.settings);
+        let crate::Settings { network, disk, .. } = Arc::make_mut(&mut self.settings);
         for span in [&mut network.latency, &mut network.local, &mut disk.read, &mut disk.write, &mut disk.sync] {
             span.loosen();
         }

@@ -1,7 +1,6 @@
 //! Links between nodes: latencies, and what faults do to messages in transit. Connection faults are in [`crate::inject`].
 
 use crate::draw::{Draw, Identity, Purpose, hits, within};
-use crate::fault::FaultKind;
 use crate::settings::NetworkSettings;
 use crate::span::{FOREVER, Span};
 use contract::NodeId;
@@ -11,11 +10,10 @@ use std::sync::Arc;
 
 /// A period in which a fault affects messages from or to a node.
 #[derive(Clone, Debug)]
-pub struct Window {
+pub(crate) struct Window {
     /// The fault slot.
     pub slot: usize,
-    /// Loss, duplication, delay, reordering, late replay, clogging, half-open connection or slow receiver.
-    pub kind: FaultKind,
+    pub effect: LinkEffect,
     /// The node whose messages are affected.
     pub target: NodeId,
     /// In which direction, seen from the target.
@@ -28,8 +26,6 @@ pub struct Window {
     pub from: u64,
     /// Its end, in true time. Messages that are held back arrive from then on.
     pub until: u64,
-    /// How many more messages fit into the send buffer of a half-open connection.
-    pub room: usize,
     /// Keys the random draws: the slot's index, or the key from the scenario.
     pub key: u32,
     /// If set, only these messages are affected.
@@ -38,9 +34,37 @@ pub struct Window {
     pub peers: Vec<NodeId>,
 }
 
+/// What a window does to a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LinkEffect {
+    /// Delays it by the window's `amount`.
+    Delay,
+    Lose,
+    /// Delivers a copy soon afterwards.
+    Duplicate,
+    /// Delivers a copy after the window's `amount`.
+    Replay,
+    /// Holds it until the window ends.
+    Hold,
+    /// Loses it if the send buffer has room, and holds it otherwise.
+    HalfOpen {
+        room: usize,
+    },
+}
+
+impl LinkEffect {
+    /// Whether it affects every message, whatever the window's probability.
+    fn is_certain(self) -> bool {
+        match self {
+            LinkEffect::Hold | LinkEffect::HalfOpen { .. } => true,
+            LinkEffect::Delay | LinkEffect::Lose | LinkEffect::Duplicate | LinkEffect::Replay => false,
+        }
+    }
+}
+
 /// Which messages of its target a window affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
+pub(crate) enum Direction {
     /// Those it sends and those it receives.
     Both,
     /// Those it sends.
@@ -51,10 +75,9 @@ pub enum Direction {
 
 /// Cut links between a node and others.
 #[derive(Clone, Debug)]
-pub struct Cut {
+pub(crate) struct Cut {
     /// The fault slot.
     pub slot: usize,
-    pub kind: FaultKind,
     /// The node that is cut off.
     pub target: NodeId,
     /// The nodes it is cut off from; `None` for all others.
@@ -69,9 +92,9 @@ pub struct Cut {
 
 /// The network of one world.
 #[derive(Clone, Debug)]
-pub struct Net {
-    latency: (u64, u64),
-    local: (u64, u64),
+pub(crate) struct Net {
+    latency: Latency,
+    local: Latency,
     /// All windows except those of slow receivers.
     windows: Vec<Window>,
     cuts: Vec<Cut>,
@@ -79,9 +102,22 @@ pub struct Net {
     pub slow: Vec<Window>,
 }
 
+/// Bounds in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+struct Latency {
+    least: u64,
+    most: u64,
+}
+
+impl Latency {
+    fn of(span: Span) -> Latency {
+        Latency { least: nanos(span.least).min(FOREVER), most: nanos(span.most).min(FOREVER) }
+    }
+}
+
 /// What happens to one message in transit.
 #[derive(Clone, Debug, Default)]
-pub struct Delivery {
+pub(crate) struct Delivery {
     /// Delay of the message; `None` if it is lost.
     pub arrives: Option<u64>,
     /// Delay of a second copy, if there is one.
@@ -120,19 +156,19 @@ impl Window {
 impl Net {
     /// A network without faults.
     pub fn new(settings: &NetworkSettings) -> Net {
-        let span = |span: Span| (nanos(span.least).min(FOREVER), nanos(span.most).min(FOREVER));
-        let (latency, local) = (span(settings.latency), span(settings.local));
+        let latency = Latency::of(settings.latency);
+        let local = Latency::of(settings.local);
         Net { latency, local, windows: Vec::new(), cuts: Vec::new(), slow: Vec::new() }
     }
 
     /// Changes the latencies, and keeps the faults.
     pub fn retime(&mut self, settings: &NetworkSettings) {
-        Net { latency: self.latency, local: self.local, .. } = Net::new(settings);
+        self.latency = Latency::of(settings.latency);
+        self.local = Latency::of(settings.local);
     }
 
     pub fn open(&mut self, window: Window) {
-        let reads_slowly = window.kind == FaultKind::SlowReceiver;
-        if reads_slowly { self.slow.push(window) } else { self.windows.push(window) }
+        self.windows.push(window);
     }
 
     pub fn cut(&mut self, cut: Cut) {
@@ -153,8 +189,8 @@ impl Net {
         let broken: Vec<NodeId> = (0..in_core.len() as u32).map(NodeId).filter(|node| !is_in_core(*node)).collect();
         self.windows.retain_mut(|window| {
             if is_in_core(window.target) {
-                let named = |node: &NodeId| window.peers.is_empty() || window.peers.contains(node);
-                window.peers = broken.iter().copied().filter(named).collect();
+                // Only its links to nodes outside the core stay faulty.
+                window.peers = broken.iter().copied().filter(|node| window.is_for(*node)).collect();
             }
             let stays = !(is_in_core(window.target) && window.peers.is_empty());
             let is_open = (window.from..window.until).contains(&now);
@@ -177,13 +213,14 @@ impl Net {
             window.until = FOREVER;
             !is_in_core(window.target)
         });
-        (self.latency.1, self.local.1) = (self.latency.0, self.local.0);
+        self.latency.most = self.latency.least;
+        self.local.most = self.local.least;
     }
 
     /// The latency of a message without faults.
     #[inline]
     pub fn latency(&self, draw: &Draw, message: Identity, local: bool) -> u64 {
-        let (least, most) = if local { self.local } else { self.latency };
+        let Latency { least, most } = if local { self.local } else { self.latency };
         within(draw.bits(message, Purpose::Latency), least, most)
     }
 
@@ -226,36 +263,35 @@ impl Net {
 
     /// Draws what happens to a message between two nodes while faults are active.
     pub fn delivery(&mut self, draw: &Draw, message: Identity, sent: u64, from: NodeId, to: NodeId) -> Delivery {
-        let (mut delay, mut held) = (self.latency(draw, message, false), 0);
         let mut delivery = Delivery::default();
         if let Some(slot) = self.cut_between(from, to) {
             delivery.slots.push(slot);
             return delivery;
         }
-        let slowest = self.latency.1;
+        let mut delay = self.latency(draw, message, false);
+        let mut held = 0;
         for window in self.windows.iter_mut().filter(|window| window.touches(message, sent, from, to)) {
             if delivery.slots.last() == Some(&window.slot) {
                 continue; // One occurrence struck both ends; it affects the message only once.
             }
             let bits = draw.slot_bits(message, window.key as usize);
-            let always = matches!(window.kind, FaultKind::Clog | FaultKind::Swizzle | FaultKind::HalfOpen);
-            if !always && !hits(bits, window.ppm) {
+            if !window.effect.is_certain() && !hits(bits, window.ppm) {
                 continue;
             }
             delivery.slots.push(window.slot);
             let amount_bits = crate::draw::fold(bits | 1, 0x9fb2_1c65_1e98_df25 ^ message.0);
             let amount = window.amount.draw(amount_bits);
-            match window.kind {
-                FaultKind::HalfOpen if window.room > 0 => {
-                    window.room -= 1;
-                    return Delivery { slots: delivery.slots, ..Delivery::default() };
-                }
+            match &mut window.effect {
+                LinkEffect::Delay => delay = (delay + amount).min(FOREVER),
+                LinkEffect::Lose => return delivery,
+                LinkEffect::Duplicate => delivery.again = Some(delay + within(amount_bits, 0, self.latency.most)),
+                LinkEffect::Replay => delivery.again = Some(delay + amount),
                 // Two clogs on one link both end when the later one does.
-                _ if always => held = held.max(window.until - sent),
-                FaultKind::Loss => return delivery,
-                FaultKind::Duplication => delivery.again = Some(delay + within(amount_bits, 0, slowest)),
-                FaultKind::LateReplay => delivery.again = Some(delay + amount),
-                _ => delay = (delay + amount).min(FOREVER),
+                LinkEffect::Hold | LinkEffect::HalfOpen { room: 0 } => held = held.max(window.until - sent),
+                LinkEffect::HalfOpen { room } => {
+                    *room -= 1;
+                    return Delivery { again: None, ..delivery };
+                }
             }
         }
         delivery.arrives = Some(delay + held);

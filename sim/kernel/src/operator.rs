@@ -4,7 +4,8 @@ use crate::disk::quota::Quota;
 use crate::disk::{Doer, FileSystem};
 use crate::event::Event;
 use crate::queue::Revision;
-use crate::trace::What;
+use crate::slot::SlotKind;
+use crate::trace::{Record, What};
 use crate::world::World;
 use contract::disk::Open;
 use contract::plan::Plan;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 /// Nanoseconds between two polls of a busy operator.
 const POLL: u64 = 100_000_000;
 
-/// Carries out the slots that are [actions](crate::FaultSpec::action). It is part of the world, so that every copy has one.
+/// Carries out the slots that are actions. It is part of the world, so that every copy has one.
 pub trait Operator: Send {
     /// An occurrence is due. It stays active until [`World::finish_task`].
     fn assign(&mut self, task: Task, world: &mut World);
@@ -59,6 +60,12 @@ impl World {
         self.operator = Some(operator);
     }
 
+    /// Whether any action can occur in this run.
+    #[doc(hidden)]
+    pub fn needs_operator(&self) -> bool {
+        self.slots.iter().any(|slot| matches!(slot.kind, SlotKind::Action { .. }) && slot.limit > 0)
+    }
+
     /// The operator, if there is one.
     pub fn operator(&self) -> Option<&dyn Operator> {
         self.operator.as_deref()
@@ -87,7 +94,7 @@ impl World {
             let it = &self.processes[process];
             if it.is_up() {
                 let at = it.busy_until.max(self.now);
-                let event = self.trace.record(What::Halt, self.now, 0, process.0, 0, it.incarnation, 0);
+                let event = self.trace.push(self.now, Record::of_process(What::Halt, process, it.incarnation));
                 self.add_mark(process, at, event, Mark::new("system.exit").with("reason", "stop"));
                 self.release(process);
                 self.faults.fired(task.slot);
@@ -197,7 +204,7 @@ impl World {
     pub fn report(&mut self, task: &Task, process: ProcessId, mark: Mark) {
         let node = self.topology.node_of(process);
         // No occurrence has the number 0.
-        let event = self.trace.record(What::Strike, self.now, 0, node.0, task.slot as u32, 0, 0);
+        let event = self.trace.push(self.now, Record::of_slot(What::Strike, node, task.slot, 0));
         self.add_mark(process, self.now, event, mark);
     }
 

@@ -3,6 +3,7 @@
 
 use crate::disk::change::Change;
 use crate::event::{Event, Message};
+use crate::slot::Slot;
 use crate::world::World;
 use contract::{NodeId, ProcessId, Time, Wall};
 
@@ -104,9 +105,9 @@ impl World {
 
     /// The active faults: the name of the kind, and the nodes affected.
     pub fn in_force(&self) -> Vec<(&'static str, Vec<NodeId>)> {
-        let slots = self.faults.active().zip(&self.settings.faults).filter(|(active, _)| !active.is_empty());
-        let name = |spec: &crate::FaultSpec| spec.action().map_or(spec.kind.name(), |_| "operator");
-        slots.map(|(active, spec)| (name(spec), active.to_vec())).collect()
+        let slots = self.faults.active().zip(self.slots.iter()).filter(|(victims, _)| !victims.is_empty());
+        let name = |slot: &Slot| slot.fault().map_or("operator", |fault| fault.kind.name());
+        slots.map(|(victims, slot)| (name(slot), victims.to_vec())).collect()
     }
 }
 

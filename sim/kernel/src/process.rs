@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// An open file of one incarnation.
 #[derive(Clone, Copy, Debug)]
-pub struct Handle {
+pub(crate) struct Handle {
     pub ino: Ino,
     /// Whether it may be changed through this handle.
     pub writable: bool,
@@ -23,7 +23,7 @@ pub struct Handle {
 
 /// One process slot.
 #[derive(Clone)]
-pub struct Process {
+pub(crate) struct Process {
     pub node: NodeId,
     /// Counts its starts; 0 before the first.
     pub incarnation: u32,
@@ -84,7 +84,7 @@ impl Process {
 
 /// A machine.
 #[derive(Clone)]
-pub struct Node {
+pub(crate) struct Node {
     pub disk: FileSystem,
     /// Its own disk, while the operator has mounted another.
     pub unmounted: Option<Box<FileSystem>>,
@@ -107,8 +107,16 @@ pub struct Node {
     pub off_until: u64,
     /// The fault slot that switched its processes to their other build, if one did.
     pub skewed_by: Option<usize>,
-    /// If its processes belong to two users: the fault slot, and one bit per process for its user.
-    pub users: Option<(usize, u64)>,
+    /// Set while its processes belong to two users.
+    pub users: Option<Users>,
+}
+
+/// How the fault in `slot` splits the processes of a node between two users.
+#[derive(Clone, Copy)]
+pub(crate) struct Users {
+    pub slot: usize,
+    /// One bit per process, which names its user.
+    pub bits: u64,
 }
 
 impl Node {

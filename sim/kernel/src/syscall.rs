@@ -84,15 +84,21 @@ impl<'w> ProcessHost<'w> {
     /// Counts the faults that the handler has met in its readings. Few handlers meet any.
     #[inline(never)]
     fn count_faults(&mut self) {
-        if self.read_drifting.get() {
-            self.clock_fault(FaultKind::ClockDrift);
+        let World { nodes, slots, faults, .. } = &mut *self.world;
+        let drifts =
+            |slot: &usize| slots[*slot].injects(FaultKind::ClockDrift) && faults.victims(*slot).contains(&self.node);
+        if self.read_drifting.get()
+            && let Some(slot) = (0..slots.len()).find(drifts)
+        {
+            faults.fired(slot);
         }
         if let Some(at) = self.read_date.get() {
-            let World { nodes, faults, .. } = &mut *self.world;
-            nodes[self.node].clock.falsified(at).for_each(|slot| faults.fired(slot));
+            for slot in nodes[self.node].clock.falsified(at) {
+                faults.fired(slot);
+            }
         }
         if let Some(slot) = self.kept_from.get() {
-            self.world.faults.fired(slot);
+            faults.fired(slot);
         }
     }
 
@@ -148,15 +154,6 @@ impl<'w> ProcessHost<'w> {
             self.deferred_crash = Some(deferred_crash);
         }
         self.world.processes[self.process].deferred_crash = self.deferred_crash;
-    }
-
-    fn clock_fault(&mut self, kind: FaultKind) {
-        let World { settings, faults, .. } = &*self.world;
-        let mut slots = settings.faults.iter().enumerate();
-        let found = slots.find(|(slot, spec)| spec.kind == kind && faults.is_active_on(*slot, self.node));
-        if let Some((slot, _)) = found {
-            self.world.faults.fired(slot);
-        }
     }
 }
 

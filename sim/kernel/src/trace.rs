@@ -1,8 +1,9 @@
 //! The trace of a run: a bounded ring of fixed-size records, and a rolling fingerprint over all events.
 
+use crate::event::Message;
 use crate::note::{Finder, Note, Notes, Origin};
 use crate::settings::Settings;
-use contract::{NodeId, ProcessId, Time};
+use contract::{NodeId, ProcessId, Protocol, Time};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The kind of an event.
@@ -69,6 +70,28 @@ pub struct Record {
     pub what: What,
 }
 
+/// [`Trace::push`] fills in the number, the time and the fingerprint.
+impl Record {
+    #[inline]
+    pub(crate) fn new(what: What, subject: u32, other: u32, tag: u32) -> Record {
+        Record { what, subject, other, tag, cause: 0, digest: 0, event: 0, at: 0, fingerprint: 0 }
+    }
+
+    #[inline]
+    pub(crate) fn of_process(what: What, process: ProcessId, tag: u32) -> Record {
+        Record::new(what, process.0, 0, tag)
+    }
+
+    #[inline]
+    pub(crate) fn of_message(what: What, message: &Message, protocol: Protocol) -> Record {
+        Record { cause: message.cause, ..Record::new(what, message.to.0, message.from.0, protocol.0) }
+    }
+
+    pub(crate) fn of_slot(what: What, target: NodeId, slot: usize, occurrence: u32) -> Record {
+        Record::new(what, target.0, slot as u32, occurrence)
+    }
+}
+
 /// The ring and the fingerprint.
 #[derive(Clone, Debug)]
 pub struct Trace {
@@ -116,10 +139,10 @@ impl Trace {
         self.fingerprint
     }
 
-    /// Records one event and returns its number.
+    /// Records an event that happens at time `at`, and returns its number.
     #[inline]
-    #[allow(clippy::too_many_arguments)] // the fields of one record, on a hot path
-    pub fn record(&mut self, what: What, at: u64, cause: u64, subject: u32, other: u32, tag: u32, digest: u64) -> u64 {
+    pub(crate) fn push(&mut self, at: u64, record: Record) -> u64 {
+        let Record { what, cause, digest, subject, other, tag, .. } = record;
         self.written += 1;
         let mut bytes = [0u8; 40];
         bytes[..8].copy_from_slice(&at.to_le_bytes());
@@ -130,8 +153,7 @@ impl Trace {
         bytes[32..36].copy_from_slice(&tag.to_le_bytes());
         bytes[36] = what as u8;
         self.fingerprint = xxh3_64_with_seed(&bytes, self.fingerprint);
-        let record =
-            Record { event: self.written, at, cause, digest, fingerprint: self.fingerprint, subject, other, tag, what };
+        let record = Record { event: self.written, at, fingerprint: self.fingerprint, ..record };
         if self.ring.len() < self.capacity {
             self.ring.push(record);
         } else {

@@ -58,7 +58,7 @@ impl World {
         let receiver = self.processes.get(to.0 as usize)?;
         let name = &self.plan.processes[to.0 as usize].name;
         let (a, b) = (self.topology.node_of(from), receiver.node);
-        let kind = |slot: usize| self.settings.faults[slot].kind.name();
+        let kind = |slot: usize| self.slots[slot].name();
         if !receiver.is_up() {
             return Some(format!("{name} is down"));
         }

@@ -2,7 +2,6 @@
 
 use crate::fault::{FaultCount, FaultKind};
 use crate::fault_state::Decision;
-use crate::inject::draw_span;
 use crate::note::Note;
 use crate::trace::{Happening, Record, TraceLine, What};
 use crate::world::World;
@@ -13,10 +12,9 @@ impl World {
     /// For each fault kind in the settings, how often it occurred and how often it had an effect.
     pub fn fault_counts(&self) -> Vec<(FaultKind, FaultCount)> {
         let mut by_kind: BTreeMap<FaultKind, FaultCount> = BTreeMap::new();
-        for (spec, count) in
-            self.settings.faults.iter().zip(self.faults.counts()).filter(|(it, _)| it.action().is_none())
-        {
-            let sum = by_kind.entry(spec.kind).or_default();
+        for (slot, count) in self.slots.iter().zip(self.faults.counts()) {
+            let Some(fault) = slot.fault() else { continue };
+            let sum = by_kind.entry(fault.kind).or_default();
             sum.asked += count.asked;
             sum.fired += count.fired;
         }
@@ -84,7 +82,7 @@ impl World {
         }
         for cut in self.net.cuts() {
             let target = &self.plan.nodes[cut.target.0 as usize].name;
-            lines.push(format!("{target} is cut off ({})", cut.kind.name()));
+            lines.push(format!("{target} is cut off ({})", self.slots[cut.slot].name()));
         }
         lines
     }
@@ -99,10 +97,7 @@ impl World {
         if decision.message {
             return Duration::ZERO;
         }
-        let slot = decision.slot as usize;
-        // An occurrence draws its length first.
-        let nanos = draw_span(&mut self.occurrence_stream(slot, decision.key as u32), self.settings.faults[slot].lasts);
-        Duration::from_nanos(nanos)
+        Duration::from_nanos(self.draw_occurrence(decision.slot as usize, decision.key as u32).lasts)
     }
 
     /// For each fault slot, how often it occurred and how often it had an effect.
@@ -112,7 +107,7 @@ impl World {
 
     /// A decision in words.
     pub fn describe(&self, decision: &Decision) -> String {
-        let kind = self.settings.faults[decision.slot as usize].name();
+        let kind = self.slots[decision.slot as usize].name();
         let node = &self.plan.nodes[decision.node.0 as usize].name;
         let at = Time(decision.at);
         if decision.message {
@@ -188,7 +183,7 @@ impl World {
         let process_name = |id: u32| self.plan.processes.get(id as usize).map_or("nobody", |p| &p.name);
         let (process, detail) = match record.what {
             What::Strike | What::Relief => {
-                let kind = self.settings.faults[record.other as usize].name();
+                let kind = self.slots[record.other as usize].name();
                 (self.plan.nodes[record.subject as usize].name.clone(), kind.to_owned())
             }
             What::Deliver | What::Drop | What::Refuse => {

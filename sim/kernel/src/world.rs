@@ -18,9 +18,10 @@ use crate::operator::Operator;
 use crate::process::{Node, Process, Table};
 use crate::queue::Queue;
 use crate::settings::Settings;
+use crate::slot::Slot;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
-use crate::trace::{Trace, What};
+use crate::trace::{Record, Trace, What};
 use contract::cell::{Cell, Stop};
 use contract::codec::CodecError;
 use contract::plan::Plan;
@@ -44,7 +45,9 @@ pub enum Progress {
 #[derive(Clone)]
 pub struct World {
     pub(crate) plan: Arc<Plan>,
+    /// Its `faults` are empty: see `slots`.
     pub(crate) settings: Arc<Settings>,
+    pub(crate) slots: Arc<Vec<Slot>>,
     pub(crate) draw: Draw,
     pub(crate) now: u64,
     pub(crate) queue: Queue<Event>,
@@ -95,7 +98,12 @@ impl World {
                 sample => sample.next_power_of_two() - 1,
             },
             scratch: Vec::with_capacity(256),
-            settings: Arc::new(settings.clone()),
+            settings: Arc::new(Settings {
+                faults: Vec::new(),
+                expected_panic: settings.expected_panic.clone(),
+                ..*settings
+            }),
+            slots: Arc::new(settings.faults.iter().enumerate().map(|(index, spec)| spec.to_slot(index)).collect()),
             plan,
         };
         for process in 0..world.processes.len() as u32 {
@@ -235,16 +243,8 @@ impl World {
 
     #[cold]
     pub(crate) fn lose(&mut self, message: &Message) {
-        let tag = message.payload.protocol().0;
-        let event = self.trace.record(
-            What::Drop,
-            self.now,
-            message.cause,
-            message.to.0,
-            message.from.0,
-            tag,
-            message.identity.0,
-        );
+        let record = Record::of_message(What::Drop, message, message.payload.protocol());
+        let event = self.trace.push(self.now, Record { digest: message.identity.0, ..record });
         self.detail(message.from, "lost message", || details::of_message(message));
         if self.trace.narrates() {
             self.trace.note(event, Note::of(message));
@@ -305,7 +305,8 @@ impl World {
                     it.cell = Some(cell);
                     return;
                 }
-                let event = self.trace.record(What::Timer, self.now, cause, process.0, 0, alarm.slot, identity.0);
+                let record = Record::of_process(What::Timer, process, alarm.slot);
+                let event = self.trace.push(self.now, Record { cause, digest: identity.0, ..record });
                 let mut host = ProcessHost::new(self, process, event, identity);
                 let result = host.run(|host| cell.fire(alarm, host)).map(|_| ());
                 let local = host.end();
@@ -316,7 +317,7 @@ impl World {
     }
 
     fn deliver(&mut self, message: Message) {
-        let Message { from, to, cause, identity, .. } = message;
+        let Message { from, to, identity, .. } = message;
         let Some(mut cell) = self.processes[to].cell.take() else { return };
         let protocol = message.payload.protocol();
         let mut bytes = std::mem::take(&mut self.scratch);
@@ -326,7 +327,8 @@ impl World {
             self.processes[to].cell = Some(cell);
             return;
         }
-        let event = self.trace.record(What::Deliver, self.now, cause, to.0, from.0, protocol.0, xxh3_64(&bytes));
+        let record = Record::of_message(What::Deliver, &message, protocol);
+        let event = self.trace.push(self.now, Record { digest: xxh3_64(&bytes), ..record });
         if self.trace.narrates() {
             self.trace.note(event, Note::of(&message));
         }
@@ -363,7 +365,8 @@ impl World {
     fn stopped(&mut self, process: ProcessId, local: u64, stop: Stop) {
         match stop {
             Stop::Refused(refused) => {
-                self.trace.record(What::Refuse, self.now, self.trace.events(), process.0, process.0, 0, 0);
+                let record = Record::of_process(What::Refuse, process, 0);
+                self.trace.push(self.now, Record { cause: self.trace.events(), other: process.0, ..record });
                 if self.trace.narrates() {
                     self.trace.narrate(format!("{refused:?}"));
                 }
@@ -378,7 +381,8 @@ impl World {
     /// Ends a process that halted. Its supervisor will start it again.
     fn halt(&mut self, process: ProcessId, local: u64, halt: &Halt) {
         let incarnation = self.processes[process].incarnation;
-        let event = self.trace.record(What::Halt, self.now, self.trace.events(), process.0, 0, incarnation, 0);
+        let record = Record::of_process(What::Halt, process, incarnation);
+        let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
         if self.trace.narrates() {
             self.trace.narrate(halt.reason.clone());
         }
@@ -438,7 +442,8 @@ impl World {
         let identity = Identity::boot(process.0, it.incarnation);
         let incarnation = it.incarnation;
         let blueprint = Arc::clone(self.build_of(process));
-        let event = self.trace.record(What::Boot, self.now, 0, process.0, 0, incarnation, identity.0);
+        let record = Record::of_process(What::Boot, process, incarnation);
+        let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
         self.add_mark(process, self.now, event, Mark::new("system.boot"));
         let mut host = ProcessHost::new(self, process, event, identity);
         let result = host.run(|host| blueprint.boot(host));
@@ -505,7 +510,7 @@ impl World {
         let delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
         for &slot in &delivery.slots {
             // A late replay counts as fired when the copy arrives.
-            if self.settings.faults[slot].kind == FaultKind::LateReplay {
+            if self.slots[slot].injects(FaultKind::LateReplay) {
                 message.copied_by = Some(slot as u32);
                 self.faults.record_decision(self.now, slot, from, message.identity);
             } else {

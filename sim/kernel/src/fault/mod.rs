@@ -69,21 +69,6 @@ pub struct FaultSpec {
     pub messages: Option<Arc<BTreeSet<u64>>>,
 }
 
-impl FaultSpec {
-    /// If `after` begins with this, the slot is no fault but an operator's action, and the next word names it.
-    pub const ACTION: &'static str = "operator:";
-
-    /// The name of the operator's action, if the slot is one.
-    pub fn action(&self) -> Option<&str> {
-        self.after.as_deref()?.strip_prefix(Self::ACTION)?.split(' ').next()
-    }
-
-    /// The name of its action or of its kind.
-    pub fn name(&self) -> &str {
-        self.action().unwrap_or(self.kind.name())
-    }
-}
-
 /// How often a fault of one kind occurred, and how often it had an effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultCount {

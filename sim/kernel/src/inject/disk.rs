@@ -1,16 +1,17 @@
 //! How storage faults affect disk calls. Every random choice is keyed by the call's identity
 //! and the fault's slot. A fault counts as fired if it changed what the call did.
 
+use super::Occurrence;
 use crate::disk::{Doer, FileSystem, Ino};
-use crate::disk_fault::{DiskFault, DiskFaults};
-use crate::draw::{Draw, Identity, Step, hits, within};
-use crate::fault::{FaultKind, FaultSpec};
+use crate::disk_fault::{Choice, DiskEffect, DiskFault, DiskFaults};
+use crate::draw::{Identity, Step, hits, within};
+use crate::fault::FaultKind;
 use crate::settings::Profile;
+use crate::slot::Fault;
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::time::nanos;
-use contract::{DiskError, NodeId, ProcessId};
-use rand_chacha::ChaCha8Rng;
+use contract::{DiskError, ProcessId};
 use rand_core::Rng;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -61,76 +62,47 @@ pub(crate) enum Operation {
     SyncClean,
 }
 
-/// The error with which a fault refuses an errand, and its probability in parts per million.
-fn refusal(kind: FaultKind, operation: Operation, ppm: u32) -> Option<(DiskError, u32)> {
-    use FaultKind as F;
-    use Operation as E;
-    let syncs = matches!(operation, E::Sync | E::SyncClean);
-    let changes = !matches!(operation, E::OpenToRead | E::Read | E::SyncClean);
-    match kind {
-        F::TooManyOpen if matches!(operation, E::OpenToRead | E::OpenToWrite | E::Create) => {
-            Some((DiskError::TooManyOpen, ppm))
-        }
-        F::ReadOnly if changes => Some((DiskError::ReadOnly, ALWAYS_PPM)),
-        F::DiskError if !syncs => Some((DiskError::Io, ppm)),
-        F::FsyncFailure if syncs => Some((DiskError::Io, ppm)),
-        F::InodeExhaustion if matches!(operation, E::Create | E::MakeDirectory) => {
-            Some((DiskError::NoSpace, ALWAYS_PPM))
-        }
-        F::DiskFull if matches!(operation, E::Create | E::MakeDirectory | E::Rename) => {
-            Some((DiskError::NoSpace, FULL_NAME_PPM))
-        }
-        F::DiskFull if operation == E::Sync => Some((DiskError::NoSpace, FULL_SYNC_PPM)),
-        _ => None,
-    }
+/// A fault that affects a call.
+struct Hit {
+    slot: usize,
+    /// Random bits for [`Choice::Amount`].
+    bits: u64,
 }
 
-impl DiskFault {
-    /// Whether it is of this kind and still lasts at `time`.
-    fn is(&self, kind: FaultKind, time: u64) -> bool {
-        self.kind == kind && time <= self.until
-    }
-
-    /// Random bits for a choice about a call under this fault.
-    fn bits(&self, draw: &Draw, about: Identity, nth: u32) -> u64 {
-        draw.slot_bits(about.then(Step::Disk, 1, nth), self.key)
-    }
-}
-
-impl DiskFaults {
-    /// The faults of one kind that affect a call made at `time`. A handler runs ahead of the world's clock, so a
-    /// fault that is still listed may have ended by then.
-    fn affecting(&self, kind: FaultKind, draw: &Draw, about: Identity, time: u64) -> impl Iterator<Item = &DiskFault> {
-        self.0.iter().filter(move |it| it.is(kind, time) && hits(it.bits(draw, about, 0), it.ppm))
+/// The error with which a fault refuses an operation, and its probability in parts per million.
+fn error_for(fault: &DiskFault, operation: Operation) -> Option<(DiskError, u32)> {
+    use {DiskEffect as E, Operation as O};
+    let opens = matches!(operation, O::OpenToRead | O::OpenToWrite | O::Create);
+    let creates = matches!(operation, O::Create | O::MakeDirectory);
+    let syncs = matches!(operation, O::Sync | O::SyncClean);
+    let needs_writable = !matches!(operation, O::OpenToRead | O::Read | O::SyncClean);
+    match fault.effect {
+        E::TooManyOpen => opens.then_some((DiskError::TooManyOpen, fault.ppm)),
+        E::ReadOnly => needs_writable.then_some((DiskError::ReadOnly, ALWAYS_PPM)),
+        E::IoError => (!syncs).then_some((DiskError::Io, fault.ppm)),
+        E::FsyncFailure => syncs.then_some((DiskError::Io, fault.ppm)),
+        E::InodeExhaustion => creates.then_some((DiskError::NoSpace, ALWAYS_PPM)),
+        E::Full if operation == O::Sync => Some((DiskError::NoSpace, FULL_SYNC_PPM)),
+        E::Full => (creates || operation == O::Rename).then_some((DiskError::NoSpace, FULL_NAME_PPM)),
+        // Each of these has a method of `ProcessHost` below, which `disk_calls.rs` calls.
+        E::Slow | E::Hung | E::FsyncLie | E::ShortIo => None,
+        E::MisdirectedWrite | E::MisdirectedRead | E::PhantomWrite => None,
     }
 }
 
 impl World {
-    /// Starts a storage fault on a node.
-    pub(crate) fn inject_disk_fault(
-        &mut self,
-        slot: usize,
-        spec: &FaultSpec,
-        target: NodeId,
-        lasts: u64,
-        rng: &mut ChaCha8Rng,
-    ) {
-        match spec.kind {
-            FaultKind::HostLoss => self.lose_host(slot, target, lasts),
-            FaultKind::BitRot | FaultKind::LatentError => self.corrupt_at_rest(slot, spec, target, rng.next_u64()),
-            kind => {
-                self.nodes[target].disk_faults.add(DiskFault {
-                    slot,
-                    key: self.settings.fault_key(slot) as usize,
-                    kind,
-                    ppm: spec.chance_ppm,
-                    amount: (nanos(spec.amount.least), nanos(spec.amount.most)),
-                    until: self.now + lasts,
-                    room: within(rng.next_u64(), 0, LAST_BYTES),
-                    failed_syncs: BTreeSet::new(),
-                });
-            }
-        }
+    /// Applies `effect` to the target's disk calls during the occurrence.
+    pub(super) fn affect_disk(&mut self, effect: DiskEffect, fault: &Fault, occurrence: &mut Occurrence) {
+        self.nodes[occurrence.target].disk_faults.add(DiskFault {
+            slot: occurrence.slot,
+            key: self.slots[occurrence.slot].key as usize,
+            effect,
+            ppm: fault.chance_ppm,
+            amount: fault.amount,
+            until: self.now + occurrence.lasts,
+            room: within(occurrence.rng.next_u64(), 0, LAST_BYTES),
+            failed_syncs: BTreeSet::new(),
+        });
     }
 
     /// Ends a hung call of `process` now, and moves the effects that it delayed forward by the time saved.
@@ -145,28 +117,20 @@ impl World {
         }
     }
 
-    /// Cuts the node's power and replaces its disk with an empty one.
-    fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
-        self.lose_power(slot, target, lasts);
-        let fresh = FileSystem::of(&self.settings.disk);
-        let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
-        if !gone.is_new() {
-            self.faults.record_damage(target);
-        }
-    }
-
     /// Flips bits or makes sectors unreadable at rest. Each file has its own random draws.
-    fn corrupt_at_rest(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, bits: u64) {
-        let (draw, now, key) = (self.draw, self.now, self.settings.fault_key(slot) as usize);
+    pub(super) fn corrupt_at_rest(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
+        let identity = Identity(occurrence.rng.next_u64());
+        let key = self.slots[slot].key as usize;
         for ino in self.nodes[target].disk.files() {
-            let about = |nth| draw.slot_bits(Identity(bits).then(Step::Disk, ino, nth), key);
-            if !hits(about(0), spec.chance_ppm) {
+            let bits = |nth| self.draw.slot_bits(identity.then(Step::Disk, ino, nth), key);
+            if !hits(bits(0), fault.chance_ppm) {
                 continue;
             }
             let disk = &mut self.nodes[target].disk;
-            let (place, what) = match spec.kind {
-                FaultKind::BitRot => (disk.rot(ino, [about(1), about(2)], slot, now), "a bit flips in byte"),
-                _ => (disk.spoil(ino, about(1), slot, now), "a sector becomes unreadable at byte"),
+            let (place, what) = match fault.kind {
+                FaultKind::BitRot => (disk.rot(ino, [bits(1), bits(2)], slot, self.now), "a bit flips in byte"),
+                _ => (disk.spoil(ino, bits(1), slot, self.now), "a sector becomes unreadable at byte"),
             };
             let Some(place) = place else { continue };
             self.faults.record_damage(target);
@@ -183,10 +147,11 @@ impl ProcessHost<'_> {
         &mut self.world.nodes[self.node].disk_faults
     }
 
-    /// The faults of one kind that affect the call: the slot of each, and random bits for its effect.
-    fn affecting(&mut self, kind: FaultKind, about: Identity) -> Vec<(usize, u64)> {
-        let (draw, time) = (self.world.draw, self.local);
-        self.disk_faults().affecting(kind, &draw, about, time).map(|it| (it.slot, it.bits(&draw, about, 1))).collect()
+    /// The faults that have this effect on the call.
+    fn affecting(&self, effect: DiskEffect, about: Identity) -> Vec<Hit> {
+        let draw = &self.world.draw;
+        let faults = self.world.nodes[self.node].disk_faults.affecting(effect, draw, about, self.local);
+        faults.map(|fault| Hit { slot: fault.slot, bits: fault.bits(draw, about, Choice::Amount) }).collect()
     }
 
     /// How long a call takes if it normally takes `usual`. A slow disk adds a delay; a hung one
@@ -196,11 +161,12 @@ impl ProcessHost<'_> {
         let World { nodes, processes, faults, draw, .. } = &mut *self.world;
         let disk_faults = &nodes[self.node].disk_faults;
         let mut time = usual;
-        for slow in disk_faults.affecting(FaultKind::SlowDisk, draw, about, self.local) {
+        for slow in disk_faults.affecting(DiskEffect::Slow, draw, about, self.local) {
             faults.fired(slow.slot);
-            time = time.saturating_add(within(slow.bits(draw, about, 1), slow.amount.0, slow.amount.1));
+            let bits = slow.bits(draw, about, Choice::Amount);
+            time = time.saturating_add(within(bits, nanos(slow.amount.least), nanos(slow.amount.most)));
         }
-        for hung in disk_faults.affecting(FaultKind::HungDisk, draw, about, self.local) {
+        for hung in disk_faults.affecting(DiskEffect::Hung, draw, about, self.local) {
             if hung.until > self.local.saturating_add(time) {
                 faults.fired(hung.slot);
                 time = hung.until - self.local;
@@ -214,23 +180,25 @@ impl ProcessHost<'_> {
     /// was done; a full or read-only file system refuses it beforehand.
     #[cold]
     pub(crate) fn refusal(&mut self, about: Identity, operation: Operation) -> Option<Refusal> {
-        let (draw, time) = (self.world.draw, self.local);
-        let refuses = |it: &DiskFault| {
-            let (error, ppm) = refusal(it.kind, operation, it.ppm).filter(|_| time <= it.until)?;
+        let World { nodes, faults, draw, .. } = &mut *self.world;
+        for fault in &nodes[self.node].disk_faults.0 {
+            let Some((error, ppm)) = error_for(fault, operation) else { continue };
+            if self.local > fault.until || !hits(fault.bits(draw, about, Choice::IsAffected), ppm) {
+                continue;
+            }
+            faults.fired(fault.slot);
             let changes = !matches!(operation, Operation::Read | Operation::OpenToRead | Operation::OpenToWrite);
-            let done = error == DiskError::Io && changes && hits(it.bits(&draw, about, 2), DONE_PPM);
-            hits(it.bits(&draw, about, 0), ppm).then_some((it.slot, Refusal { error, done }))
-        };
-        let (slot, refusal) = self.disk_faults().0.iter().find_map(refuses)?;
-        self.world.faults.fired(slot);
-        Some(refusal)
+            let done = error == DiskError::Io && changes && hits(fault.bits(draw, about, Choice::IsDone), DONE_PPM);
+            return Some(Refusal { error, done });
+        }
+        None
     }
 
     /// How many of `whole` bytes one call transfers; at least one, unless `whole` is 0.
     #[cold]
     pub(crate) fn shortened(&mut self, about: Identity, whole: usize) -> usize {
         let mut count = whole;
-        for (slot, bits) in self.affecting(FaultKind::ShortIo, about) {
+        for Hit { slot, bits } in self.affecting(DiskEffect::ShortIo, about) {
             if count > 1 {
                 self.world.faults.fired(slot);
                 count = within(bits, 1, count as u64 - 1) as usize;
@@ -245,7 +213,7 @@ impl ProcessHost<'_> {
         let World { nodes, faults, .. } = &mut *self.world;
         let mut room = wanted;
         let disk_faults = nodes[self.node].disk_faults.0.iter_mut();
-        for full in disk_faults.filter(|it| it.is(FaultKind::DiskFull, self.local)) {
+        for full in disk_faults.filter(|it| it.has(DiskEffect::Full, self.local)) {
             if wanted > full.room {
                 faults.fired(full.slot);
             }
@@ -264,7 +232,7 @@ impl ProcessHost<'_> {
             return Ok(());
         }
         let time = self.local;
-        let mut lies = self.disk_faults().0.iter_mut().filter(|it| it.is(FaultKind::FsyncLie, time));
+        let mut lies = self.disk_faults().0.iter_mut().filter(|it| it.has(DiskEffect::FsyncLie, time));
         let Some(slot) = lies.find_map(|it| it.failed_syncs.insert(ino).then_some(it.slot)) else { return Ok(()) };
         let event = self.world.now;
         self.world.faults.fired(slot);
@@ -278,12 +246,13 @@ impl ProcessHost<'_> {
     pub(crate) fn misdirect_write(
         &mut self,
         about: Identity,
-        (ino, offset): (Ino, usize),
+        ino: Ino,
+        offset: usize,
         bytes: &[u8],
         doer: Doer,
     ) -> Result<bool, DiskError> {
         let end = offset + bytes.len();
-        for (slot, bits) in self.affecting(FaultKind::MisdirectedWrite, about) {
+        for Hit { slot, bits } in self.affecting(DiskEffect::MisdirectedWrite, about) {
             let process = self.process;
             let Some((victim, start)) = self.disk().elsewhere(process, (ino, offset..end), bits) else { continue };
             let mut room = self.disk().len(victim)? - start;
@@ -305,7 +274,7 @@ impl ProcessHost<'_> {
     /// when a power loss reveals it, and as damage once a sync has reported success.
     #[cold]
     pub(crate) fn make_phantom(&mut self, about: Identity, ino: Ino) {
-        if let Some((slot, _)) = self.affecting(FaultKind::PhantomWrite, about).first() {
+        if let Some(Hit { slot, .. }) = self.affecting(DiskEffect::PhantomWrite, about).first() {
             self.disk().forget_last(ino, *slot);
         }
     }
@@ -315,10 +284,11 @@ impl ProcessHost<'_> {
     pub(crate) fn misdirect_read(
         &mut self,
         about: Identity,
-        (ino, offset): (Ino, usize),
+        ino: Ino,
+        offset: usize,
         into: &mut [u8],
     ) -> Result<(), DiskError> {
-        for (slot, bits) in self.affecting(FaultKind::MisdirectedRead, about) {
+        for Hit { slot, bits } in self.affecting(DiskEffect::MisdirectedRead, about) {
             let right = (ino, offset..offset + into.len());
             let process = self.process;
             let Some((other, start)) = self.disk().elsewhere(process, right, bits) else { continue };
@@ -335,13 +305,14 @@ impl ProcessHost<'_> {
     /// Checks a read for corruption at rest. An unreadable sector fails it; a flipped bit does not.
     #[cold]
     pub(crate) fn check_corruption(&mut self, ino: Ino, range: Range<usize>) -> Result<(), DiskError> {
-        let affecting: Vec<(usize, bool)> =
-            self.disk().blemishes(ino, range).map(|blemish| (blemish.slot, blemish.unreadable)).collect();
-        let fails = affecting.iter().any(|(_, unreadable)| *unreadable);
-        affecting
-            .iter()
-            .filter(|(_, unreadable)| *unreadable == fails)
-            .for_each(|(slot, _)| self.world.faults.fired(*slot));
+        let blemishes: Vec<_> = self.world.nodes[self.node].disk.blemishes(ino, range).collect();
+        let fails = blemishes.iter().any(|blemish| blemish.unreadable);
+        for blemish in blemishes {
+            // A read that fails returns no bytes, so flipped bits have no effect on it.
+            if blemish.unreadable || !fails {
+                self.world.faults.fired(blemish.slot);
+            }
+        }
         if fails { Err(DiskError::Io) } else { Ok(()) }
     }
 

@@ -1,106 +1,110 @@
-//! Faults in action: when they strike, what they do, and how they end.
+//! Injects faults: schedules the occurrences of each slot, applies them, and ends them.
+//!
+//! [`World::apply`] says what each kind of fault does. It acts at once, or leaves a [`LinkEffect`] for later messages or
+//! a [`DiskEffect`] for later disk calls. Every effect on a process or message must be counted with
+//! `FaultState::fired`: a run in which a fault occurred but never fired is vacuous.
+//!
+//! Stored tokens depend on the order of the random draws, so some values are drawn even where they are not used.
 
 pub mod disk;
 mod network;
 mod process;
 mod version_skew;
 
+use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
-use crate::fault::{FaultKind, FaultSpec, Scope};
-use crate::net::{Cut, Direction, Window};
+use crate::fault::{FaultKind, Scope};
+use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
-use crate::span::Span;
-use crate::trace::What;
+use crate::process::Users;
+use crate::slot::{Fault, SlotKind};
+use crate::trace::{Record, What};
 use crate::world::World;
 use contract::{Duration, NodeId, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
-/// A fault that waits for a mark strikes within `2^n` nanoseconds of it, with `n` drawn below this.
+/// A fault that waits for a mark begins within `2^n` nanoseconds of it, with `n` drawn below this.
 const TRIGGER_OCTAVES: u64 = 24;
+/// Marks the random stream that draws this delay.
+const TRIGGER_STREAM: u32 = 1 << 30;
 
-pub(crate) fn draw_span(rng: &mut ChaCha8Rng, span: Span) -> u64 {
-    span.draw(rng.next_u64())
+/// One occurrence of a fault or an action. Times are in nanoseconds.
+#[derive(Clone)]
+pub(crate) struct Occurrence {
+    slot: usize,
+    /// The drawn node, or the victim that the fault is being applied to.
+    target: NodeId,
+    pub lasts: u64,
+    /// Time from its end to the slot's next occurrence.
+    gap: u64,
+    /// The stream for its further draws.
+    rng: ChaCha8Rng,
 }
 
-/// How long an occurrence lasts, the gap after it, and its target.
-fn draw_occurrence(rng: &mut ChaCha8Rng, spec: &FaultSpec) -> (u64, u64, NodeId) {
-    let (lasts, gap) = (draw_span(rng, spec.lasts), draw_span(rng, spec.every));
-    (lasts, gap, spec.targets[index(rng.next_u64(), spec.targets.len())])
+impl Occurrence {
+    fn coin(&mut self) -> bool {
+        self.rng.next_u64().is_multiple_of(2)
+    }
+
+    fn pick<T: Copy>(&mut self, items: &[T]) -> Option<T> {
+        items.get(index(self.rng.next_u64(), items.len())).copied()
+    }
 }
 
 impl World {
-    /// When the fault in `slot` strikes, for how long and whom, unless it waits for a mark. Other hosts can follow this.
+    /// The start, duration and victims of each occurrence in `slot`, unless it waits for a mark. Real runs follow this.
     pub fn schedule(&self, slot: usize) -> impl Iterator<Item = (Duration, Duration, Vec<NodeId>)> {
-        let spec = &self.settings.faults[slot];
-        let mut next = draw_span(&mut self.occurrence_stream(slot, 0), spec.every);
-        (1..=spec.limit).take_while(|_| !spec.targets.is_empty()).map(move |occurrence| {
-            let (at, (lasts, gap, target)) =
-                (next, draw_occurrence(&mut self.occurrence_stream(slot, occurrence), spec));
-            next = next.saturating_add((lasts + gap).max(1));
-            let is_selected = spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence));
-            let victims = if is_selected { self.victims(spec, target) } else { Vec::new() };
-            (Duration::from_nanos(at), Duration::from_nanos(lasts), victims)
+        let spec = &self.slots[slot];
+        let limit = if spec.targets.is_empty() { 0 } else { spec.limit };
+        let mut next = self.first_due(slot);
+        (1..=limit).map(move |number| {
+            let occurrence = self.draw_occurrence(slot, number);
+            let at = next;
+            next = next.saturating_add((occurrence.lasts + occurrence.gap).max(1));
+            let victims = if spec.skips(number) { Vec::new() } else { self.victims(&occurrence) };
+            (Duration::from_nanos(at), Duration::from_nanos(occurrence.lasts), victims)
         })
     }
 
     pub(crate) fn schedule_first_occurrences(&mut self) {
-        let settings = Arc::clone(&self.settings);
-        for (slot, spec) in settings.faults.iter().enumerate() {
-            if !spec.targets.is_empty() && spec.limit > 0 {
-                let wait = draw_span(&mut self.occurrence_stream(slot, 0), spec.every);
-                self.queue.push(wait, Event::BeginOccurrence(slot as u32));
-                if spec.kind == FaultKind::NodeJoin {
-                    spec.targets.iter().for_each(|target| self.nodes[*target].absent = true);
+        for (slot, spec) in self.slots.iter().enumerate() {
+            if spec.targets.is_empty() || spec.limit == 0 {
+                continue;
+            }
+            self.queue.push(self.first_due(slot), Event::BeginOccurrence(slot as u32));
+            if spec.injects(FaultKind::NodeJoin) {
+                for &target in &spec.targets {
+                    self.nodes[target].absent = true;
                 }
             }
         }
     }
 
-    /// Each occurrence draws from its own stream, so that skipping one does not change the others.
-    pub(crate) fn occurrence_stream(&self, slot: usize, occurrence: u32) -> ChaCha8Rng {
-        let key = self.settings.fault_key(slot);
-        self.draw.stream(StreamFor::Fault, (u64::from(key) << 32) | u64::from(occurrence))
-    }
-
+    /// Begins the occurrence that is due, and schedules the next one.
     pub(crate) fn begin_occurrence(&mut self, slot: usize) {
         if !self.faults.is_active() {
             return;
         }
-        let settings = Arc::clone(&self.settings);
-        let spec = &settings.faults[slot];
-        let is_action = spec.action().is_some();
-        let awaits_mark = spec.after.is_some() && !is_action;
-        let Some(occurrence) = self.faults.begin(slot, awaits_mark) else { return };
-        let mut rng = self.occurrence_stream(slot, occurrence);
-        let (lasts, gap, drawn) = draw_occurrence(&mut rng, spec);
-        let target = self.faults.triggered_by(slot).map_or(drawn, |process| self.topology.node_of(process));
-        let is_unfinished = is_action && !self.faults.slots[slot].active.is_empty();
-        if !is_unfinished && spec.occurrences.as_ref().is_none_or(|only| only.contains(&occurrence)) {
-            let event = self.trace.record(What::Strike, self.now, 0, target.0, slot as u32, occurrence, lasts);
-            let victims = if spec.kind == FaultKind::Swizzle {
-                self.swizzle(slot, spec, target, lasts, &mut rng)
-            } else {
-                self.victims(spec, target)
-            };
-            self.faults.activate(self.now, slot, target, &victims);
-            if self.trace.narrates() {
-                self.trace.note(event, Note::Struck(victims.clone()));
-            }
-            if is_action {
-                self.assign(Task { slot, nodes: victims, lasts, rng });
-            } else {
-                for victim in victims {
-                    // All victims get the same draws, and so the same offset, chance and length.
-                    self.apply(slot, spec, victim, lasts, &mut rng.clone());
-                }
-                self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
+        let spec = &Arc::clone(&self.slots)[slot];
+        let awaits_mark = spec.awaited_mark().is_some();
+        let Some(number) = self.faults.begin(slot, awaits_mark) else { return };
+        // A skipped occurrence is drawn too, so that the later ones keep their times.
+        let mut occurrence = self.draw_occurrence(slot, number);
+        if let Some(process) = self.faults.triggered_by(slot) {
+            occurrence.target = self.topology.node_of(process);
+        }
+        let Occurrence { lasts, gap, .. } = occurrence;
+        if !spec.skips(number) {
+            match &spec.kind {
+                SlotKind::Fault(fault) => self.begin_fault(fault, occurrence),
+                SlotKind::Action { .. } => self.begin_action(occurrence),
             }
         }
-        if occurrence < spec.limit {
+        if number < spec.limit {
             // A fault that waits for a mark is armed before its victim is back, to catch the first mark
             // after the restart.
             let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
@@ -108,135 +112,169 @@ impl World {
         }
     }
 
-    /// The nodes that an occurrence strikes, including the drawn target.
-    pub(crate) fn victims(&self, spec: &FaultSpec, target: NodeId) -> Vec<NodeId> {
-        let zone = |node: NodeId| node.0 % self.settings.zones.max(1);
-        match spec.scope {
-            Scope::Node => vec![target],
-            Scope::Zone => spec.targets.iter().copied().filter(|node| zone(*node) == zone(target)).collect(),
-            Scope::All => spec.targets.clone(),
+    fn begin_fault(&mut self, fault: &Fault, mut occurrence: Occurrence) {
+        let victims = match fault.kind {
+            FaultKind::Swizzle => self.swizzle(fault, &mut occurrence),
+            _ => self.victims(&occurrence),
+        };
+        self.record_begin(&occurrence, &victims);
+        for target in victims {
+            // Each victim gets a clone of the stream, so that a whole zone has the same clock jump, for example.
+            self.apply(fault, &mut Occurrence { target, ..occurrence.clone() });
         }
+        self.queue.push(self.now + occurrence.lasts, Event::EndOccurrence(occurrence.slot as u32));
     }
 
-    /// Schedules the strikes of armed slots that waited for this mark.
-    #[cold]
-    pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, kind: &str) {
-        if !self.faults.is_active() {
+    fn begin_action(&mut self, occurrence: Occurrence) {
+        // The operator decides when an action ends, so the previous occurrence may still be running.
+        if !self.faults.victims(occurrence.slot).is_empty() {
             return;
         }
-        let node = self.topology.node_of(process);
-        let settings = Arc::clone(&self.settings);
-        for (slot, spec) in settings.faults.iter().enumerate() {
-            let meant = spec.after.as_deref() == Some(kind) && spec.targets.contains(&node);
-            if !meant || !self.faults.trigger(slot, process) {
-                continue;
-            }
-            let mut rng = self.occurrence_stream(slot, (1 << 30) | self.faults.occurrence(slot));
-            let octave = rng.next_u64() % TRIGGER_OCTAVES;
-            let delay = within(rng.next_u64(), 1, 1 << octave);
-            self.queue.push(at.max(self.now) + delay, Event::BeginOccurrence(slot as u32));
+        let nodes = self.victims(&occurrence);
+        self.record_begin(&occurrence, &nodes);
+        let Occurrence { slot, lasts, rng, .. } = occurrence;
+        self.assign(Task { slot, nodes, lasts, rng });
+    }
+
+    fn record_begin(&mut self, occurrence: &Occurrence, victims: &[NodeId]) {
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        let record = Record::of_slot(What::Strike, target, slot, self.faults.occurrence(slot));
+        let event = self.trace.push(self.now, Record { digest: lasts, ..record });
+        self.faults.activate(self.now, slot, target, victims);
+        if self.trace.narrates() {
+            self.trace.note(event, Note::Struck(victims.to_vec()));
         }
     }
 
-    fn apply(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, lasts: u64, rng: &mut ChaCha8Rng) {
+    /// Applies a fault to one victim. Link effects, disk effects and wall-clock errors end with the occurrence. Other
+    /// lasting state must be undone in [`World::end_occurrence`] and [`World::repair`], and checked in
+    /// [`World::is_whole_around`].
+    fn apply(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
         use FaultKind as F;
-        match spec.kind {
-            F::ProcessCrash | F::PowerLoss => self.inject_crash(slot, spec, target, lasts, rng),
-            F::DelayTail | F::Loss | F::Duplication | F::Reordering | F::LateReplay | F::Clog => {
-                self.net.open(self.window(slot, spec, target, lasts));
-            }
-            F::Partition | F::OneWayPartition | F::PartialPartition => {
-                self.net.cut(self.draw_cut(slot, spec, target, rng));
-            }
-            F::DiskFull
-            | F::DiskError
-            | F::FsyncFailure
-            | F::SlowDisk
-            | F::ReadOnly
-            | F::HostLoss
-            | F::FsyncLie
-            | F::HungDisk
-            | F::InodeExhaustion
-            | F::TooManyOpen
-            | F::ShortIo
-            | F::BitRot
-            | F::LatentError
-            | F::MisdirectedWrite
-            | F::MisdirectedRead
-            | F::PhantomWrite => self.inject_disk_fault(slot, spec, target, lasts, rng),
-            F::Swizzle => {} // `swizzle` has clogged all victims already.
-            F::Reset => self.reset(slot, spec, target, rng),
-            F::HalfOpen => self.half_open(slot, spec, target, lasts, rng),
-            F::SlowReceiver => {
-                self.net.open(Window { direction: Direction::Inward, ..self.window(slot, spec, target, lasts) });
-            }
-            F::SlowMachine => {
-                for kind in [F::SlowReceiver, F::SlowDisk, F::DelayTail] {
-                    self.apply(slot, &FaultSpec { kind, ..spec.clone() }, target, lasts, rng);
-                }
-            }
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        match fault.kind {
+            F::ProcessCrash | F::PowerLoss => self.inject_crash(fault, occurrence),
+            F::HostLoss => self.lose_host(slot, target, lasts),
+            F::Pause => self.pause(slot, target, lasts),
             F::Zombie => self.freeze_with_sends(slot, target, lasts),
             F::VersionSkew => self.change_builds(slot, target),
-            F::Pause => self.pause(slot, target, lasts),
-            F::ProcessLoss => self.lose_process(slot, target, rng),
-            F::ChildCrash => self.crash_child(slot, target, rng),
+            F::ProcessLoss => self.lose_process(occurrence),
+            F::ChildCrash => self.crash_child(occurrence),
             F::NodeJoin => self.join(slot, target),
             F::NodeLeave => self.leave(slot, target),
-            F::OtherUsers => self.nodes[target].users = Some((slot, rng.next_u64())),
+            F::OtherUsers => self.nodes[target].users = Some(Users { slot, bits: occurrence.rng.next_u64() }),
+            F::SlowMachine => {
+                self.slow_receiver(fault, occurrence);
+                self.affect_disk(DiskEffect::Slow, fault, occurrence);
+                self.affect_links(LinkEffect::Delay, fault, occurrence);
+            }
+
+            F::DelayTail | F::Reordering => self.affect_links(LinkEffect::Delay, fault, occurrence),
+            F::Loss => self.affect_links(LinkEffect::Lose, fault, occurrence),
+            F::Duplication => self.affect_links(LinkEffect::Duplicate, fault, occurrence),
+            F::LateReplay => self.affect_links(LinkEffect::Replay, fault, occurrence),
+            F::Clog => self.affect_links(LinkEffect::Hold, fault, occurrence),
+            F::Swizzle => {} // `swizzle` has clogged the victims while choosing them.
+            F::Partition | F::OneWayPartition | F::PartialPartition => self.partition(fault, occurrence),
+            F::Reset => self.reset(fault, occurrence),
+            F::HalfOpen => self.half_open(fault, occurrence),
+            F::SlowReceiver => self.slow_receiver(fault, occurrence),
+
+            F::DiskFull => self.affect_disk(DiskEffect::Full, fault, occurrence),
+            F::DiskError => self.affect_disk(DiskEffect::IoError, fault, occurrence),
+            F::FsyncFailure => self.affect_disk(DiskEffect::FsyncFailure, fault, occurrence),
+            F::FsyncLie => self.affect_disk(DiskEffect::FsyncLie, fault, occurrence),
+            F::SlowDisk => self.affect_disk(DiskEffect::Slow, fault, occurrence),
+            F::HungDisk => self.affect_disk(DiskEffect::Hung, fault, occurrence),
+            F::ReadOnly => self.affect_disk(DiskEffect::ReadOnly, fault, occurrence),
+            F::InodeExhaustion => self.affect_disk(DiskEffect::InodeExhaustion, fault, occurrence),
+            F::TooManyOpen => self.affect_disk(DiskEffect::TooManyOpen, fault, occurrence),
+            F::ShortIo => self.affect_disk(DiskEffect::ShortIo, fault, occurrence),
+            F::MisdirectedWrite => self.affect_disk(DiskEffect::MisdirectedWrite, fault, occurrence),
+            F::MisdirectedRead => self.affect_disk(DiskEffect::MisdirectedRead, fault, occurrence),
+            F::PhantomWrite => self.affect_disk(DiskEffect::PhantomWrite, fault, occurrence),
+            F::BitRot | F::LatentError => self.corrupt_at_rest(fault, occurrence),
+
             F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
                 let clock = &mut self.nodes[target].clock;
-                clock.falsify(slot, clock.draw_error(spec, self.now, lasts, rng));
+                clock.falsify(slot, clock.error_of(fault, self.now, lasts, &mut occurrence.rng));
             }
             F::ClockDrift => {
-                let most = i64::from(spec.chance_ppm);
-                let drift = within(rng.next_u64(), 1, 2 * most as u64 + 1) as i64 - most - 1;
-                let now = self.now;
-                self.nodes[target].clock.set_drift(now, if drift == 0 { most } else { drift });
+                let most = i64::from(fault.chance_ppm);
+                let drift = within(occurrence.rng.next_u64(), 0, 2 * most as u64) as i64 - most;
+                self.nodes[target].clock.set_drift(self.now, if drift == 0 { most } else { drift });
             }
         }
     }
 
+    /// Undoes the lasting state of a slot's current occurrence. Crashes and pauses have scheduled their own ends.
     pub(crate) fn end_occurrence(&mut self, slot: usize) {
         if !self.faults.is_active() {
             return; // After healing, the nodes outside the core stay as they are.
         }
         let victims = self.faults.deactivate(slot);
         let Some(&target) = victims.first() else { return };
-        let kind = self.settings.faults[slot].kind;
-        self.trace.record(What::Relief, self.now, 0, target.0, slot as u32, self.faults.occurrence(slot), 0);
+        self.trace.push(self.now, Record::of_slot(What::Relief, target, slot, self.faults.occurrence(slot)));
         self.net.heal_slot(slot);
         for victim in victims {
-            self.end_occurrence_on(slot, kind, victim);
+            self.roll_back(Some(slot), victim);
+            self.lift_quotas(Some(slot), victim);
+            let node = &mut self.nodes[victim];
+            node.disk_faults.end(slot);
+            node.clock.relieve(slot);
+            node.users.take_if(|users| users.slot == slot);
+            if self.slots[slot].injects(FaultKind::ClockDrift) {
+                node.clock.set_drift(self.now, 0);
+            }
         }
     }
 
-    fn end_occurrence_on(&mut self, slot: usize, kind: FaultKind, target: NodeId) {
-        self.roll_back(Some(slot), target);
-        self.lift_quotas(Some(slot), target);
-        let now = self.now;
-        let node = &mut self.nodes[target];
-        node.disk_faults.end(slot);
-        node.clock.relieve(slot);
-        node.users.take_if(|(by, _)| *by == slot);
-        if kind == FaultKind::ClockDrift {
-            node.clock.set_drift(now, 0);
+    /// Schedules the occurrences of the armed slots that waited for this mark.
+    #[cold]
+    pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, kind: &str) {
+        if !self.faults.is_active() {
+            return;
+        }
+        let node = self.topology.node_of(process);
+        for (slot, spec) in self.slots.iter().enumerate() {
+            let is_awaited = spec.awaited_mark() == Some(kind) && spec.targets.contains(&node);
+            if !is_awaited || !self.faults.trigger(slot, process) {
+                continue;
+            }
+            let mut rng = self.occurrence_stream(slot, TRIGGER_STREAM | self.faults.occurrence(slot));
+            let octave = rng.next_u64() % TRIGGER_OCTAVES;
+            let delay = within(rng.next_u64(), 1, 1 << octave);
+            self.queue.push(at.max(self.now) + delay, Event::BeginOccurrence(slot as u32));
         }
     }
 
-    fn draw_cut(&self, slot: usize, spec: &FaultSpec, target: NodeId, rng: &mut ChaCha8Rng) -> Cut {
-        let hears = rng.next_u64().is_multiple_of(2);
-        let mut peers = self.peers(spec, target);
-        let drawn = peers.get(index(rng.next_u64(), peers.len())).copied();
-        // A zone is cut off as a whole: its nodes still reach each other.
-        let is_zone = spec.scope == Scope::Zone;
-        let zone = if is_zone { self.victims(spec, target) } else { Vec::new() };
-        peers.retain(|peer| !zone.contains(peer));
-        let one_way = spec.kind == FaultKind::OneWayPartition;
-        let peers = match spec.kind {
-            FaultKind::PartialPartition => drawn.map(|drawn| vec![drawn]),
-            _ if spec.peers.is_empty() && !is_zone => None,
-            _ => Some(peers),
-        };
-        Cut { slot, kind: spec.kind, target, peers, is_zone, outward: !one_way || hears, inward: !one_way || !hears }
+    /// The nodes that an occurrence affects, including the drawn target.
+    fn victims(&self, occurrence: &Occurrence) -> Vec<NodeId> {
+        let spec = &self.slots[occurrence.slot];
+        let zone = |node: NodeId| node.0 % self.settings.zones.max(1);
+        match spec.scope {
+            Scope::Node => vec![occurrence.target],
+            Scope::Zone => spec.targets.iter().copied().filter(|node| zone(*node) == zone(occurrence.target)).collect(),
+            Scope::All => spec.targets.clone(),
+        }
+    }
+
+    fn first_due(&self, slot: usize) -> u64 {
+        self.slots[slot].every.draw(self.occurrence_stream(slot, 0).next_u64())
+    }
+
+    /// Occurrences are numbered from 1. The slot must have targets.
+    pub(crate) fn draw_occurrence(&self, slot: usize, number: u32) -> Occurrence {
+        let spec = &self.slots[slot];
+        let mut rng = self.occurrence_stream(slot, number);
+        let lasts = spec.lasts.draw(rng.next_u64());
+        let gap = spec.every.draw(rng.next_u64());
+        let target = spec.targets[index(rng.next_u64(), spec.targets.len())];
+        Occurrence { slot, target, lasts, gap, rng }
+    }
+
+    /// Each occurrence draws from its own stream, so that skipping one does not change the others.
+    fn occurrence_stream(&self, slot: usize, number: u32) -> ChaCha8Rng {
+        self.draw.stream(StreamFor::Fault, (u64::from(self.slots[slot].key) << 32) | u64::from(number))
     }
 }

@@ -1,103 +1,122 @@
-//! Connection faults: nodes clogged in turn, connections that break in the middle of a frame,
-//! half-open connections and slow receivers.
+//! Network faults. [`crate::net`] applies the windows and cuts that they leave.
 
-use crate::draw::{Identity, index, within};
+use super::Occurrence;
+use crate::draw::{Identity, within};
 use crate::event::{Event, Message};
-use crate::fault::{FaultSpec, Scope};
-use crate::net::{Direction, Window};
+use crate::fault::{FaultKind, Scope};
+use crate::net::{Cut, Direction, LinkEffect, Window};
 use crate::queue::Revision;
+use crate::slot::Fault;
 use crate::span::FOREVER;
 use crate::world::{World, encoded};
 use contract::codec::Frame;
 use contract::{NodeId, ProcessId};
-use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
 impl World {
-    /// A window for all messages that the node sends or receives from now on.
-    pub(crate) fn window(&self, slot: usize, spec: &FaultSpec, target: NodeId, lasts: u64) -> Window {
+    /// Applies `effect` to the messages that the target sends or receives during the occurrence.
+    pub(super) fn affect_links(&mut self, effect: LinkEffect, fault: &Fault, occurrence: &Occurrence) {
+        self.net.open(self.window(effect, fault, occurrence));
+    }
+
+    pub(super) fn slow_receiver(&mut self, fault: &Fault, occurrence: &Occurrence) {
+        let window = self.window(LinkEffect::Delay, fault, occurrence);
+        self.net.slow.push(Window { direction: Direction::Inward, ..window });
+    }
+
+    fn window(&self, effect: LinkEffect, fault: &Fault, occurrence: &Occurrence) -> Window {
         Window {
-            slot,
-            kind: spec.kind,
-            target,
+            slot: occurrence.slot,
+            effect,
+            target: occurrence.target,
             direction: Direction::Both,
-            ppm: spec.chance_ppm,
-            amount: spec.amount,
+            ppm: fault.chance_ppm,
+            amount: fault.amount,
             from: self.now,
-            until: self.now + lasts,
-            room: self.settings.network.buffer,
-            key: self.settings.fault_key(slot),
-            only: spec.messages.clone(),
-            peers: spec.peers.clone(),
+            until: self.now + occurrence.lasts,
+            key: self.slots[occurrence.slot].key,
+            only: fault.messages.clone(),
+            peers: fault.peers.clone(),
         }
     }
 
     /// The nodes whose links to `target` the fault may affect.
-    pub(crate) fn peers(&self, spec: &FaultSpec, target: NodeId) -> Vec<NodeId> {
-        let named = |node: &NodeId| *node != target && (spec.peers.is_empty() || spec.peers.contains(node));
-        self.node_ids().filter(named).collect()
+    fn peers(&self, fault: &Fault, target: NodeId) -> Vec<NodeId> {
+        let is_peer = |node: &NodeId| *node != target && (fault.peers.is_empty() || fault.peers.contains(node));
+        self.node_ids().filter(is_peer).collect()
+    }
+
+    pub(super) fn partition(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
+        let cuts_outward = occurrence.coin();
+        let mut peers = self.peers(fault, target);
+        let one_peer = occurrence.pick(&peers);
+        let is_zone = self.slots[slot].scope == Scope::Zone;
+        if is_zone {
+            // A zone is cut off as a whole: its nodes still reach each other.
+            let zone = self.victims(occurrence);
+            peers.retain(|peer| !zone.contains(peer));
+        }
+        let peers = match fault.kind {
+            FaultKind::PartialPartition => one_peer.map(|peer| vec![peer]),
+            _ if fault.peers.is_empty() && !is_zone => None,
+            _ => Some(peers),
+        };
+        let cuts_both = fault.kind != FaultKind::OneWayPartition;
+        let outward = cuts_both || cuts_outward;
+        let inward = cuts_both || !cuts_outward;
+        self.net.cut(Cut { slot, target, peers, is_zone, outward, inward });
     }
 
     /// Clogs the target and about half of the other nodes, one by one in the first half of the
     /// occurrence, and releases them in another order in the second. Returns the clogged nodes.
     /// They are drawn from all nodes or, with a wider scope, from its victims.
-    pub(crate) fn swizzle(
-        &mut self,
-        slot: usize,
-        spec: &FaultSpec,
-        target: NodeId,
-        lasts: u64,
-        rng: &mut ChaCha8Rng,
-    ) -> Vec<NodeId> {
-        let mut clogged = match spec.scope {
+    pub(super) fn swizzle(&mut self, fault: &Fault, occurrence: &mut Occurrence) -> Vec<NodeId> {
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        let mut clogged = match self.slots[slot].scope {
             Scope::Node => self.node_ids().collect(),
-            Scope::Zone | Scope::All => self.victims(spec, target),
+            Scope::Zone | Scope::All => self.victims(occurrence),
         };
-        clogged.retain(|node| rng.next_u64().is_multiple_of(2) || *node == target);
+        clogged.retain(|node| occurrence.coin() || *node == target);
         let half = lasts / 2;
-        let mut draw = |least, most| -> Vec<u64> {
-            clogged.iter().map(|_| self.now + within(rng.next_u64(), least, most)).collect()
+        let mut draw_times = |least, most| -> Vec<u64> {
+            clogged.iter().map(|_| self.now + within(occurrence.rng.next_u64(), least, most)).collect()
         };
-        let (begins, mut ends) = (draw(0, half), draw(half + 1, lasts.max(half + 1)));
+        let begins = draw_times(0, half);
+        let mut ends = draw_times(half + 1, lasts.max(half + 1));
         if order(&begins) == order(&ends) {
             ends.reverse();
         }
-        for ((&node, from), until) in clogged.iter().zip(begins).zip(ends) {
-            self.net.open(Window { from, until, ..self.window(slot, spec, node, lasts) });
+        for ((&target, from), until) in clogged.iter().zip(begins).zip(ends) {
+            self.net.open(Window { target, from, until, ..self.window(LinkEffect::Hold, fault, occurrence) });
         }
         clogged
     }
 
     /// Makes one direction of one of the target's links half-open: the first messages fill the
     /// send buffer and are lost with it, later ones wait for the next connection.
-    pub(crate) fn half_open(
-        &mut self,
-        slot: usize,
-        spec: &FaultSpec,
-        target: NodeId,
-        lasts: u64,
-        rng: &mut ChaCha8Rng,
-    ) {
-        let peers = self.peers(spec, target);
-        let Some(&peer) = peers.get(index(rng.next_u64(), peers.len())) else { return };
-        let direction = if rng.next_u64().is_multiple_of(2) { Direction::Outward } else { Direction::Inward };
-        self.net.open(Window { direction, peers: vec![peer], ..self.window(slot, spec, target, lasts) });
+    pub(super) fn half_open(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Some(peer) = occurrence.pick(&self.peers(fault, occurrence.target)) else { return };
+        let direction = if occurrence.coin() { Direction::Outward } else { Direction::Inward };
+        let effect = LinkEffect::HalfOpen { room: self.settings.network.buffer };
+        self.net.open(Window { direction, peers: vec![peer], ..self.window(effect, fault, occurrence) });
     }
 
     /// Breaks the target's connections to one of its peers, or to all (drawn). Messages in flight
     /// are lost, the last one in the middle of its frame.
-    pub(crate) fn reset(&mut self, slot: usize, spec: &FaultSpec, target: NodeId, rng: &mut ChaCha8Rng) {
-        let peers = self.peers(spec, target);
-        let Some(&peer) = peers.get(index(rng.next_u64(), peers.len())) else { return };
-        let peers = if rng.next_u64().is_multiple_of(2) { peers } else { vec![peer] };
-        let window = Window { peers, ..self.window(slot, spec, target, 0) };
+    pub(super) fn reset(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
+        let peers = self.peers(fault, target);
+        let Some(peer) = occurrence.pick(&peers) else { return };
+        let peers = if occurrence.coin() { peers } else { vec![peer] };
+        let window = Window { peers, ..self.window(LinkEffect::Lose, fault, occurrence) };
         let lost = self.take_in_flight(&window);
         for message in &lost {
             self.faults.fired_on_message(self.now, slot, self.topology.node_of(message.from), message.identity);
             self.lose(message);
         }
         if let Some(last) = lost.last() {
-            let (cut, whole) = break_inside(last, rng.next_u64());
+            let (cut, whole) = break_inside(last, occurrence.rng.next_u64());
             if self.trace.narrates() {
                 self.trace.narrate(format!("the connection broke after {cut} of the frame's {whole} bytes"));
             }
@@ -107,14 +126,13 @@ impl World {
     /// Removes the messages in flight on the window's links from the queue and returns them in
     /// the order in which they were sent. Late replays are not on any connection and stay.
     fn take_in_flight(&mut self, window: &Window) -> Vec<Message> {
-        let (now, topology) = (self.now, &self.topology);
         let mut taken = Vec::new();
         self.queue.revise(|_, event| {
             let Event::Message(message) = event else { return Revision::Keep };
-            let Some(to) = topology.find(message.to) else { return Revision::Keep };
-            let from = topology.node_of(message.from);
-            let left = message.sent <= now && message.copied_by.is_none() && from != to;
-            if !left || !window.matches(message.identity, from, to) {
+            let Some(to) = self.topology.find(message.to) else { return Revision::Keep };
+            let from = self.topology.node_of(message.from);
+            let is_in_flight = message.sent <= self.now && message.copied_by.is_none() && from != to;
+            if !is_in_flight || !window.matches(message.identity, from, to) {
                 return Revision::Keep;
             }
             taken.push(message.clone());

@@ -1,29 +1,34 @@
 //! Crashes, power losses and pauses, and the effects that each of them undoes or delays.
 
-use crate::draw::{Identity, Step, StreamFor, index};
+use super::Occurrence;
+use crate::disk::FileSystem;
+use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{DeferredCrash, Event, Message};
-use crate::fault::{FaultKind, FaultSpec, Scope};
+use crate::fault::{FaultKind, Scope};
 use crate::queue::Revision;
+use crate::slot::Fault;
 use crate::span::FOREVER;
-use crate::trace::What;
+use crate::trace::{Record, What};
 use crate::world::World;
 use contract::cell::Farewell;
 use contract::time::nanos;
 use contract::timer::Alarm;
-use contract::{Mark, NodeId, ProcessId};
+use contract::{Mark, NodeId, Payload, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
 /// A crash that waits for an effect strikes at one of this many next effects.
 const DEFERRED_EFFECTS_MAX: u64 = 12;
+/// The `reason` in the exit mark of a killed process.
+const KILLED: &str = "crash";
 /// Marks the random stream that decides what a power loss leaves.
 const LOSS_STREAM: u32 = 1 << 31;
 
 impl World {
     /// Kills a process, for drivers and debuggers. It starts again after `down_for`.
     pub fn crash(&mut self, victim: ProcessId, down_for: contract::Duration) {
-        self.end(victim, "crash", nanos(down_for).min(FOREVER));
+        self.end(victim, KILLED, nanos(down_for).min(FOREVER));
     }
 
     /// Cuts a node's power, for drivers and debuggers. Its processes start again after
@@ -33,30 +38,22 @@ impl World {
         self.switch_off(node, nanos(down_for).min(FOREVER), &mut rng);
     }
 
-    /// Half of the crashes strike now; the others wait for one of the victim's next effects.
-    pub(crate) fn inject_crash(
-        &mut self,
-        slot: usize,
-        spec: &FaultSpec,
-        target: NodeId,
-        lasts: u64,
-        rng: &mut ChaCha8Rng,
-    ) {
-        let all = self.topology.on(target);
-        let Some(&drawn) = all.get(index(rng.next_u64(), all.len())) else { return };
+    /// Half of the crashes happen now; the others are deferred to one of the victim's next effects.
+    pub(super) fn inject_crash(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        let on_node = self.topology.on(target);
+        let Some(drawn) = occurrence.pick(on_node) else { return };
         // If the fault waited for a mark, the process that made it is in the middle of what follows,
         // such as its recovery.
-        let triggered_by = self.faults.triggered_by(slot).filter(|process| all.contains(process));
-        let victim = triggered_by.unwrap_or(drawn);
-        let power = spec.kind == FaultKind::PowerLoss;
-        // A fault on many nodes strikes them all in the same instant, and one that waited for a mark
-        // strikes right after it.
-        let may_wait = spec.scope == Scope::Node && spec.after.is_none();
-        let waits = rng.next_u64().is_multiple_of(2) && may_wait;
-        let effects_left = (rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
-        if waits {
-            let deferred_crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
-            self.processes[victim].deferred_crash = Some(deferred_crash);
+        let victim = self.faults.triggered_by(slot).filter(|process| on_node.contains(process)).unwrap_or(drawn);
+        // A fault on many nodes must hit them all in the same instant, and one that waited for a mark right after it.
+        let may_defer = self.slots[slot].scope == Scope::Node && fault.after.is_none();
+        let is_deferred = occurrence.coin() && may_defer;
+        let power = fault.kind == FaultKind::PowerLoss;
+        if is_deferred {
+            let effects_left = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
+            let crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
+            self.processes[victim].deferred_crash = Some(crash);
         } else if power {
             self.lose_power(slot, target, lasts);
         } else {
@@ -65,50 +62,49 @@ impl World {
     }
 
     /// Carries out a crash that waited for an effect.
-    pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, deferred_crash: DeferredCrash) {
-        let it = &self.processes[victim];
-        if !self.faults.is_active() || it.incarnation != incarnation {
+    pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, crash: DeferredCrash) {
+        if !self.faults.is_active() || self.processes[victim].incarnation != incarnation {
             return;
         }
-        let (slot, node) = (deferred_crash.slot as usize, it.node);
-        if deferred_crash.power {
-            self.lose_power(slot, node, deferred_crash.down_for);
+        if crash.power {
+            self.lose_power(crash.slot as usize, self.topology.node_of(victim), crash.down_for);
         } else {
-            self.kill(slot, victim, deferred_crash.down_for);
+            self.kill(crash.slot as usize, victim, crash.down_for);
         }
     }
 
     /// Ends one of several processes of a kind for good; another of its kind keeps running. The
     /// kind is the name without its number: `worker-0` and `worker-1` are two workers.
-    pub(crate) fn lose_process(&mut self, slot: usize, target: NodeId, rng: &mut ChaCha8Rng) {
+    pub(crate) fn lose_process(&mut self, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
         let all = self.topology.on(target).iter().copied();
         let spare: Vec<ProcessId> = all.filter(|process| self.is_spare(*process)).collect();
-        let Some(&victim) = spare.get(index(rng.next_u64(), spare.len())) else { return };
+        let Some(victim) = occurrence.pick(&spare) else { return };
         self.faults.fired(slot);
         self.processes[victim].lost = true;
         self.end(victim, "lost", 0);
     }
 
     /// Makes a child fail in one of the target's processes that has any. The process itself chooses which.
-    pub(crate) fn crash_child(&mut self, slot: usize, target: NodeId, rng: &mut ChaCha8Rng) {
-        let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation: rng.next_u32() };
+    pub(crate) fn crash_child(&mut self, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
+        let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation: occurrence.rng.next_u32() };
         let has_child = |id: &ProcessId| self.processes[*id].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
         let parents: Vec<ProcessId> = self.topology.on(target).iter().copied().filter(has_child).collect();
-        let Some(&process) = parents.get(index(rng.next_u64(), parents.len())) else { return };
+        let Some(process) = occurrence.pick(&parents) else { return };
         self.faults.fired(slot);
-        let (incarnation, cause) = (self.processes[process].incarnation, self.trace.events());
-        self.queue
-            .push(self.now, Event::Alarm { process, incarnation, alarm, cause, identity: Identity(rng.next_u64()) });
+        let incarnation = self.processes[process].incarnation;
+        let identity = Identity(occurrence.rng.next_u64());
+        self.queue.push(self.now, Event::Alarm { process, incarnation, alarm, cause: self.trace.events(), identity });
     }
 
     /// Boots a node that has been missing since the start.
     pub(crate) fn join(&mut self, slot: usize, target: NodeId) {
         if std::mem::take(&mut self.nodes[target].absent) {
             self.faults.fired(slot);
-            self.topology
-                .on(target)
-                .iter()
-                .for_each(|&process| self.queue.push(self.now, Event::Boot { process, after: 0 }));
+            for &process in self.topology.on(target).iter() {
+                self.queue.push(self.now, Event::Boot { process, after: 0 });
+            }
         }
     }
 
@@ -142,16 +138,16 @@ impl World {
 
     /// The fault slot that puts two processes of a node under different users, if one does.
     pub(crate) fn keeps_apart(&self, node: NodeId, one: ProcessId, other: ProcessId) -> Option<usize> {
-        let (slot, users) = self.nodes[node].users?;
-        let user = |process: ProcessId| users >> (process.0 % u64::BITS) & 1;
-        (user(one) != user(other)).then_some(slot)
+        let users = self.nodes[node].users?;
+        let user = |process: ProcessId| users.bits >> (process.0 % u64::BITS) & 1;
+        (user(one) != user(other)).then_some(users.slot)
     }
 
     /// Kills one process; it starts again after `lasts`.
     fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
         if self.processes[victim].is_up() {
             self.faults.fired(slot);
-            self.end(victim, "crash", lasts);
+            self.end(victim, KILLED, lasts);
         }
     }
 
@@ -160,24 +156,18 @@ impl World {
         let incarnation = self.processes[victim].incarnation;
         let was_up = self.processes[victim].is_up();
         self.cut(victim);
-        let killed = self.processes[victim].cell.as_mut().filter(|_| reason == "crash");
-        let farewells = killed.map(|cell| cell.on_kill()).unwrap_or_default();
+        // Only after a plain kill does the machine tell the victim's peers, as by resetting their connections.
+        let farewells = match &mut self.processes[victim].cell {
+            Some(cell) if reason == KILLED => cell.on_kill(),
+            _ => Vec::new(),
+        };
         self.release(victim);
         if was_up {
-            let event = self.trace.record(What::Crash, self.now, 0, victim.0, 0, incarnation, 0);
+            let event = self.trace.push(self.now, Record::of_process(What::Crash, victim, incarnation));
             self.add_mark(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
             for (nth, Farewell { to, payload }) in (0..).zip(farewells) {
                 let identity = Identity::boot(victim.0, incarnation).then(Step::Copy, to.0, nth);
-                self.send(Message {
-                    from: victim,
-                    to,
-                    sent: self.now,
-                    cause: event,
-                    identity,
-                    copied_by: None,
-                    bytes: None,
-                    payload,
-                });
+                self.send_as(victim, to, event, identity, payload);
             }
         }
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
@@ -194,17 +184,12 @@ impl World {
             return;
         }
         let Some(payload) = it.blueprint.answer_while_down(payload) else { return };
-        let (cause, identity) = (self.trace.events(), identity.then(Step::Message, from.0, 0));
-        self.send(Message {
-            from: to,
-            to: from,
-            sent: self.now,
-            cause,
-            identity,
-            copied_by: None,
-            bytes: None,
-            payload,
-        });
+        self.send_as(to, from, self.trace.events(), identity.then(Step::Message, from.0, 0), payload);
+    }
+
+    /// Sends a message now, in the name of a process that is down.
+    fn send_as(&mut self, from: ProcessId, to: ProcessId, cause: u64, identity: Identity, payload: Box<dyn Payload>) {
+        self.send(Message { from, to, sent: self.now, cause, identity, copied_by: None, bytes: None, payload });
     }
 
     /// Undoes the effects of `victim` that are later than now.
@@ -224,7 +209,17 @@ impl World {
         });
     }
 
-    pub(crate) fn lose_power(&mut self, slot: usize, target: NodeId, lasts: u64) {
+    /// Cuts the node's power and replaces its disk with an empty one.
+    pub(super) fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
+        self.lose_power(slot, target, lasts);
+        let fresh = FileSystem::of(&self.settings.disk);
+        let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
+        if !gone.is_new() {
+            self.faults.record_damage(target);
+        }
+    }
+
+    fn lose_power(&mut self, slot: usize, target: NodeId, lasts: u64) {
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
         let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);
@@ -281,14 +276,14 @@ impl World {
     /// still in its send queue. They leave when it resumes.
     pub(crate) fn freeze_with_sends(&mut self, slot: usize, target: NodeId, lasts: u64) {
         self.pause(slot, target, lasts);
-        let (now, topology) = (self.now, &self.topology);
+
         self.queue.revise(|time, event| match event {
             // Late replays left long ago, and messages that the pause itself delayed have already moved.
             Event::Message(message)
                 if message.copied_by.is_none()
-                    && message.sent <= now
-                    && topology.node_of(message.from) == target
-                    && topology.find(message.to) != Some(target) =>
+                    && message.sent <= self.now
+                    && self.topology.node_of(message.from) == target
+                    && self.topology.find(message.to) != Some(target) =>
             {
                 message.sent += lasts;
                 Revision::Move(time + lasts)
