@@ -7,8 +7,7 @@ mod budget;
 mod hardware;
 
 use crate::file::knob::legal;
-use crate::file::reserved::{MAILBOX, MESSAGE_BYTES};
-use crate::file::{FaultAsk, Group, Hardware, Scenario};
+use crate::file::{FaultAsk, Group, Hardware, HostSettings, Scenario};
 use crate::units::{Bounds, rounded};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::{Plan, PlanError, RoleKind};
@@ -74,18 +73,29 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
     Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
 }
 
-/// The value that a seed gives a key of `[host]`, if the file sets it.
+/// The released form of [`host`], for one key.
 #[doc(hidden)]
 pub fn host_limit(scenario: &Scenario, name: &str, seed: u64) -> Option<u64> {
     scenario.host_limit(name).map(|bounds| between(&mut Draws { seed }.stream(&format!("host{name}")), bounds))
 }
 
+/// The keys of `[host]`, each with the one value that a seed draws from its span.
+#[doc(hidden)]
+pub fn host(scenario: &Scenario, seed: u64) -> HostSettings {
+    let draw = |decision, bounds| Bounds::exactly(between(&mut Draws { seed }.stream(decision), bounds));
+    let host = scenario.host();
+    HostSettings {
+        message_bytes: host.message_bytes.map(|bounds| draw("host:message_bytes", bounds)),
+        mailbox: host.mailbox.map(|bounds| draw("host:mailbox", bounds)),
+    }
+}
+
 /// The limits of the hosts in a seed's run.
 pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
+    let HostSettings { message_bytes, mailbox } = host(scenario, seed);
     let mut limits = HostLimits::default();
-    for (name, limit) in [(MESSAGE_BYTES, &mut limits.message_bytes), (MAILBOX, &mut limits.mailbox)] {
-        *limit = host_limit(scenario, name, seed).map_or(*limit, |drawn| drawn as usize);
-    }
+    limits.message_bytes = message_bytes.map_or(limits.message_bytes, |drawn| drawn.least as usize);
+    limits.mailbox = mailbox.map_or(limits.mailbox, |drawn| drawn.least as usize);
     limits
 }
 
@@ -170,12 +180,10 @@ fn draw_presence(scenario: &Scenario, draws: Draws) -> Vec<bool> {
 fn draw_faults(scenario: &Scenario, draws: Draws, present: &mut [bool]) -> Vec<FaultSpec> {
     let mut specs = Vec::with_capacity(present.len());
     for (slot, (ask, exists)) in scenario.faults.iter().zip(present).enumerate() {
-        let mut spec = if scenario.swarm.faults && *exists {
-            let key = fault_key(scenario, slot);
-            varied(ask.kind.usual(ask.targets.clone()), &mut draws.stream(&key))
-        } else {
-            ask.kind.usual(ask.targets.clone())
-        };
+        let mut spec = ask.usual_spec();
+        if scenario.swarm.faults && *exists {
+            spec = varied(spec, &mut draws.stream(&fault_key(scenario, slot)));
+        }
         written(ask, &mut spec);
         budget::cut(scenario, draws, &mut spec);
         *exists &= !spec.targets.is_empty() && spec.limit > 0;
@@ -222,9 +230,7 @@ fn ending_at(span: Span, most: u64) -> Span {
 
 /// Replaces drawn values with those that the scenario file sets.
 fn written(ask: &FaultAsk, spec: &mut FaultSpec) {
-    spec.peers.clone_from(&ask.peers);
     spec.scope = ask.scope;
-    spec.after = ask.after.as_deref().map(Arc::from);
     spec.every = ask.every.unwrap_or(spec.every);
     spec.lasts = ask.lasts.unwrap_or(spec.lasts);
     spec.chance_ppm = ask.chance_ppm.unwrap_or(spec.chance_ppm);

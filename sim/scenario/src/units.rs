@@ -4,9 +4,10 @@
 
 use contract::time::{Duration, nanos};
 use kernel::Span;
+use serde::{Deserialize, Serialize};
 
 /// The range from which each seed draws a number, both ends included.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bounds {
     /// The smallest.
     pub least: u64,

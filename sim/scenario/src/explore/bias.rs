@@ -7,6 +7,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
+use crate::file::slot::Slot;
 use crate::file::{FaultAsk, Scenario};
 use kernel::{Family, FaultKind};
 use rand_core::Rng;
@@ -14,22 +15,17 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Makes about half of the eligible faults wait for a mark.
 pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
-    let chosen: Vec<Option<String>> = (0..scenario.faults.len())
-        .map(|slot| {
-            let fault = &scenario.faults[slot];
-            let mut rng = draws.stream(&format!("explore/bias/{slot}"));
-            let waits = can_wait(fault) && below(&mut rng, 2) == 0;
-            let salt = rng.next_u64();
-            let marks = lessons.marks_of(scenario, &fault.targets);
-            // The smallest hash is chosen, so that adding a kind of mark to the system changes few of the choices.
-            let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt))?;
-            waits.then(|| mark.to_string())
-        })
-        .collect();
-    for (fault, mark) in scenario.faults.iter_mut().zip(chosen) {
-        if mark.is_some() {
-            fault.after = mark;
+    for slot in 0..scenario.faults.len() {
+        let fault = &scenario.faults[slot];
+        let mut rng = draws.stream(&format!("explore/bias/{slot}"));
+        if !can_wait(fault) || below(&mut rng, 2) != 0 {
+            continue;
         }
+        let salt = rng.next_u64();
+        let marks = lessons.marks_of(scenario, &fault.targets);
+        // The smallest hash is chosen, so that adding a kind of mark to the system changes few of the choices.
+        let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt));
+        scenario.faults[slot].after = mark.map(ToString::to_string);
     }
 }
 
@@ -47,14 +43,15 @@ pub fn aimed(scenario: &Scenario, seed: u64, mark: &str) -> Scenario {
 /// Whether a fault can wait for a mark. Scripted faults keep their time. Clock faults, and faults that affect messages
 /// or disk calls at random, last so long that their start hardly matters.
 fn can_wait(fault: &FaultAsk) -> bool {
-    let is_moment = match fault.kind.family() {
+    let Slot::Fault { kind, after: None, .. } = fault.slot() else { return false };
+    let is_moment = match kind.family() {
         Family::Process => true,
-        Family::Storage => !fault.kind.damages(),
+        Family::Storage => !kind.damages(),
         Family::Network => matches!(
-            fault.kind,
+            kind,
             FaultKind::Partition | FaultKind::OneWayPartition | FaultKind::PartialPartition | FaultKind::Reset
         ),
         Family::Clock => false,
     };
-    is_moment && fault.after.is_none() && !fault.scripted
+    is_moment && !fault.scripted
 }

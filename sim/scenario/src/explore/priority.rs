@@ -15,7 +15,7 @@ use crate::draw::{Draws, below};
 use crate::file::{FaultAsk, Scenario};
 use contract::NodeId;
 use contract::time::{Duration, nanos};
-use kernel::{FaultKind, Scope, Span};
+use kernel::{FaultKind, Span};
 use rand_chacha::ChaCha8Rng;
 use std::ops::Range;
 
@@ -82,20 +82,13 @@ fn schedule(rng: &mut ChaCha8Rng, nodes: usize, busy: Range<u64>) -> Vec<Change>
 fn slowness(kind: FaultKind, node: usize, time: Range<u64>, late: u64) -> FaultAsk {
     let exactly = |nanos: u64| Some(Span::exactly(Duration::from_nanos(nanos)));
     FaultAsk {
-        kind,
-        targets: vec![NodeId(node as u32)],
-        peers: Vec::new(),
-        scope: Scope::Node,
-        after: None,
         every: exactly(time.start),
         lasts: exactly(time.end - time.start),
         chance_ppm: (kind == FaultKind::DelayTail).then_some(1_000_000),
         amount: exactly(late),
         limit: Some(1),
         scripted: true,
-        key: None,
-        occurrences: None,
-        messages: None,
+        ..FaultAsk::new(kind, vec![NodeId(node as u32)])
     }
 }
 

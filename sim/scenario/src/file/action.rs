@@ -1,172 +1,80 @@
-//! `[[operator]]`: an action, and the knobs that it may change.
-//!
-//! An action takes a fault slot, so that it is drawn, shrunk and explained by the same code. The types of a slot are public
-//! and cannot grow, so the action is kept in `after`, as text that no mark can have, and its checks in `peers`.
+//! Parses one `[[operator]]`: its procedure, its options and the knobs that it may change.
 
-use super::mishap::{self, Mishap};
-use super::parse_fault::{check_alternatives, read_every, read_nodes};
+pub use super::compat::Action;
+pub use super::slot::Setting;
+
+use super::parse_fault::{check_alternatives, read_nodes, read_schedule};
 use super::procedure::Procedure;
 use super::reader::Section;
+use super::slot::{ActionOptions, ActionSpec};
 use super::{FaultAsk, Group, Scenario, keys, knob};
 use crate::diagnostic::unknown;
-use crate::units::Bounds;
 use contract::NodeId;
-use contract::knobs::Knob;
 use contract::plan::RoleKind;
-use kernel::{FaultKind, FaultSpec, Scope, Span};
-
-/// The first seven [`Procedure`]s. This type is released and cannot grow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Action {
-    Stop,
-    RollingRestart,
-    ReplaceDisk,
-    Reconfigure,
-    Backup,
-    Restore,
-    Run,
-}
-
-impl Action {
-    /// Every action, with its name in scenario files.
-    pub const ALL: [(&'static str, Action); 7] = [
-        ("stop", Action::Stop),
-        ("rolling_restart", Action::RollingRestart),
-        ("replace_disk", Action::ReplaceDisk),
-        ("reconfigure", Action::Reconfigure),
-        ("backup", Action::Backup),
-        ("restore", Action::Restore),
-        ("run", Action::Run),
-    ];
-
-    pub fn name(self) -> &'static str {
-        Action::ALL[self as usize].0
-    }
-
-    pub fn named(name: &str) -> Option<Action> {
-        Action::ALL.into_iter().find(|(known, _)| *known == name).map(|(_, action)| action)
-    }
-
-    pub fn about(self) -> &'static str {
-        Procedure::from(self).about()
-    }
-
-    /// Whether a file may choose how many targets an occurrence has. Otherwise it has all.
-    pub fn takes_scope(self) -> bool {
-        Procedure::from(self).takes("scope")
-    }
-
-    /// The mark of an occurrence that is due.
-    pub fn asked(self) -> String {
-        Procedure::from(self).asked()
-    }
-
-    /// The mark of an occurrence that was carried out.
-    pub fn done(self) -> String {
-        Procedure::from(self).done()
-    }
-}
-
-/// A knob that `reconfigure` may change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Setting {
-    /// The index of its group in the scenario.
-    pub group: usize,
-    /// Its index among the knobs of that group's role.
-    pub knob: usize,
-    pub values: Bounds,
-}
-
-impl Setting {
-    pub fn declared(self, scenario: &Scenario) -> &'static Knob {
-        &scenario.groups[self.group].role.knobs[self.knob]
-    }
-
-    /// `role.knob`
-    pub fn name(self, scenario: &Scenario) -> String {
-        format!("{}.{}", scenario.groups[self.group].role.name, self.declared(scenario).name)
-    }
-}
-
-impl FaultAsk {
-    /// Its [procedure](Self::procedure), if that is an [`Action`].
-    #[doc(hidden)]
-    pub fn action(&self) -> Option<Action> {
-        Action::named(self.procedure()?.name())
-    }
-
-    /// The name of its action or of its kind.
-    #[doc(hidden)]
-    pub fn name(&self) -> &'static str {
-        self.procedure().map_or(self.kind.name(), Procedure::name)
-    }
-
-    /// The kind of mark that it waits for.
-    #[doc(hidden)]
-    pub fn awaited(&self) -> Option<&str> {
-        self.after.as_deref().filter(|_| self.procedure().is_none())
-    }
-
-    /// The knobs that its action may change.
-    #[doc(hidden)]
-    pub fn settings(&self) -> Vec<Setting> {
-        let setting = |word: &str| {
-            let numbers: Vec<u64> = word.split(',').flat_map(str::parse).collect();
-            let &[group, knob, least, most] = &numbers[..] else { return None };
-            Some(Setting { group: group as usize, knob: knob as usize, values: Bounds { least, most } })
-        };
-        self.after.iter().flat_map(|text| text.split(' ').skip(1)).filter_map(setting).collect()
-    }
-
-    #[doc(hidden)]
-    pub fn set_action(&mut self, action: Action, settings: &[Setting]) {
-        self.after = Some(encode(action.into(), settings));
-    }
-}
-
-fn encode(procedure: Procedure, settings: &[Setting]) -> String {
-    let word = |it: &Setting| format!(" {},{},{},{}", it.group, it.knob, it.values.least, it.values.most);
-    let settings: String = settings.iter().map(word).collect();
-    format!("{}{}{settings}", FaultSpec::ACTION, procedure.name())
-}
+use kernel::Scope;
 
 /// Reads an action, and makes commands of the workloads that it runs; `None` if it is unknown.
 pub fn read(section: &Section<'_>, scenario: &mut Scenario) -> Option<FaultAsk> {
     section.check_keys();
     section.required("action");
-    let action: Procedure = section.read("action")?;
+    let procedure: Procedure = section.read("action")?;
     check_alternatives(section);
     for key in keys::OPERATOR.iter().map(|key| key.name) {
-        if let Some(place) = section.key_place(key).filter(|_| !action.takes(key)) {
-            section.push(format!("action `{}` has no `{key}`", action.name()), place, "leave it out", None);
+        if let Some(place) = section.key_place(key).filter(|_| !procedure.takes(key)) {
+            section.push(format!("action `{}` has no `{key}`", procedure.name()), place, "leave it out", None);
         }
     }
-    let targets = match action {
+    let targets = match procedure {
         Procedure::Run => section.required("target").map(|_| read_commands(section, scenario, "target"))?,
         _ => read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes()),
     };
     let settings =
-        if action == Procedure::Reconfigure { read_settings(section, scenario, &targets) } else { Vec::new() };
-    let at: Option<Span> = section.read("at");
-    let ask = FaultAsk {
-        // It only supplies the usual `every` and `lasts`.
-        kind: FaultKind::ProcessCrash,
-        targets,
-        peers: read_commands(section, scenario, "check"),
-        scope: if action.takes("scope") { section.read("scope").unwrap_or_default() } else { Scope::All },
-        after: Some(encode(action, &settings) + &Mishap::read(section).words()),
-        every: at.or(read_every(section)),
-        lasts: section.read("lasts"),
-        chance_ppm: None,
-        amount: None,
-        limit: if at.is_some() { Some(1) } else { section.read("limit") },
-        scripted: at.is_some(),
-        key: section.read("key"),
-        occurrences: section.read("occurrences"),
-        messages: None,
-    };
-    mishap::check_targets(section, scenario, &ask);
-    Some(ask)
+        if procedure == Procedure::Reconfigure { read_settings(section, scenario, &targets) } else { Vec::new() };
+    let checks = read_commands(section, scenario, "check");
+    let action = ActionSpec { procedure, checks, settings, options: read_options(section) };
+    if procedure.takes("admission") {
+        check_targets(section, scenario, &action, &targets);
+    }
+    let scope = if procedure.takes("scope") { section.read("scope").unwrap_or_default() } else { Scope::All };
+    Some(read_schedule(section, FaultAsk { scope, ..FaultAsk::of_action(action, targets) }))
+}
+
+fn read_options(section: &Section<'_>) -> ActionOptions {
+    const SOURCES: [&str; 2] = ["cluster", "peer"];
+    let (source, place) = section.name("from").unwrap_or(("cluster", 0..0));
+    if !SOURCES.contains(&source) {
+        section.sink.push(unknown("source of a volume", source, place, &SOURCES));
+    }
+    ActionOptions {
+        free: section.read("free").unwrap_or_default(),
+        is_permanent: section.read("permanent") == Some(true),
+        is_from_peer: source == "peer",
+        skips_admission: section.read("admission") == Some(false),
+    }
+}
+
+/// Reports targets that cannot be started on a wrong disk.
+fn check_targets(section: &Section<'_>, scenario: &Scenario, action: &ActionSpec, targets: &[NodeId]) {
+    let procedure = action.procedure;
+    let place = section.key_place("target").unwrap_or_else(|| section.place.clone());
+    let complain =
+        |message: String, label: &str, help: &str| section.push(message, place, label, Some(help.to_owned()));
+    let system = scenario.system_nodes();
+    let is_alone = |node: &&NodeId| scenario.group_of(**node).is_some_and(|group| scenario.groups[group].count == 1);
+    if !targets.iter().all(|node| system.contains(node)) {
+        complain(
+            format!("`{}` is only for system nodes", procedure.name()),
+            "names a workload",
+            "name roles of `nodes`",
+        );
+    } else if procedure == Procedure::MixedRestore && targets.len() == 1 {
+        complain("`mixed_restore` needs at least two nodes".to_owned(), "only one", "add targets, or use `restore`");
+    } else if action.options.is_from_peer
+        && let Some(node) = targets.iter().find(is_alone)
+    {
+        let message = format!("`{}` has no peer", scenario.node_names()[node.0 as usize]);
+        complain(message, "the only node of its role", "leave it out of `target`, or write from = \"cluster\"");
+    }
 }
 
 fn read_commands(section: &Section<'_>, scenario: &mut Scenario, key: &str) -> Vec<NodeId> {

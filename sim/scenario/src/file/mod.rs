@@ -3,14 +3,14 @@
 #[doc(hidden)]
 pub mod action;
 #[doc(hidden)]
+mod compat;
+#[doc(hidden)]
 pub mod fork;
 #[doc(hidden)]
 pub mod keys;
 #[doc(hidden)]
 pub mod knob;
 mod like;
-#[doc(hidden)]
-pub mod mishap;
 mod parse;
 #[doc(hidden)]
 pub mod parse_fault;
@@ -18,11 +18,13 @@ pub mod parse_fault;
 pub mod procedure;
 mod reader;
 #[doc(hidden)]
-pub mod reserved;
+pub mod slot;
 mod value;
 pub mod write;
 
 pub use crate::diagnostic::{Diagnostic, FileErrors};
+#[doc(hidden)]
+pub use compat::reserved;
 pub use fork::Fork;
 pub use keys::{Limits, Swarm};
 
@@ -134,6 +136,15 @@ pub struct Hardware {
     pub said: BTreeSet<&'static str>,
 }
 
+/// `[host]`: the limits of a real host that the file lowers. See [`kernel::HostLimits`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct HostSettings {
+    pub message_bytes: Option<Bounds>,
+    pub mailbox: Option<Bounds>,
+}
+
 /// A fault as the file specifies it. If a field is `None`, the kind's default applies or each seed draws a value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultAsk {
@@ -168,6 +179,25 @@ pub struct FaultAsk {
 }
 
 impl FaultAsk {
+    pub(crate) fn new(kind: FaultKind, targets: Vec<NodeId>) -> FaultAsk {
+        FaultAsk {
+            kind,
+            targets,
+            peers: Vec::new(),
+            scope: Scope::Node,
+            after: None,
+            every: None,
+            lasts: None,
+            chance_ppm: None,
+            amount: None,
+            limit: None,
+            scripted: false,
+            key: None,
+            occurrences: None,
+            messages: None,
+        }
+    }
+
     /// Whether `limit = 0` switches it off.
     #[doc(hidden)]
     pub fn is_disabled(&self) -> bool {
@@ -358,6 +388,12 @@ impl Scenario {
     /// The nodes of every system role.
     pub fn system_nodes(&self) -> Vec<NodeId> {
         self.nodes_where(|group, _| group.role.kind == RoleKind::System)
+    }
+
+    /// The nodes that start only when the operator runs them.
+    #[doc(hidden)]
+    pub fn commands(&self) -> Vec<NodeId> {
+        self.nodes_where(|group, _| group.is_command())
     }
 
     /// The nodes that `keep` selects by their group and their index within it.

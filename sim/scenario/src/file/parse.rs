@@ -4,8 +4,8 @@ use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Section};
-use crate::file::{Budget, Expect, FaultAsk, Group, Hardware, Limits, Scenario, Strategy, Swarm};
-use crate::file::{action, knob, like, parse_fault, reserved};
+use crate::file::{Budget, Expect, FaultAsk, Group, HostSettings, Limits, Scenario};
+use crate::file::{action, knob, like, parse_fault};
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::plan::{Role, RoleKind};
@@ -51,17 +51,11 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         title: read_title(top),
         budget: Budget { damage: vec![0; groups.len()], unsurvivable: false },
         groups,
-        limits: Limits::default(),
-        hardware: Hardware::default(),
-        swarm: Swarm::default(),
-        faults: Vec::new(),
         expect: top.section("expect").map_or_else(Expect::default, |section| read_expect(&section)),
         seed: top.read("seed"),
         seeds: top.read("seeds"),
         forks: read_forks(top),
-        strategy: Strategy::Uniform,
-        aim: None,
-        like: None,
+        ..Scenario::default()
     };
     for name in ["limits", "swarm", "budget"] {
         top.section(name).into_iter().for_each(|section| _ = section.fill(&mut scenario));
@@ -91,17 +85,20 @@ fn read_slots(top: &Section<'_>, scenario: &mut Scenario) -> Vec<FaultAsk> {
 
 fn read_host(top: &Section<'_>, scenario: &mut Scenario) {
     let Some(section) = top.section("host") else { return };
-    let real = kernel::HostLimits::default();
-    for (name, most) in [(reserved::MESSAGE_BYTES, real.message_bytes), (reserved::MAILBOX, real.mailbox)] {
-        let key = &name[1..];
-        let Some(limit) = section.read::<Bounds>(key) else { continue };
+    let read = |key: &str, most: usize| {
+        let limit: Bounds = section.read(key)?;
         if limit.least == 0 || limit.most > most as u64 {
             let help = Some("a scenario can only lower the limits of a real host".to_owned());
             let place = section.key_place(key).unwrap_or_default();
             section.push(format!("`{key}` must lie in 1..={most}"), place, "out of range", help);
         }
-        scenario.set_host_limit(name, limit);
-    }
+        Some(limit)
+    };
+    let real = kernel::HostLimits::default();
+    scenario.update_host(HostSettings {
+        message_bytes: read("message_bytes", real.message_bytes),
+        mailbox: read("mailbox", real.mailbox),
+    });
 }
 
 pub(super) fn read_title(top: &Section<'_>) -> String {

@@ -20,26 +20,33 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     check_alternatives(section);
     refuse(section, kind, "messages", meets_messages, "leave it out", "faults that affect single messages:");
     refuse(section, kind, "peers", takes_peers, "it strikes no link", "leave it out; faults of links have peers:");
-    let at: Option<Span> = section.read("at");
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes());
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
-    Some(FaultAsk {
-        kind,
-        targets,
+    let fault = FaultAsk {
         peers,
         scope: section.read("scope").unwrap_or_default(),
         after: read_after(section),
-        every: at.or(read_every(section)),
-        lasts: section.read("lasts").or(section.read("relief")),
         chance_ppm: section.read("chance"),
         amount: section.read("amount"),
+        messages: section.read("messages"),
+        ..FaultAsk::new(kind, targets)
+    };
+    Some(read_schedule(section, fault))
+}
+
+/// Adds the keys that say when a fault or an action occurs.
+pub(super) fn read_schedule(section: &Section<'_>, ask: FaultAsk) -> FaultAsk {
+    let at: Option<Span> = section.read("at");
+    FaultAsk {
+        every: at.or(read_every(section)),
+        lasts: section.read("lasts").or(section.read("relief")),
         limit: if at.is_some() { Some(1) } else { section.read("limit") },
         scripted: at.is_some(),
         key: section.read("key"),
         occurrences: section.read("occurrences"),
-        messages: section.read("messages"),
-    })
+        ..ask
+    }
 }
 
 /// Which of `chance` and `amount` a kind takes: those whose default is not zero.
@@ -97,7 +104,7 @@ pub(super) fn check_alternatives(section: &Section<'_>) {
 }
 
 /// Reads `every`, which must not be zero: such a fault would strike forever without time advancing.
-pub(super) fn read_every(section: &Section<'_>) -> Option<Span> {
+fn read_every(section: &Section<'_>) -> Option<Span> {
     let every: Span = section.read("every")?;
     if nanos(every.most) > 0 {
         return Some(every);

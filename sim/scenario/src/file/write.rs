@@ -2,10 +2,12 @@
 //!
 //! Defaults are omitted, except those that determine the length of a run. Comments come from the caller.
 
-use crate::file::action::Setting;
 use crate::file::keys::{self, Key};
+use crate::file::procedure::Procedure;
+use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use crate::file::value::{Value, names, quoted};
-use crate::file::{FaultAsk, Group, Scenario, Swarm, fork, knob, reserved};
+use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, fork, knob};
+use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
 use kernel::Scope;
@@ -21,7 +23,7 @@ pub struct Comments {
 }
 
 /// A key with its value; a key without a value is omitted.
-pub(crate) type Row = (&'static str, Option<String>);
+type Row = (&'static str, Option<String>);
 
 /// Formats a scenario as the text of a file.
 pub fn write(scenario: &Scenario, comments: &Comments) -> String {
@@ -45,8 +47,9 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         // value.
         table(&mut text, heading, fields(scenario, keys, |name| scenario.hardware.said.contains(name)));
     }
-    let limit = |name: &'static str| (&name[1..], shown(keys::HOST, &name[1..], scenario.host_limit(name).as_ref()));
-    table(&mut text, "[host]", reserved::HOST.map(limit));
+    let HostSettings { message_bytes, mailbox } = scenario.host();
+    let limit = |name, limit: Option<Bounds>| (name, shown(keys::HOST, name, limit.as_ref()));
+    table(&mut text, "[host]", [limit("message_bytes", message_bytes), limit("mailbox", mailbox)]);
     for group in systems {
         table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
     }
@@ -109,15 +112,22 @@ pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     let nodes = |nodes: &[NodeId]| names(&node_names(scenario, nodes));
     let (at, every) = if fault.scripted { (fault.every, None) } else { (None, fault.every) };
     let target = ("target", (fault.targets != scenario.system_nodes()).then(|| nodes(&fault.targets)));
-    let peers = (!fault.peers.is_empty()).then(|| nodes(&fault.peers));
-    let has_scope = fault.scope != Scope::default() && fault.procedure().is_none_or(|it| it.takes("scope"));
-    let [name, peers, detail] = match fault.procedure() {
-        Some(action) => [("action", Some(quoted(action.name()))), ("check", peers), ("set", settings(scenario, fault))],
-        None => [row("kind", Some(&fault.kind)), ("peers", peers), ("after", fault.after.as_deref().map(quoted))],
-    };
-    let [first_option, second_option] = match fault.procedure() {
-        Some(procedure) => fault.mishap().rows(procedure),
-        None => [row("chance", fault.chance_ppm.as_ref()), row("amount", fault.amount.as_ref())],
+    let others = |others: &[NodeId]| (!others.is_empty()).then(|| nodes(others));
+    let mut has_scope = fault.scope != Scope::default();
+    let [name, peers, detail, first_option, second_option] = match fault.slot() {
+        Slot::Fault { kind, after, peers } => [
+            row("kind", Some(&kind)),
+            ("peers", others(peers)),
+            ("after", after.map(quoted)),
+            row("chance", fault.chance_ppm.as_ref()),
+            row("amount", fault.amount.as_ref()),
+        ],
+        Slot::Action(action) => {
+            has_scope &= action.procedure.takes("scope");
+            let name = ("action", Some(quoted(action.procedure.name())));
+            let [first, second] = option_rows(&action);
+            [name, ("check", others(&action.checks)), ("set", settings(scenario, action.settings)), first, second]
+        }
     };
     [
         name,
@@ -137,9 +147,18 @@ pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     ]
 }
 
-fn settings(scenario: &Scenario, fault: &FaultAsk) -> Option<String> {
+fn option_rows(action: &ActionSpec) -> [Row; 2] {
+    let ActionOptions { free, is_permanent, is_from_peer, skips_admission } = action.options;
+    if action.procedure == Procedure::FillDisk {
+        let free = shown(keys::OPERATOR, "free", (free != Bounds::default()).then_some(&free));
+        return [("free", free), ("permanent", is_permanent.then(|| true.to_string()))];
+    }
+    [("from", is_from_peer.then(|| quoted("peer"))), ("admission", skips_admission.then(|| false.to_string()))]
+}
+
+fn settings(scenario: &Scenario, settings: Vec<Setting>) -> Option<String> {
     let entry = |it: Setting| format!("{} = {}", it.name(scenario), knob::show_set(it.declared(scenario), it.values));
-    let entries: Vec<String> = fault.settings().into_iter().map(entry).collect();
+    let entries: Vec<String> = settings.into_iter().map(entry).collect();
     (!entries.is_empty()).then(|| format!("{{ {} }}", entries.join(", ")))
 }
 

@@ -11,6 +11,7 @@ mod volumes;
 use crate::draw::{Drawn, between};
 use crate::file::Scenario;
 use crate::file::procedure::Procedure;
+use crate::file::slot::{ActionOptions, ActionSpec, Slot};
 use backup::Backup;
 use contract::plan::Plan;
 use contract::{Mark, NodeId, ProcessId, Wall, mark};
@@ -26,7 +27,7 @@ use step::{Step, Wait};
 /// Holds the scenario's commands back, and gives the world an operator if the seed has drawn any action.
 pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
     scenario.commands().into_iter().for_each(|node| world.hold_node(node));
-    if drawn.settings.faults.iter().any(|spec| spec.action().is_some() && spec.limit > 0) {
+    if world.needs_operator() {
         let mixes_up_disks = scenario.faults.iter().filter_map(|ask| ask.procedure()).any(|it| it.takes("admission"));
         world.set_operator(Box::new(Operator {
             scenario: Arc::clone(scenario),
@@ -65,7 +66,7 @@ struct Operator {
 #[derive(Clone)]
 struct Job {
     task: Task,
-    action: Procedure,
+    action: ActionSpec,
     steps: VecDeque<Step>,
     /// What the current step was last reported to wait for.
     wait: Option<Wait>,
@@ -112,8 +113,9 @@ impl Operator {
 impl kernel::operator::Operator for Operator {
     fn assign(&mut self, task: Task, world: &mut World) {
         let ask = &self.scenario.faults[task.slot];
-        let Some(action) = ask.procedure() else { unreachable!("the kernel assigns only actions") };
-        let steps = step::procedure(action, &task.nodes, &ask.peers);
+        let Slot::Action(action) = ask.slot() else { unreachable!("the kernel assigns only actions") };
+        let procedure = action.procedure;
+        let steps = step::procedure(procedure, &task.nodes, &action.checks);
         let mut job = Job {
             task,
             action,
@@ -124,17 +126,17 @@ impl kernel::operator::Operator for Operator {
             has_wrong_volumes: false,
             unstamped: Vec::new(),
         };
-        job.report(world, Mark { kind: action.asked().into(), facts: Vec::new() });
-        if action != Procedure::FillDisk {
+        job.report(world, Mark { kind: procedure.asked().into(), facts: Vec::new() });
+        if procedure != Procedure::FillDisk {
             return self.jobs.push_back(job);
         }
         // It bypasses the queue, since the operator must be able to work on a node whose disk is full.
-        let mishap = ask.mishap();
-        let free = between(&mut job.task.rng, mishap.free);
-        world.fill_disks(&job.task, free, mishap.is_permanent);
-        let filled = mark!("operator.disk_filled", free = free, permanent = mishap.is_permanent);
+        let ActionOptions { free, is_permanent, .. } = job.action.options;
+        let free = between(&mut job.task.rng, free);
+        world.fill_disks(&job.task, free, is_permanent);
+        let filled = mark!("operator.disk_filled", free = free, permanent = is_permanent);
         job.report_each(world, &job.task.nodes, &filled);
-        job.report(world, Mark { kind: action.done().into(), facts: Vec::new() });
+        job.report(world, Mark { kind: procedure.done().into(), facts: Vec::new() });
     }
 
     fn poll(&mut self, world: &mut World) {
@@ -142,7 +144,7 @@ impl kernel::operator::Operator for Operator {
             if !self.advance(&mut job, world) {
                 return self.jobs.push_front(job);
             }
-            let kind = if job.has_acted { job.action.done().into() } else { oracle::SKIPPED.into() };
+            let kind = if job.has_acted { job.action.procedure.done().into() } else { oracle::SKIPPED.into() };
             job.report(world, Mark { kind, facts: Vec::new() });
             world.finish_task(&job.task);
             self.previous = None;

@@ -3,7 +3,7 @@
 use super::step::{Step, outage};
 use super::{Job, Operator};
 use crate::draw::{Drawn, Draws, below, between};
-use crate::file::action::Setting;
+use crate::file::slot::Setting;
 use contract::knobs::Knobs;
 use contract::mark;
 use contract::plan::{Plan, PlanError};
@@ -61,7 +61,7 @@ impl Operator {
     fn draw_knobs(&self, job: &mut Job) -> Vec<Knobs> {
         let draws = Draws { seed: job.task.rng.next_u64() };
         let stream = |what: &str, setting: &Setting| draws.stream(&format!("{what}/{}", setting.name(&self.scenario)));
-        let mut settings = self.scenario.faults[job.task.slot].settings();
+        let mut settings = job.action.settings.clone();
         settings.sort_by_cached_key(|setting| stream("rank", setting).next_u64());
         settings.truncate(1 + below(&mut job.task.rng, CHANGES_MAX) as usize);
         let mut knobs = self.configuration.knobs.to_vec();

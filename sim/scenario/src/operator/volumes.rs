@@ -28,7 +28,7 @@ struct Volume {
 impl Operator {
     /// Mounts the wrong volumes of the job's stopped nodes, and plans the steps until all run on their own again.
     pub(super) fn mount_wrong_volumes(&mut self, job: &mut Job, world: &mut World) {
-        let volumes = match job.action {
+        let volumes = match job.action.procedure {
             Procedure::MixedRestore => self.volumes_of_other_backup(job, world),
             _ => job.task.nodes.clone().into_iter().map(|node| self.wrong_volume(node, job, world)).collect(),
         };
@@ -66,10 +66,10 @@ impl Operator {
 
     /// The nodes that the admission rule keeps from running.
     fn reject(&self, volumes: &[Volume], job: &Job, world: &mut World) -> BTreeSet<NodeId> {
-        let is_restore = job.action == Procedure::MixedRestore;
+        let is_restore = job.action.procedure == Procedure::MixedRestore;
         let defect = if is_restore { Defect::AnyBackup } else { Defect::AnyVolume };
         let is_planted = Planted::among(&self.scenario.defects()).is_ok_and(|planted| planted.has(defect));
-        if is_planted || !self.scenario.faults[job.task.slot].mishap().has_admission {
+        if is_planted || job.action.options.skips_admission {
             return BTreeSet::new();
         }
         let mut cookies = BTreeMap::new();
@@ -87,10 +87,10 @@ impl Operator {
     }
 
     fn wrong_volume(&mut self, node: NodeId, job: &mut Job, world: &World) -> Volume {
-        if job.action == Procedure::MissingVolume {
+        if job.action.procedure == Procedure::MissingVolume {
             return Volume { node, files: Files::new(), cookie: None, holds: "nothing" };
         }
-        if self.scenario.faults[job.task.slot].mishap().is_from_peer {
+        if job.action.options.is_from_peer {
             let mut peers = self.scenario.system_nodes();
             peers.retain(|peer| *peer != node && self.scenario.group_of(*peer) == self.scenario.group_of(node));
             let peer = peers[below(&mut job.task.rng, peers.len() as u64) as usize];

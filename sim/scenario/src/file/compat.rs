@@ -1,0 +1,253 @@
+//! Stores newer keys in the released structs, which cannot gain fields, and reads them back. See decision 0067.
+//!
+//! | value | stored as |
+//! |---|---|
+//! | [`ActionSpec`] | a [`FaultAsk`] of the kind `ProcessCrash`, with its checks in `peers` and the rest as text in `after` |
+//! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
+//! | `on_demand` | such an entry of its own group |
+//!
+//! The text is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as JSON unless they are
+//! the defaults. It is never written to a file.
+
+use super::procedure::Procedure;
+use super::slot::{ActionOptions, ActionSpec, Setting, Slot};
+use super::{FaultAsk, Group, HostSettings, Scenario};
+use crate::units::Bounds;
+use contract::NodeId;
+use kernel::{FaultKind, FaultSpec};
+use std::sync::Arc;
+
+/// Entries of [`Group::set`] that are not knobs.
+pub mod reserved {
+    pub(super) const COMMAND: &str = ":command";
+    pub const MESSAGE_BYTES: &str = ":message_bytes";
+    pub const MAILBOX: &str = ":mailbox";
+    pub const HOST: [&str; 2] = [MESSAGE_BYTES, MAILBOX];
+
+    /// Whether an entry is a knob of the role.
+    pub fn is_knob(name: &str) -> bool {
+        !name.starts_with(':')
+    }
+}
+
+impl FaultAsk {
+    /// Whether this is a fault or an action. Prefer it to `kind`, `after` and `peers`, which hold only for a fault.
+    #[doc(hidden)]
+    pub fn slot(&self) -> Slot<'_> {
+        match self.decode() {
+            Some(action) => Slot::Action(action),
+            None => Slot::Fault { kind: self.kind, after: self.after.as_deref(), peers: &self.peers },
+        }
+    }
+
+    pub(crate) fn of_action(action: ActionSpec, targets: Vec<NodeId>) -> FaultAsk {
+        let after = Some(encode(action.procedure, &action.settings, &action.options));
+        // The kind only supplies the usual `every` and `lasts`.
+        FaultAsk { after, peers: action.checks, ..FaultAsk::new(FaultKind::ProcessCrash, targets) }
+    }
+
+    /// The same fault or action for the kernel, with its usual schedule and strength.
+    pub(crate) fn usual_spec(&self) -> FaultSpec {
+        let after = self.after.as_deref().map(Arc::from);
+        FaultSpec { after, peers: self.peers.clone(), ..self.kind.usual(self.targets.clone()) }
+    }
+
+    fn decode(&self) -> Option<ActionSpec> {
+        let procedure = self.procedure()?;
+        let text = self.after.as_deref()?;
+        let (words, json) = text.split_at(text.find(" {").unwrap_or(text.len()));
+        let settings = words.split(' ').filter_map(decode_setting).collect();
+        let options = serde_json::from_str(json).unwrap_or_default();
+        Some(ActionSpec { procedure, checks: self.peers.clone(), settings, options })
+    }
+
+    /// The procedure, if this is an action. Cheaper than [`FaultAsk::slot`].
+    #[doc(hidden)]
+    pub fn procedure(&self) -> Option<Procedure> {
+        Procedure::named(self.after.as_deref()?.strip_prefix(FaultSpec::ACTION)?.split(' ').next()?)
+    }
+
+    /// The name of its action or of its kind.
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
+        self.procedure().map_or(self.kind.name(), Procedure::name)
+    }
+
+    /// The kind of mark that it waits for.
+    #[doc(hidden)]
+    pub fn awaited(&self) -> Option<&str> {
+        self.after.as_deref().filter(|_| self.procedure().is_none())
+    }
+
+    /// The same fault or action, not waiting for any mark.
+    #[doc(hidden)]
+    pub fn without_awaited(&self) -> FaultAsk {
+        FaultAsk { after: self.procedure().and(self.after.clone()), ..self.clone() }
+    }
+
+    /// The knobs that its action may change.
+    #[doc(hidden)]
+    pub fn settings(&self) -> Vec<Setting> {
+        self.decode().map(|action| action.settings).unwrap_or_default()
+    }
+
+    /// The options of its action.
+    #[doc(hidden)]
+    pub fn mishap(&self) -> ActionOptions {
+        self.decode().map(|action| action.options).unwrap_or_default()
+    }
+
+    /// Its [procedure](Self::procedure), if that is an [`Action`].
+    #[doc(hidden)]
+    pub fn action(&self) -> Option<Action> {
+        Action::named(self.procedure()?.name())
+    }
+
+    #[doc(hidden)]
+    pub fn set_action(&mut self, action: Action, settings: &[Setting]) {
+        self.after = Some(encode(action.into(), settings, &ActionOptions::default()));
+    }
+}
+
+fn encode(procedure: Procedure, settings: &[Setting], options: &ActionOptions) -> String {
+    let mut text = format!("{}{}", FaultSpec::ACTION, procedure.name());
+    for Setting { group, knob, values } in settings {
+        text += &format!(" {group},{knob},{},{}", values.least, values.most);
+    }
+    if *options != ActionOptions::default() {
+        text += &format!(" {}", serde_json::json!(options));
+    }
+    text
+}
+
+fn decode_setting(word: &str) -> Option<Setting> {
+    let numbers: Vec<u64> = word.split(',').flat_map(str::parse).collect();
+    let &[group, knob, least, most] = &numbers[..] else { return None };
+    Some(Setting { group: group as usize, knob: knob as usize, values: Bounds { least, most } })
+}
+
+impl Group {
+    /// Whether its nodes start only when the operator runs them.
+    #[doc(hidden)]
+    pub fn is_command(&self) -> bool {
+        self.set.contains_key(reserved::COMMAND)
+    }
+
+    pub(crate) fn make_command(&mut self) {
+        self.set.insert(reserved::COMMAND, Bounds::exactly(1));
+    }
+}
+
+impl Scenario {
+    /// The keys of `[host]`.
+    #[doc(hidden)]
+    pub fn host(&self) -> HostSettings {
+        HostSettings {
+            message_bytes: self.host_limit(reserved::MESSAGE_BYTES),
+            mailbox: self.host_limit(reserved::MAILBOX),
+        }
+    }
+
+    /// Overwrites the keys of `[host]` that `host` has.
+    #[doc(hidden)]
+    pub fn update_host(&mut self, host: HostSettings) {
+        let HostSettings { message_bytes, mailbox } = host;
+        for (name, limit) in [(reserved::MESSAGE_BYTES, message_bytes), (reserved::MAILBOX, mailbox)] {
+            if let Some(limit) = limit {
+                self.set_host_limit(name, limit);
+            }
+        }
+    }
+
+    /// One of [`reserved::HOST`], if the file lowers it.
+    #[doc(hidden)]
+    pub fn host_limit(&self, name: &str) -> Option<Bounds> {
+        self.groups.first()?.set.get(name).copied()
+    }
+
+    #[doc(hidden)]
+    pub fn set_host_limit(&mut self, name: &'static str, limit: Bounds) {
+        if let Some(group) = self.groups.first_mut() {
+            group.set.insert(name, limit);
+        }
+    }
+}
+
+/// The first seven [`Procedure`]s. This type is released and cannot grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Action {
+    Stop,
+    RollingRestart,
+    ReplaceDisk,
+    Reconfigure,
+    Backup,
+    Restore,
+    Run,
+}
+
+impl Action {
+    /// Every action, with its name in scenario files.
+    pub const ALL: [(&'static str, Action); 7] = [
+        ("stop", Action::Stop),
+        ("rolling_restart", Action::RollingRestart),
+        ("replace_disk", Action::ReplaceDisk),
+        ("reconfigure", Action::Reconfigure),
+        ("backup", Action::Backup),
+        ("restore", Action::Restore),
+        ("run", Action::Run),
+    ];
+
+    pub fn name(self) -> &'static str {
+        Action::ALL[self as usize].0
+    }
+
+    pub fn named(name: &str) -> Option<Action> {
+        Action::ALL.into_iter().find(|(known, _)| *known == name).map(|(_, action)| action)
+    }
+
+    pub fn about(self) -> &'static str {
+        Procedure::from(self).about()
+    }
+
+    /// Whether a file may choose how many targets an occurrence has. Otherwise it has all.
+    pub fn takes_scope(self) -> bool {
+        Procedure::from(self).takes("scope")
+    }
+
+    /// The mark of an occurrence that is due.
+    pub fn asked(self) -> String {
+        Procedure::from(self).asked()
+    }
+
+    /// The mark of an occurrence that was carried out.
+    pub fn done(self) -> String {
+        Procedure::from(self).done()
+    }
+}
+
+impl From<Action> for Procedure {
+    fn from(action: Action) -> Procedure {
+        Procedure::ALL[action as usize].1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_action_keeps_its_released_text_and_reads_back_with_options() {
+        let values = Bounds { least: 2, most: u64::MAX };
+        let settings = vec![Setting { group: 0, knob: 1, values }];
+        let options = ActionOptions::default();
+        let mut action = ActionSpec { procedure: Procedure::Reconfigure, checks: vec![NodeId(3)], settings, options };
+        let stored = FaultAsk::of_action(action.clone(), Vec::new());
+        assert_eq!(stored.after, Some(format!("operator:reconfigure 0,1,2,{}", u64::MAX)));
+        assert_eq!(stored.slot(), Slot::Action(action.clone()));
+
+        action.options = ActionOptions { free: values, skips_admission: true, ..action.options };
+        let stored = FaultAsk::of_action(action.clone(), Vec::new());
+        assert_eq!(stored.slot(), Slot::Action(action));
+        assert_eq!(stored.usual_spec().name(), "reconfigure");
+    }
+}

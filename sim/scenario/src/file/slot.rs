@@ -1,0 +1,64 @@
+//! What an entry of [`Scenario::faults`] is: a fault or an operator's action. See [`super::FaultAsk::slot`].
+//!
+//! Both share a schedule and a list of targets, so that the same code draws, shrinks and explains them.
+
+use super::Scenario;
+use super::procedure::Procedure;
+use crate::units::Bounds;
+use contract::NodeId;
+use contract::knobs::Knob;
+use kernel::FaultKind;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Slot<'a> {
+    /// A `[[fault]]`, with the kind of mark that it waits for and the other ends of its links.
+    Fault { kind: FaultKind, after: Option<&'a str>, peers: &'a [NodeId] },
+    /// An `[[operator]]`.
+    Action(ActionSpec),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ActionSpec {
+    pub procedure: Procedure,
+    /// The commands that run before and after each step.
+    pub checks: Vec<NodeId>,
+    pub settings: Vec<Setting>,
+    pub options: ActionOptions,
+}
+
+/// The keys that only some procedures take. A new key is a new field here.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActionOptions {
+    /// The bytes that `fill_disk` leaves.
+    pub(crate) free: Bounds,
+    /// Whether `fill_disk` outlasts healing.
+    pub(crate) is_permanent: bool,
+    /// Whether a foreign volume comes from the same cluster.
+    pub(crate) is_from_peer: bool,
+    /// Whether nodes start on wrong disks without the identity check.
+    pub(crate) skips_admission: bool,
+}
+
+/// A knob that `reconfigure` may change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Setting {
+    /// The index of its group in the scenario.
+    pub group: usize,
+    /// Its index among the knobs of that group's role.
+    pub knob: usize,
+    pub values: Bounds,
+}
+
+impl Setting {
+    pub fn declared(self, scenario: &Scenario) -> &'static Knob {
+        &scenario.groups[self.group].role.knobs[self.knob]
+    }
+
+    /// `role.knob`
+    pub fn name(self, scenario: &Scenario) -> String {
+        format!("{}.{}", scenario.groups[self.group].role.name, self.declared(scenario).name)
+    }
+}
