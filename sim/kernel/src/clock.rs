@@ -31,8 +31,14 @@ pub struct Clock {
     drift_ppm: i64,
     /// Error of the wall clock from drift in earlier boots.
     carried: i64,
-    /// The errors of the wall clock by fault slot, in the order in which they struck.
-    errors: Vec<(usize, Error)>,
+    /// The errors of the wall clock by fault slot, in the order in which they began.
+    errors: Vec<SlotError>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SlotError {
+    slot: usize,
+    error: Error,
 }
 
 /// One error of a wall clock.
@@ -59,13 +65,8 @@ impl Error {
         match self {
             Error::Offset(offset) => offset,
             Error::Frozen(_) => 0,
-            Error::Repeated(from) => {
-                if now < from {
-                    0
-                } else {
-                    -SECOND
-                }
-            }
+            Error::Repeated(from) if now < from => 0,
+            Error::Repeated(_) => -SECOND,
             Error::Smeared { since, span } => {
                 let elapsed = i128::from(now.saturating_sub(since));
                 let lost = elapsed * i128::from(SECOND) / i128::from(span.max(1));
@@ -97,25 +98,27 @@ impl Clock {
     /// The fault slots that affected what the wall clock showed at that true time.
     pub fn falsified(&self, now: u64) -> impl Iterator<Item = usize> {
         let frozen = self.frozen();
-        let wrong = self.errors.iter().filter(move |(_, error)| match error {
+        let wrong = self.errors.iter().filter(move |SlotError { error, .. }| match error {
             Error::Frozen(date) => *date != self.going(now),
             going => frozen.is_none() && going.ahead(now) != 0,
         });
-        wrong.map(|(slot, _)| *slot)
+        wrong.map(|wrong| wrong.slot)
     }
 
     /// The date at which the wall clock is frozen, if it is.
     fn frozen(&self) -> Option<Wall> {
-        self.errors.iter().find_map(|(_, error)| if let Error::Frozen(date) = error { Some(*date) } else { None })
+        self.errors
+            .iter()
+            .find_map(|SlotError { error, .. }| if let Error::Frozen(date) = error { Some(*date) } else { None })
     }
 
     /// What the wall clock would show if it were not frozen.
     fn going(&self, now: u64) -> Wall {
         let right = truth(now).saturating_add(self.error(now)).saturating_add(self.carried);
-        Wall(self.errors.iter().fold(right, |date, (_, error)| date.saturating_add(error.ahead(now))))
+        Wall(self.errors.iter().fold(right, |date, SlotError { error, .. }| date.saturating_add(error.ahead(now))))
     }
 
-    /// Draws the wall-clock error of a fault that strikes now and lasts `lasts`. The draws do not
+    /// Draws the wall-clock error of a fault that begins now and lasts `lasts`. The draws do not
     /// depend on the clock, so that a fault on several nodes gives all of them the same jump.
     pub(crate) fn error_of(&self, fault: &Fault, now: u64, lasts: u64, rng: &mut impl Rng) -> Error {
         let mut draw = |least, most| within(rng.next_u64(), least, most);
@@ -161,14 +164,14 @@ impl Clock {
         self.drift_ppm = ppm.clamp(-499_999, 499_999);
     }
 
-    /// Adds an error to the wall clock until the slot is relieved.
+    /// Adds an error to the wall clock until the slot is healed.
     pub fn falsify(&mut self, slot: usize, error: Error) {
-        self.errors.push((slot, error));
+        self.errors.push(SlotError { slot, error });
     }
 
     /// Removes the slot's errors from the wall clock.
     pub fn relieve(&mut self, slot: usize) {
-        self.errors.retain(|(by, _)| *by != slot);
+        self.errors.retain(|error| error.slot != slot);
     }
 
     /// Ends drift and all errors, and sets the wall clock to the correct date.

@@ -29,7 +29,7 @@ pub(crate) struct Message {
 pub(crate) struct DeferredCrash {
     /// The fault slot that scheduled it.
     pub slot: u32,
-    /// Effects until it strikes; 0 strikes before the next one.
+    /// Effects that still happen before the crash.
     pub effects_left: u32,
     /// How long the victim stays down.
     pub down_for: u64,
@@ -70,15 +70,21 @@ pub(crate) enum Event {
     EndOccurrence(u32),
     /// The operator looks at the cluster.
     Poll,
-    /// A crash that waited for an effect strikes, between two effects of the current span.
+    /// A deferred crash happens, between two effects of the current span.
     DeferredCrash {
         /// The victim.
         process: ProcessId,
         /// The incarnation it was meant for.
         incarnation: u32,
         /// What kind of crash it is.
-        deferred_crash: DeferredCrash,
+        crash: DeferredCrash,
     },
+}
+
+impl Event {
+    pub fn message(&self) -> Option<&Message> {
+        if let Event::Message(message) = self { Some(message) } else { None }
+    }
 }
 
 impl Touch for Event {

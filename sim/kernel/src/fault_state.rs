@@ -12,9 +12,9 @@ pub struct Decision {
     pub at: u64,
     /// The fault slot that decided.
     pub slot: u32,
-    /// The node that was struck, or the sending node of a message.
+    /// The node that was drawn as the target, or the sending node of a message.
     pub node: NodeId,
-    /// For messages, the identity that keys the choice; for strikes, the number of the occurrence.
+    /// For messages, the identity that keys the choice; for faults, the number of the occurrence.
     pub key: u64,
     /// Whether a fault affected a message; otherwise an occurrence began.
     pub message: bool,
@@ -23,7 +23,7 @@ pub struct Decision {
 /// The state of all fault slots of a world.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultState {
-    /// Whether faults can still strike. Healing ends them for good.
+    /// Whether faults can still occur. Healing ends them for good.
     is_active: bool,
     slots: Vec<SlotState>,
     /// How many slots wait for a mark.
@@ -43,14 +43,14 @@ struct SlotState {
     active: Vec<NodeId>,
     /// Waits for a mark of a target: see [`crate::FaultSpec::after`].
     armed: bool,
-    /// The process whose mark it waited for, until it strikes.
+    /// The process whose mark it waited for, until the occurrence begins.
     pending_trigger: Option<ProcessId>,
     /// The process whose mark the current occurrence waited for.
     triggered_by: Option<ProcessId>,
 }
 
 impl FaultState {
-    /// Creates `slots` slots, none of which has struck yet.
+    /// Creates `slots` slots, none of which has occurred yet.
     pub fn new(slots: usize) -> FaultState {
         FaultState {
             is_active: true,
@@ -69,12 +69,12 @@ impl FaultState {
         self.slots.len() - 1
     }
 
-    /// Whether faults can still strike.
+    /// Whether faults can still occur.
     pub fn is_active(&self) -> bool {
         self.is_active
     }
 
-    /// Ends all strikes, and the faults active on `sound` nodes (by index).
+    /// Prevents further occurrences, and ends the active ones in the core. `in_core` has an entry for each node.
     pub fn heal(&mut self, in_core: &[bool]) {
         self.is_active = false;
         for slot in &mut self.slots {
@@ -148,39 +148,39 @@ impl FaultState {
     /// Begins the next occurrence of a slot and returns its number. If the slot `waits` for a
     /// mark that has not come yet, arms it instead.
     pub fn begin(&mut self, slot: usize, waits: bool) -> Option<u32> {
-        let it = &mut self.slots[slot];
-        if waits && it.pending_trigger.is_none() {
-            it.armed = true;
+        let state = &mut self.slots[slot];
+        if waits && state.pending_trigger.is_none() {
+            state.armed = true;
             self.armed += 1;
             return None;
         }
-        it.occurrence += 1;
-        it.triggered_by = it.pending_trigger.take();
-        Some(it.occurrence)
+        state.occurrence += 1;
+        state.triggered_by = state.pending_trigger.take();
+        Some(state.occurrence)
     }
 
-    /// Records that the current occurrence of a slot strikes `victims`; `target` is the one that was drawn.
+    /// Records that the current occurrence of a slot affects `victims`; `target` is the one that was drawn.
     pub fn activate(&mut self, now: u64, slot: usize, target: NodeId, victims: &[NodeId]) {
-        let it = &mut self.slots[slot];
-        it.active = victims.to_vec();
-        let key = u64::from(it.occurrence);
+        let state = &mut self.slots[slot];
+        state.active = victims.to_vec();
+        let key = u64::from(state.occurrence);
         self.counts[slot].asked += 1;
         self.decisions.push(Decision { at: now, slot: slot as u32, node: target, key, message: false });
     }
 
     /// Tells an armed slot that `process` made the mark it waited for; `false` if it was not armed.
     pub fn trigger(&mut self, slot: usize, process: ProcessId) -> bool {
-        let it = &mut self.slots[slot];
-        if !it.armed {
+        let state = &mut self.slots[slot];
+        if !state.armed {
             return false;
         }
-        it.armed = false;
-        it.pending_trigger = Some(process);
+        state.armed = false;
+        state.pending_trigger = Some(process);
         self.armed -= 1;
         true
     }
 
-    /// Ends the current occurrence; returns the nodes it struck.
+    /// Ends the current occurrence; returns the nodes that it affected.
     pub fn deactivate(&mut self, slot: usize) -> Vec<NodeId> {
         std::mem::take(&mut self.slots[slot].active)
     }

@@ -36,15 +36,16 @@ impl World {
     /// After [`World::heal_core`]: whether nothing stays broken, so that the events are those after [`World::heal`].
     pub fn is_whole_around(&self, core: &BTreeSet<NodeId>) -> bool {
         let now = self.now;
-        let is_whole = |it: &Node| {
-            let is_on = !it.absent && it.off_until <= now && it.paused_until <= now;
-            is_on && it.disk_faults.is_empty() && it.users.is_none() && it.skewed_by.is_none() && it.clock.is_right()
+        let is_whole = |node: &Node| {
+            let is_on = !node.absent && node.off_until <= now && node.paused_until <= now;
+            let is_faulty = !node.disk_faults.is_empty() || node.users.is_some() || node.skewed_by.is_some();
+            is_on && !is_faulty && node.clock.is_right()
         };
-        let runs = |it: &Process| it.is_up() && it.hung_until <= now;
+        let runs = |process: &Process| process.is_up() && process.hung_until <= now;
         self.net.is_quiet()
             && !self.net.is_slow()
             && self.stricken().is_empty()
-            && (0..).zip(self.nodes.iter()).all(|(node, it)| core.contains(&NodeId(node)) || is_whole(it))
+            && self.node_ids().all(|node| core.contains(&node) || is_whole(&self.nodes[node]))
             && self.processes.iter().all(|it| core.contains(&it.node) || runs(it))
     }
 
@@ -53,13 +54,13 @@ impl World {
         self.faults.active().flatten().copied().collect()
     }
 
-    /// On nodes that are not `sound`, makes stopped processes, pauses and storage faults permanent.
+    /// On nodes outside the core, makes stopped processes, pauses and storage faults permanent.
     fn make_faults_permanent(&mut self, in_core: &[bool]) {
-        let (processes, nodes, now) = (&self.processes, &self.nodes, self.now);
+        let now = self.now;
         self.queue.revise(|_, event| match event {
             Event::Boot { process, .. } => {
-                let process = &processes[*process];
-                let node = &nodes[process.node];
+                let process = &self.processes[*process];
+                let node = &self.nodes[process.node];
                 // A process that merely awaits its first start is not broken.
                 let is_broken = process.incarnation > 0 || node.off || node.paused_until > now;
                 let stranded = !in_core[process.node.0 as usize] && !process.is_up() && is_broken;
@@ -86,6 +87,7 @@ impl World {
 
     /// Repairs a node, resumes it and starts its stopped processes.
     pub(crate) fn repair(&mut self, target: NodeId) {
+        // First, because a rollback ends processes, which are then started below.
         self.roll_back(None, target);
         self.lift_quotas(None, target);
         let processes = Arc::clone(self.topology.on(target));
@@ -96,9 +98,9 @@ impl World {
         node.clock.heal(self.now);
         node.off_until = self.now;
         for &process in processes.iter() {
-            let it = &self.processes[process];
-            if !it.is_up() {
-                let after = it.incarnation;
+            let state = &self.processes[process];
+            if !state.is_up() {
+                let after = state.incarnation;
                 self.queue.push(self.now, Event::Boot { process, after });
             }
         }

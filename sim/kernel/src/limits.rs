@@ -58,14 +58,13 @@ impl World {
     pub(crate) fn shed(&mut self, from: contract::ProcessId, to: contract::ProcessId) {
         // Each is encoded only once: a link to a paused process holds thousands, and every arrival needs their sum.
         for event in self.processes[to].mailbox.iter_mut().skip(self.limits.mailbox) {
-            if let Event::Message(it @ Message { bytes: None, .. }) = event {
-                it.bytes = Some(encoded(&*it.payload).len() as u32);
+            if let Event::Message(message @ Message { bytes: None, .. }) = event {
+                message.bytes = Some(encoded(&*message.payload).len() as u32);
             }
         }
         loop {
             let waiting = self.processes[to].mailbox.iter().enumerate();
-            let messages =
-                waiting.filter_map(|(at, it)| if let Event::Message(it) = it { Some((at, it)) } else { None });
+            let messages = waiting.filter_map(|(at, event)| Some((at, event.message()?)));
             let queued: Vec<_> = messages.skip(self.limits.mailbox).filter(|(_, it)| it.from == from).collect();
             let Some(&(oldest, message)) = queued.first() else { return };
             let bytes = || queued.iter().filter_map(|(_, it)| it.bytes).map(|bytes| bytes as usize).sum::<usize>();

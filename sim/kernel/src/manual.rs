@@ -31,7 +31,7 @@ impl World {
         self.queue.next_time().map(Time)
     }
 
-    /// Makes a fault strike one of its targets once, now, in a slot of its own. Returns `false`, and does
+    /// Injects a fault on one of its targets once, now, in a slot of its own. Returns `false`, and does
     /// nothing, if the world was healed or there are no targets.
     pub fn inject(&mut self, spec: FaultSpec) -> bool {
         if !self.faults.is_active() || spec.targets.is_empty() {
@@ -45,7 +45,7 @@ impl World {
     }
 
     /// Ends every active fault, resumes paused processes, repairs disks and clocks, and restarts
-    /// stopped processes. Later faults strike as they would have; [`World::heal`] ends those too.
+    /// stopped processes. Later faults occur as they would have; [`World::heal`] ends those too.
     pub fn relieve_all(&mut self) {
         for slot in 0..self.slots.len() {
             self.end_occurrence(slot);

@@ -9,7 +9,7 @@ use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
 
 impl ProcessHost<'_> {
-    /// Runs a handler on this scope, through a narrator if the run is narrated.
+    /// Runs a handler on this host, through a narrator if the run is narrated.
     #[inline]
     pub fn run<T>(&mut self, handler: impl FnOnce(&mut dyn Host) -> T) -> T {
         if self.world.trace.narrates() { handler(&mut Narrator { host: self }) } else { handler(self) }
@@ -33,7 +33,8 @@ impl<'w> Narrator<'_, 'w> {
         let at = Time(self.host.local);
         let origin = self.host.world.trace.origin();
         let note = DiskNote { at, until: at, call, path: path.to_owned(), detail, outcome: Ok(()), missing: 0, origin };
-        let (event, nth) = (self.host.event, self.host.world.trace.notes(self.host.event).len());
+        let event = self.host.event;
+        let nth = self.host.world.trace.notes(self.host.event).len();
         self.host.world.trace.note(event, Note::Disk(note));
         let result = act(self.host);
         let missing = self.host.disk().doomed(path);
@@ -54,7 +55,8 @@ impl<'w> Narrator<'_, 'w> {
         place: &str,
         act: impl FnOnce(&mut ProcessHost<'w>) -> Result<usize, DiskError>,
     ) -> Result<usize, DiskError> {
-        let (path, event) = (self.path(file), self.host.event);
+        let path = self.path(file);
+        let event = self.host.event;
         let nth = self.host.world.trace.notes(event).len();
         let result = self.noted(call, &path, format!("{wanted} bytes{place}"), act);
         if let (Ok(moved), Some(Note::Disk(note))) = (&result, self.host.world.trace.note_mut(event, nth))

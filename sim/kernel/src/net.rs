@@ -182,7 +182,7 @@ impl Net {
         self.slow.retain(|window| window.slot != slot);
     }
 
-    /// Ends all faults on links between `sound` nodes (by index). Those now active on other
+    /// Ends all faults on links between nodes of the core (by index). Those now active on other
     /// links last forever. From now on, latencies are at their minimum.
     pub fn heal(&mut self, in_core: &[bool], now: u64) {
         let is_in_core = |node: NodeId| in_core[node.0 as usize];
@@ -272,7 +272,7 @@ impl Net {
         let mut held = 0;
         for window in self.windows.iter_mut().filter(|window| window.touches(message, sent, from, to)) {
             if delivery.slots.last() == Some(&window.slot) {
-                continue; // One occurrence struck both ends; it affects the message only once.
+                continue; // One occurrence has a window at both ends; it affects the message only once.
             }
             let bits = draw.slot_bits(message, window.key as usize);
             if !window.effect.is_certain() && !hits(bits, window.ppm) {

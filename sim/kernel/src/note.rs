@@ -76,7 +76,7 @@ pub enum Note {
         /// Where in the program it was made.
         origin: Origin,
     },
-    /// The nodes that an occurrence of a fault strikes.
+    /// The nodes that an occurrence of a fault affects.
     Struck(Vec<NodeId>),
     /// Anything else, as a sentence.
     Text(String),

@@ -91,10 +91,10 @@ impl World {
         self.hold_node(node);
         let processes = Arc::clone(self.topology.on(node));
         for &process in processes.iter() {
-            let it = &self.processes[process];
-            if it.is_up() {
-                let at = it.busy_until.max(self.now);
-                let event = self.trace.push(self.now, Record::of_process(What::Halt, process, it.incarnation));
+            let state = &self.processes[process];
+            if state.is_up() {
+                let at = state.busy_until.max(self.now);
+                let event = self.trace.push(self.now, Record::of_process(What::Halt, process, state.incarnation));
                 self.add_mark(process, at, event, Mark::new("system.exit").with("reason", "stop"));
                 self.release(process);
                 self.faults.fired(task.slot);
@@ -108,9 +108,9 @@ impl World {
         self.nodes[node].held = false;
         self.faults.fired(task.slot);
         for &process in self.topology.on(node).iter() {
-            let it = &mut self.processes[process];
-            it.blueprint = Arc::clone(&plan.processes[process.0 as usize].blueprint);
-            self.queue.push(self.now, Event::Boot { process, after: it.incarnation });
+            let state = &mut self.processes[process];
+            state.blueprint = Arc::clone(&plan.processes[process.0 as usize].blueprint);
+            self.queue.push(self.now, Event::Boot { process, after: state.incarnation });
         }
     }
 

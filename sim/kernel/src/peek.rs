@@ -69,9 +69,9 @@ impl World {
         let mut all = Vec::new();
         for (ino, pending) in node.disk.pending() {
             let path = node.disk.path_of(ino);
-            for it in pending.iter().filter(|it| !it.is_durable(self.now)) {
-                let (text, bytes) = in_words(it.change());
-                all.push((it.order(), Unsynced { path: path.clone(), bytes, text }));
+            for unsynced in pending.iter().filter(|it| !it.is_durable(self.now)) {
+                let (text, bytes) = in_words(unsynced.change());
+                all.push((unsynced.order(), Unsynced { path: path.clone(), bytes, text }));
             }
         }
         all.sort_by_key(|(order, _)| *order);
@@ -83,24 +83,25 @@ impl World {
         let node = self.nodes.get(node.0 as usize)?;
         let wall = node.clock.wall(self.now);
         let wall_ahead = wall.0.saturating_sub(crate::clock::truth(self.now));
-        let (monotonic, drift_ppm) = (node.clock.monotonic(self.now), node.clock.drift_ppm());
+        let monotonic = node.clock.monotonic(self.now);
+        let drift_ppm = node.clock.drift_ppm();
         Some(Clocks { monotonic, wall, wall_ahead, drift_ppm, boot: node.boot })
     }
 
     /// The state of a process in a few words: up, busy, paused or down, its incarnation, and how
     /// many events wait for it.
     pub fn standing(&self, process: ProcessId) -> String {
-        let Some(it) = self.processes.get(process.0 as usize) else { return "no such process".to_owned() };
-        let paused = self.nodes[it.node].paused_until;
-        let how = match it.is_up() {
+        let Some(state) = self.processes.get(process.0 as usize) else { return "no such process".to_owned() };
+        let paused = self.nodes[state.node].paused_until;
+        let how = match state.is_up() {
             false => "down".to_owned(),
             true if paused > self.now => format!("paused until {}", Time(paused)),
-            true if it.busy_until > self.now => format!("busy until {}", Time(it.busy_until)),
+            true if state.busy_until > self.now => format!("busy until {}", Time(state.busy_until)),
             true => "up".to_owned(),
         };
-        let waiting = it.mailbox.len();
+        let waiting = state.mailbox.len();
         let waits = if waiting == 0 { String::new() } else { format!(", {waiting} wait") };
-        format!("{how}, start {}{waits}", it.incarnation)
+        format!("{how}, start {}{waits}", state.incarnation)
     }
 
     /// The active faults: the name of the kind, and the nodes affected.

@@ -35,9 +35,9 @@ pub(crate) struct Process {
     pub hung_until: u64,
     /// When the valid wake-up is due, while events wait in the mailbox. Other wake-ups are ignored.
     pub wake_at: Option<u64>,
-    /// A crash that strikes at one of its next effects.
+    /// A crash that happens at one of its next effects.
     pub deferred_crash: Option<DeferredCrash>,
-    /// What arrived while it was busy or paused.
+    /// The events that arrived while it was busy or paused.
     pub mailbox: VecDeque<Event>,
     /// Its open files.
     pub handles: Vec<Option<Handle>>,

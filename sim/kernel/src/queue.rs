@@ -126,8 +126,10 @@ impl<E: Touch> Queue<E> {
             self.dates.push(Date { time, sequence: 0, next: NONE });
             self.events.push(Line(None));
         }
-        let (slot, sequence) = (self.free, self.sequence);
-        (self.sequence, self.len) = (sequence + 1, self.len + 1);
+        let slot = self.free;
+        let sequence = self.sequence;
+        self.sequence += 1;
+        self.len += 1;
         self.free = std::mem::replace(&mut self.dates[slot as usize], Date { time, sequence, next: NONE }).next;
         // The slot is empty, and dropping what it holds would take a test and a call.
         std::mem::forget(self.events[slot as usize].0.replace(event));
@@ -313,7 +315,8 @@ impl<E: Touch> Queue<E> {
     /// Adjusts the length of a day so that it holds a handful of events.
     fn adapt(&mut self) {
         let a_day = self.pops / self.days_taken.max(1);
-        (self.pops, self.days_taken) = (0, 0);
+        self.pops = 0;
+        self.days_taken = 0;
         let mut shift = self.shift;
         let mut expected = a_day;
         while expected > DAY_MOST && shift > 4 {

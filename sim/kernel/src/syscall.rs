@@ -25,22 +25,32 @@ pub struct ProcessHost<'w> {
     pub local: u64,
     pub(crate) event: u64,
     pub(crate) identity: Identity,
-    /// The first few receivers, with the number of the last message to each.
-    sent_to: [(u32, u32); 6],
+    /// The first few receivers of its messages.
+    sent_to: [Receiver; 6],
     receivers: usize,
+    // These counters tell the identities of the handler's effects apart.
     sends: u32,
     pub(crate) calls: u32,
-    asked: u32,
+    choices: u32,
+    /// Changes of files that other processes use too. A handler may make only one.
     pub(crate) shared_changes: u32,
     /// The last monotonic reading. Readings never go back, even when a drift ends.
     last_now: Cell<u64>,
+    /// Whether the handler has used a drifting clock.
     read_drifting: Cell<bool>,
     /// True time of the last reading of the wall clock.
     read_date: Cell<Option<u64>>,
     /// The fault slot that hid the state of another user's process from this one.
     kept_from: Cell<Option<usize>>,
-    /// A crash that strikes at one of the next effects.
+    /// A crash that happens at one of the next effects.
     deferred_crash: Option<DeferredCrash>,
+}
+
+#[derive(Clone, Copy)]
+struct Receiver {
+    process: u32,
+    /// The number of the last message to it.
+    last: u32,
 }
 
 impl<'w> ProcessHost<'w> {
@@ -57,11 +67,11 @@ impl<'w> ProcessHost<'w> {
             local,
             event,
             identity,
-            sent_to: [(u32::MAX, 0); 6],
+            sent_to: [Receiver { process: u32::MAX, last: 0 }; 6],
             receivers: 0,
             sends: 0,
             calls: 0,
-            asked: 0,
+            choices: 0,
             shared_changes: 0,
             last_now: Cell::new(last_now),
             read_drifting: Cell::new(false),
@@ -109,13 +119,13 @@ impl<'w> ProcessHost<'w> {
     fn nth_to(&mut self, to: u32) -> u32 {
         self.sends += 1;
         for known in &mut self.sent_to[..self.receivers] {
-            if known.0 == to {
-                known.1 += 1;
-                return known.1;
+            if known.process == to {
+                known.last += 1;
+                return known.last;
             }
         }
         if self.receivers < self.sent_to.len() {
-            self.sent_to[self.receivers] = (to, 0);
+            self.sent_to[self.receivers] = Receiver { process: to, last: 0 };
             self.receivers += 1;
             return 0;
         }
@@ -123,7 +133,7 @@ impl<'w> ProcessHost<'w> {
     }
 
     /// Called for each effect: lists it if asked to, and counts it for a waiting crash, which may
-    /// strike just before it.
+    /// occur just before it.
     #[inline]
     pub(crate) fn effect(&mut self, what: EffectKind, stamp: u64) {
         if self.deferred_crash.is_some() {
@@ -143,15 +153,15 @@ impl<'w> ProcessHost<'w> {
 
     #[cold]
     fn count_down(&mut self, stamp: u64) {
-        let Some(mut deferred_crash) = self.deferred_crash.take() else { return };
+        let Some(mut crash) = self.deferred_crash.take() else { return };
         let incarnation = self.world.processes[self.process].incarnation;
-        if deferred_crash.effects_left == 0 {
+        if crash.effects_left == 0 {
             // A crash one nanosecond earlier undoes this effect and all later ones.
             let at = stamp.saturating_sub(1).max(self.world.now);
-            self.world.queue.push(at, Event::DeferredCrash { process: self.process, incarnation, deferred_crash });
+            self.world.queue.push(at, Event::DeferredCrash { process: self.process, incarnation, crash });
         } else {
-            deferred_crash.effects_left -= 1;
-            self.deferred_crash = Some(deferred_crash);
+            crash.effects_left -= 1;
+            self.deferred_crash = Some(crash);
         }
         self.world.processes[self.process].deferred_crash = self.deferred_crash;
     }
@@ -211,11 +221,15 @@ impl Host for ProcessHost<'_> {
         self.local += 1;
         let identity = self.identity.then(Step::Message, to.0, nth);
         if self.world.trace.narrates() {
-            let (at, protocol, origin) = (Time(self.local), payload.name(), self.world.trace.origin());
+            let at = Time(self.local);
+            let protocol = payload.name();
+            let origin = self.world.trace.origin();
             self.world.trace.note(self.event, Note::Sent { at, to, protocol, identity: identity.0, origin });
         }
         self.effect(EffectKind::Send, self.local);
-        let (from, sent, cause) = (self.process, self.local, self.event);
+        let from = self.process;
+        let sent = self.local;
+        let cause = self.event;
         self.world.send(Message { from, to, sent, cause, identity, copied_by: None, bytes: None, payload });
     }
 
@@ -257,10 +271,10 @@ impl Host for ProcessHost<'_> {
         if !self.world.settings.choices || !self.world.faults.is_active() {
             return false;
         }
-        self.asked += 1;
+        self.choices += 1;
         let key = name_hash(site);
         let active = hits(self.world.draw.bits(Identity(u64::from(key)), Purpose::Choice), ACTIVE_PPM);
-        let now = self.identity.then(Step::Choice, key, self.asked);
+        let now = self.identity.then(Step::Choice, key, self.choices);
         active && hits(self.world.draw.bits(now, Purpose::Choice), FIRES_PPM)
     }
 }

@@ -60,13 +60,13 @@ pub struct Record {
     pub digest: u64,
     /// The fingerprint after it.
     pub fingerprint: u64,
-    /// The process (or node, for strikes) it happened to.
+    /// The process (or node, for faults) it happened to.
     pub subject: u32,
     /// The sender, or the slot of a fault.
     pub other: u32,
     /// Protocol tag, timer slot, incarnation.
     pub tag: u32,
-    /// What it was.
+    /// The kind of event.
     pub what: What,
 }
 
@@ -101,7 +101,7 @@ pub struct Trace {
     oldest: usize,
     written: u64,
     fingerprint: u64,
-    /// What events carried and did; only in narrated runs.
+    /// The messages and effects of each event; only in narrated runs.
     notes: Option<Notes>,
     finder: Finder,
 }
@@ -124,7 +124,8 @@ impl Trace {
     /// Keeps every event from now on.
     pub fn keep_all(&mut self) {
         self.ring = self.records().copied().collect();
-        (self.capacity, self.oldest) = (usize::MAX, 0);
+        self.capacity = usize::MAX;
+        self.oldest = 0;
     }
 
     /// Events so far.
@@ -227,7 +228,7 @@ pub struct TraceLine {
     pub at: Time,
     /// The process that handled it, by name; a node for faults.
     pub process: String,
-    /// What it was: `deliver`, `timer`, `boot`, `crash` ...
+    /// The kind of event: `deliver`, `timer`, `boot`, `crash` ...
     pub what: &'static str,
     /// The other party, protocol and payload digest; in narrated runs also the notes.
     pub detail: String,
@@ -244,7 +245,7 @@ pub struct Happening<'w> {
     pub event: u64,
     /// When, in true virtual time.
     pub at: Time,
-    /// What it was.
+    /// The kind of event.
     pub what: What,
     /// The event whose handler caused it; 0 for none.
     pub cause: u64,

@@ -57,20 +57,21 @@ impl World {
     pub fn obstacle(&self, from: ProcessId, to: ProcessId) -> Option<String> {
         let receiver = self.processes.get(to.0 as usize)?;
         let name = &self.plan.processes[to.0 as usize].name;
-        let (a, b) = (self.topology.node_of(from), receiver.node);
+        let from_node = self.topology.node_of(from);
+        let to_node = receiver.node;
         let kind = |slot: usize| self.slots[slot].name();
         if !receiver.is_up() {
             return Some(format!("{name} is down"));
         }
-        if self.nodes[b].paused_until > self.now {
+        if self.nodes[to_node].paused_until > self.now {
             return Some(format!("{name} stands still"));
         }
-        if a == b {
+        if from_node == to_node {
             return None;
         }
-        if let Some(slot) = self.net.cut_between(a, b) {
+        if let Some(slot) = self.net.cut_between(from_node, to_node) {
             return Some(format!("the link is cut by {}", kind(slot)));
         }
-        self.net.window_between(a, b).map(|slot| format!("the link suffers from {}", kind(slot)))
+        self.net.window_between(from_node, to_node).map(|slot| format!("the link suffers from {}", kind(slot)))
     }
 }

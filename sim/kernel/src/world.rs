@@ -49,6 +49,7 @@ pub struct World {
     pub(crate) settings: Arc<Settings>,
     pub(crate) slots: Arc<Vec<Slot>>,
     pub(crate) draw: Draw,
+    /// True virtual time in nanoseconds. Actors see only the clocks of their nodes.
     pub(crate) now: u64,
     pub(crate) queue: Queue<Event>,
     pub(crate) nodes: Table<Node>,
@@ -64,11 +65,12 @@ pub struct World {
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
     pub(crate) effects: Option<Vec<Effect>>,
-    /// What the fingerprint leaves out, if it is kept.
+    /// Values that the fingerprint leaves out; `None` if they are not kept.
     pub(crate) details: Option<Details>,
     deliveries: u64,
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
+    /// A reused buffer for encoding messages.
     scratch: Vec<u8>,
 }
 
@@ -199,8 +201,9 @@ impl World {
         match event {
             Event::Message(message) => self.arrive(message),
             Event::Alarm { process, incarnation, .. } => {
-                let it = &self.processes[process];
-                if it.incarnation == incarnation && it.is_up() {
+                let state = &self.processes[process];
+                // Timers end with the incarnation that set them.
+                if state.incarnation == incarnation && state.is_up() {
                     if self.must_wait(process) { self.park(process, event) } else { self.handle(event) }
                 }
             }
@@ -209,8 +212,8 @@ impl World {
             Event::BeginOccurrence(slot) => self.begin_occurrence(slot as usize),
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Poll => self.poll_operator(),
-            Event::DeferredCrash { process, incarnation, deferred_crash } => {
-                self.run_deferred_crash(process, incarnation, deferred_crash);
+            Event::DeferredCrash { process, incarnation, crash } => {
+                self.run_deferred_crash(process, incarnation, crash);
             }
         }
     }
@@ -218,10 +221,12 @@ impl World {
     #[inline(always)]
     fn arrive(&mut self, message: Message) {
         let to = message.to;
+        // A partition also loses the messages that were in flight when it began.
         if self.net.is_cut() {
-            let (a, b) = (self.topology.node_of(message.from), self.topology.node_of(to));
-            if let Some(slot) = self.net.cut_between(a, b).filter(|_| a != b) {
-                self.faults.fired_on_message(self.now, slot, a, message.identity);
+            let from_node = self.topology.node_of(message.from);
+            let to_node = self.topology.node_of(to);
+            if let Some(slot) = self.net.cut_between(from_node, to_node).filter(|_| from_node != to_node) {
+                self.faults.fired_on_message(self.now, slot, from_node, message.identity);
                 return self.lose(&message);
             }
         }
@@ -253,13 +258,14 @@ impl World {
 
     #[inline]
     fn must_wait(&self, process: ProcessId) -> bool {
-        let it = &self.processes[process];
-        it.busy_until > self.now || !it.mailbox.is_empty()
+        let state = &self.processes[process];
+        // A new event must not overtake those that already wait.
+        state.busy_until > self.now || !state.mailbox.is_empty()
     }
 
     #[inline(never)]
     fn park(&mut self, process: ProcessId, event: Event) {
-        let sender = if let Event::Message(message) = &event { Some(message.from) } else { None };
+        let sender = event.message().map(|message| message.from);
         let mailbox = &mut self.processes[process].mailbox;
         mailbox.push_back(event);
         if let Some(from) = sender.filter(|_| mailbox.len() > self.limits.mailbox) {
@@ -270,24 +276,24 @@ impl World {
 
     /// Makes sure that a process whose mailbox is not empty takes the next event as soon as it is free.
     pub(crate) fn schedule_wake(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process];
-        let free = it.busy_until.max(self.now);
-        if !it.mailbox.is_empty() && it.wake_at.is_none_or(|at| at > free) {
-            it.wake_at = Some(free);
+        let state = &mut self.processes[process];
+        let free = state.busy_until.max(self.now);
+        if !state.mailbox.is_empty() && state.wake_at.is_none_or(|at| at > free) {
+            state.wake_at = Some(free);
             self.queue.push(free, Event::Wake(process));
         }
     }
 
     #[inline(never)]
     fn wake(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process];
-        if it.wake_at != Some(self.now) {
+        let state = &mut self.processes[process];
+        if state.wake_at != Some(self.now) {
             return; // A crash, or the start or end of a pause, has replaced this wake-up.
         }
-        it.wake_at = None;
-        if it.busy_until <= self.now
-            && it.is_up()
-            && let Some(event) = it.mailbox.pop_front()
+        state.wake_at = None;
+        if state.busy_until <= self.now
+            && state.is_up()
+            && let Some(event) = state.mailbox.pop_front()
         {
             self.handle(event);
         }
@@ -299,10 +305,11 @@ impl World {
         match event {
             Event::Message(message) => self.deliver(message),
             Event::Alarm { process, alarm, cause, identity, .. } => {
-                let it = &mut self.processes[process];
-                let Some(mut cell) = it.cell.take() else { return };
+                let state = &mut self.processes[process];
+                let Some(mut cell) = state.cell.take() else { return };
+                // Cancelled and replaced timers stay in the queue. They must not count as events.
                 if !cell.is_live(alarm) {
-                    it.cell = Some(cell);
+                    state.cell = Some(cell);
                     return;
                 }
                 let record = Record::of_process(What::Timer, process, alarm.slot);
@@ -318,8 +325,10 @@ impl World {
 
     fn deliver(&mut self, message: Message) {
         let Message { from, to, identity, .. } = message;
+        // The actor leaves its slot while it runs, because its host borrows the whole world.
         let Some(mut cell) = self.processes[to].cell.take() else { return };
         let protocol = message.payload.protocol();
+        // Every message is encoded, for the fingerprint and the size limit. Only a sample is also decoded.
         let mut bytes = std::mem::take(&mut self.scratch);
         bytes.clear();
         let fits = encode(&*message.payload, &mut bytes) && bytes.len() <= self.limits.message_bytes;
@@ -352,10 +361,12 @@ impl World {
         self.finish(to, cell, local, result);
     }
 
+    /// Puts the actor back after its handler, whose span ends at `local`.
     #[inline(always)]
     fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
-        let it = &mut self.processes[process];
-        (it.busy_until, it.cell) = (local, Some(cell));
+        let state = &mut self.processes[process];
+        state.busy_until = local;
+        state.cell = Some(cell);
         if let Err(stop) = result {
             self.stopped(process, local, stop);
         }
@@ -401,27 +412,28 @@ impl World {
 
     /// Drops everything that an incarnation holds, but not its effects.
     pub(crate) fn release(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process];
-        it.cell = None;
-        it.mailbox.clear();
-        it.wake_at = None;
-        it.deferred_crash = None;
-        let node = &mut self.nodes[it.node];
-        for handle in it.handles.drain(..).flatten() {
+        let state = &mut self.processes[process];
+        state.cell = None;
+        state.mailbox.clear();
+        state.wake_at = None;
+        state.deferred_crash = None;
+        let node = &mut self.nodes[state.node];
+        for handle in state.handles.drain(..).flatten() {
             node.disk.unpin(handle.ino);
             if handle.locked {
-                it.locks_at_exit.push(handle.ino);
+                state.locks_at_exit.push(handle.ino);
             }
         }
     }
 
     fn boot(&mut self, process: ProcessId, after: u32) {
-        let it = &mut self.processes[process];
-        let node = &mut self.nodes[it.node];
-        if it.is_up() || it.lost || it.incarnation != after || node.absent || node.held {
+        let state = &mut self.processes[process];
+        let node = &mut self.nodes[state.node];
+        // Healing and the operator schedule boots too, so several may be queued. Only the first one counts.
+        if state.is_up() || state.lost || state.incarnation != after || node.absent || node.held {
             return;
         }
-        let not_before = node.paused_until.max(node.off_until).max(it.busy_until);
+        let not_before = node.paused_until.max(node.off_until).max(state.busy_until);
         if not_before > self.now {
             return self.queue.push(not_before, Event::Boot { process, after });
         }
@@ -431,16 +443,16 @@ impl World {
             node.clock.boot(self.now);
         }
         let pid = self.free_pid(process);
-        let it = &mut self.processes[process];
-        it.incarnation += 1;
-        it.pid = pid;
-        it.locks_at_exit.clear();
-        it.started = self.now;
-        it.last_now = 0;
-        it.busy_until = self.now;
-        self.streams[process.0 as usize] = self.draw.process_stream(process.0, it.incarnation);
-        let identity = Identity::boot(process.0, it.incarnation);
-        let incarnation = it.incarnation;
+        let state = &mut self.processes[process];
+        state.incarnation += 1;
+        state.pid = pid;
+        state.locks_at_exit.clear();
+        state.started = self.now;
+        state.last_now = 0;
+        state.busy_until = self.now;
+        self.streams[process.0 as usize] = self.draw.process_stream(process.0, state.incarnation);
+        let identity = Identity::boot(process.0, state.incarnation);
+        let incarnation = state.incarnation;
         let blueprint = Arc::clone(self.build_of(process));
         let record = Record::of_process(What::Boot, process, incarnation);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
@@ -460,6 +472,7 @@ impl World {
     fn free_pid(&mut self, process: ProcessId) -> contract::Pid {
         let node = self.topology.node_of(process);
         let on_node = self.topology.on(node);
+        // With more ids than processes, the search ends.
         let most = self.settings.pid_max.max(on_node.len() as u32 + 2);
         loop {
             let pid = self.nodes[node].allocate_pid(most);
@@ -471,8 +484,8 @@ impl World {
 
     /// Whether a process runs under that id. One that halts runs to the end of its handler, where its exit is marked.
     pub(crate) fn has_pid(&self, process: ProcessId, pid: contract::Pid) -> bool {
-        let it = &self.processes[process];
-        it.pid == pid && (it.is_up() || self.marks.awaits(process, self.now))
+        let state = &self.processes[process];
+        state.pid == pid && (state.is_up() || self.marks.awaits(process, self.now))
     }
 
     /// Records a mark in the order of its time.
@@ -506,22 +519,22 @@ impl World {
 
     /// Apart from [`World::send`], which then needs few registers.
     #[inline(never)]
-    fn send_under_faults(&mut self, mut message: Message, from: NodeId, to: NodeId) {
+    fn send_under_faults(&mut self, message: Message, from: NodeId, to: NodeId) {
         let delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
+        let mut replayed_by = None;
         for &slot in &delivery.slots {
             // A late replay counts as fired when the copy arrives.
             if self.slots[slot].injects(FaultKind::LateReplay) {
-                message.copied_by = Some(slot as u32);
+                replayed_by = Some(slot as u32);
                 self.faults.record_decision(self.now, slot, from, message.identity);
             } else {
                 self.faults.fired_on_message(self.now, slot, from, message.identity);
             }
         }
-        let late = message.copied_by.take();
         if let Some(delay) = delivery.again {
             let mut copy = message.clone();
             copy.identity = copy.identity.then(Step::Copy, 0, 0);
-            copy.copied_by = late;
+            copy.copied_by = replayed_by;
             self.queue.push(message.sent + delay, Event::Message(copy));
         }
         match delivery.arrives {

@@ -17,10 +17,16 @@ pub struct Pending {
     durable_at: u64,
     /// The process that called that sync.
     synced_by: ProcessId,
-    /// Other syncs that cover it, with their ends and processes. They matter if the first is cut short or delayed.
-    others: Vec<(u64, ProcessId)>,
+    /// Other syncs that cover it. They matter if the first is cut short or delayed.
+    others: Vec<SyncCall>,
     pub(super) writeback: Writeback,
     pub(super) change: Change,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SyncCall {
+    ends: u64,
+    by: ProcessId,
 }
 
 /// How the page cache and the device treat a change.
@@ -64,7 +70,9 @@ pub enum Change {
 impl Pending {
     pub(super) fn new(doer: Doer, order: u64, change: Change) -> Pending {
         let Doer { process, stamp, .. } = doer;
-        let (durable_at, others, writeback) = (u64::MAX, Vec::new(), Writeback::Usual);
+        let durable_at = u64::MAX;
+        let others = Vec::new();
+        let writeback = Writeback::Usual;
         Pending { stamp, by: process, order, durable_at, synced_by: process, others, writeback, change }
     }
 
@@ -112,11 +120,11 @@ impl Pending {
             return false;
         }
         if self.durable_at <= sync.stamp {
-            self.others.push((sync.stamp, sync.process));
+            self.others.push(SyncCall { ends: sync.stamp, by: sync.process });
             return false;
         }
         if self.durable_at != u64::MAX {
-            self.others.push((self.durable_at, self.synced_by));
+            self.others.push(SyncCall { ends: self.durable_at, by: self.synced_by });
         }
         self.durable_at = sync.stamp;
         self.synced_by = sync.process;
@@ -128,14 +136,16 @@ impl Pending {
         if self.durable_at == u64::MAX {
             return;
         }
-        let mut syncs = vec![(self.durable_at, self.synced_by)];
+        let mut syncs = vec![SyncCall { ends: self.durable_at, by: self.synced_by }];
         syncs.append(&mut self.others);
-        for (end, _) in syncs.iter_mut().filter(|(end, by)| *by == process && *end > at) {
-            *end = to(*end);
+        for sync in syncs.iter_mut().filter(|sync| sync.by == process && sync.ends > at) {
+            sync.ends = to(sync.ends);
         }
-        syncs.sort_by_key(|(end, _)| *end);
-        (self.durable_at, self.synced_by) = syncs.remove(0);
-        syncs.retain(|(end, _)| *end != u64::MAX);
+        syncs.sort_by_key(|sync| sync.ends);
+        let first = syncs.remove(0);
+        self.durable_at = first.ends;
+        self.synced_by = first.by;
+        syncs.retain(|sync| sync.ends != u64::MAX);
         self.others = syncs;
     }
 

@@ -65,15 +65,16 @@ impl FileSystem {
     /// The blemishes that a read of `range` hits, without those that the page cache hides.
     pub fn blemishes(&self, ino: Ino, range: Range<usize>) -> impl Iterator<Item = &Blemish> {
         let inode = self.inode(ino).ok();
-        let all = inode.into_iter().flat_map(|inode| inode.blemishes.iter().map(move |it| (inode, it)));
-        let met = all.filter(move |(_, it)| it.place.start < range.end && range.start < it.place.end);
-        met.filter(|(inode, it)| !inode.hides(it)).map(|(_, it)| it)
+        let all = inode.map_or(&[][..], |inode| &inode.blemishes);
+        let in_range =
+            all.iter().filter(move |blemish| blemish.place.start < range.end && range.start < blemish.place.end);
+        in_range.filter(move |blemish| inode.is_some_and(|inode| !inode.hides(blemish)))
     }
 
     /// A random sector outside `right`, the correct place, in a file that only `process` has changed.
     /// Shared files are excluded, because other processes would see the change before it happens.
     pub fn elsewhere(&self, process: ProcessId, right: (Ino, Range<usize>), bits: u64) -> Option<(Ino, usize)> {
-        let (here, right) = (right.0, right.1);
+        let (here, right) = right;
         let mut sectors = Vec::new();
         for ino in self.files() {
             let Ok(inode) = self.inode(ino) else { continue };

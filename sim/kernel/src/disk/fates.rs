@@ -83,12 +83,13 @@ pub struct ByChance<'r, R: Rng>(pub &'r mut R);
 impl<R: Rng> Chooser for ByChance<'_, R> {
     fn pick(&mut self, weights: &[u32]) -> usize {
         let mut rest = within(self.0.next_u64(), 1, weights.iter().map(|weight| u64::from(*weight)).sum());
-        let taken = weights.iter().position(|weight| {
-            let taken = rest <= u64::from(*weight);
-            rest = rest.saturating_sub(u64::from(*weight));
-            taken
-        });
-        taken.unwrap_or(0)
+        for (option, &weight) in weights.iter().enumerate() {
+            if rest <= u64::from(weight) {
+                return option;
+            }
+            rest -= u64::from(weight);
+        }
+        0
     }
 
     fn prefix(&mut self, len: usize) -> usize {
@@ -269,7 +270,8 @@ fn some(mut orders: BTreeSet<u64>, chooser: &mut impl Chooser) -> BTreeSet<u64> 
 fn posix(pending: &[Pending], at: u64, chooser: &mut impl Chooser) -> Vec<Fate> {
     use Manner as M;
     let file = !pending.iter().all(is_entries);
-    let (weights, manners) = ([2, 1, 1, 2, 2], [M::Nothing, M::Everything, M::Prefix, M::Subset, M::Torn]);
+    let weights = [2, 1, 1, 2, 2];
+    let manners = [M::Nothing, M::Everything, M::Prefix, M::Subset, M::Torn];
     let manner = match (chooser.manner(&weights), file) {
         (4, false) => M::Subset,
         (picked, _) => manners[picked],
@@ -321,13 +323,13 @@ impl Walk {
 
     /// The fates of all changes. Those with an order below `flushed` survive.
     fn run(mut self, pending: &[Pending], at: u64, flushed: u64, chooser: &mut impl Chooser) -> Vec<Fate> {
-        let manner = chooser.manner(&[2, 2, 4]);
+        let manner = [Manner::Nothing, Manner::Everything, Manner::Torn][chooser.manner(&[2, 2, 4])];
         let mut fates = Vec::with_capacity(pending.len());
         for one in pending {
             let fate = match settled(one, at) {
                 Some(fate) => fate,
                 None if one.order() < flushed => Fate::Kept,
-                None if manner < 2 => kept_if(manner == 1),
+                None if manner != Manner::Torn => kept_if(manner == Manner::Everything),
                 None => self.choose(one, chooser),
             };
             self.follow(one, &fate);
@@ -363,7 +365,8 @@ impl Walk {
         let ends_at = if end > self.len { self.grow(offset, end, chooser) } else { end };
         self.intact &= ends_at == end;
         // Bytes after the old end survive if the new length does, and only then.
-        let (len, grows) = (self.len, ends_at > self.len);
+        let len = self.len;
+        let grows = ends_at > self.len;
         let pieces: Vec<Range<usize>> = sectors(offset, len_written).collect();
         let free = pieces.iter().filter(|piece| piece.end <= len).count();
         if let (Some(bound), false) = (pieces.get(free), grows) {
@@ -376,10 +379,12 @@ impl Walk {
             true => Sector::Kept,
             false => Sector::Lost,
         }));
-        match () {
-            () if fates.iter().all(|it| *it == Sector::Kept) => Fate::Kept,
-            () if fates.iter().all(|it| *it == Sector::Lost) => Fate::Dropped,
-            () => Fate::Torn(Tear { grown_to: 0, sectors: fates }),
+        if fates.iter().all(|it| *it == Sector::Kept) {
+            Fate::Kept
+        } else if fates.iter().all(|it| *it == Sector::Lost) {
+            Fate::Dropped
+        } else {
+            Fate::Torn(Tear { grown_to: 0, sectors: fates })
         }
     }
 

@@ -52,7 +52,9 @@ impl Image {
         self.is_sparse = is_sparse;
         if !is_sparse && self.holes > 0 {
             let zeros = zeros();
-            self.pages.iter_mut().filter(|page| page.is_none()).for_each(|hole| *hole = Some(Arc::clone(&zeros)));
+            for hole in self.pages.iter_mut().filter(|page| page.is_none()) {
+                *hole = Some(Arc::clone(&zeros));
+            }
             self.holes = 0;
         }
     }
@@ -68,7 +70,8 @@ impl Image {
         let count = into.len().min(self.len.saturating_sub(offset));
         let mut done = 0;
         while done < count {
-            let (page, at) = ((offset + done) / PAGE, (offset + done) % PAGE);
+            let page = (offset + done) / PAGE;
+            let at = (offset + done) % PAGE;
             let step = (PAGE - at).min(count - done);
             match &self.pages[page] {
                 Some(page) => into[done..done + step].copy_from_slice(&page[at..at + step]),
@@ -94,7 +97,8 @@ impl Image {
         }
         let mut done = 0;
         while done < bytes.len() {
-            let (page, at) = ((offset + done) / PAGE, (offset + done) % PAGE);
+            let page = (offset + done) / PAGE;
+            let at = (offset + done) % PAGE;
             let step = (PAGE - at).min(bytes.len() - done);
             let page = self.pages[page].get_or_insert_with(|| {
                 self.holes -= 1;

@@ -37,7 +37,9 @@ impl FileSystem {
         for ino in 0..self.inodes.len() as Ino {
             let Some(inode) = self.inodes[ino as usize].as_mut() else { continue };
             // A sync that has not ended guarantees nothing.
-            inode.pending.iter_mut().for_each(|pending| pending.reschedule_syncs(process, at, |_| u64::MAX));
+            for pending in &mut inode.pending {
+                pending.reschedule_syncs(process, at, |_| u64::MAX);
+            }
             let Some(first) = inode.pending.iter().position(later) else { continue };
             let undone = self.undo_from(ino, first);
             for one in undone.into_iter().filter(|one| !later(&one.pending)) {
@@ -158,7 +160,9 @@ impl FileSystem {
 
     /// Counts only the names that can be reached. A directory may have lost its own name and kept its entries.
     fn relink(&mut self) {
-        self.inodes.iter_mut().flatten().for_each(|inode| inode.links = 0);
+        for inode in self.inodes.iter_mut().flatten() {
+            inode.links = 0;
+        }
         let mut todo = vec![ROOT];
         while let Some(at) = todo.pop() {
             let entries: Vec<Ino> = self.directory(at).iter().flat_map(|entries| entries.values().copied()).collect();

@@ -151,7 +151,8 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
-        let (old_len, old_space) = (image.len(), image.space());
+        let old_len = image.len();
+        let old_space = image.space();
         let old = if offset < old_len { image.slice(offset, bytes.len()).into_boxed_slice() } else { Box::default() };
         image.write(offset, bytes);
         let grown = image.space() - old_space;
@@ -169,7 +170,8 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
-        let (old_len, old_space) = (image.len(), image.space());
+        let old_len = image.len();
+        let old_space = image.space();
         let tail = image.tail(len).into_boxed_slice();
         image.resize(len);
         let space = image.space();
@@ -391,9 +393,15 @@ impl Inode {
     fn cover(&mut self, sync: Doer) -> bool {
         // A directory's names are written together, so a new name also saves those that a failed sync had abandoned.
         if matches!(self.body, Body::Directory(_)) && self.pending.iter().any(Pending::is_dirty) {
-            self.pending.iter_mut().for_each(Pending::mark_dirty);
+            for pending in &mut self.pending {
+                pending.mark_dirty();
+            }
         }
-        self.pending.iter_mut().fold(false, |lied, pending| lied | pending.cover(sync))
+        let mut lied = false;
+        for pending in &mut self.pending {
+            lied |= pending.cover(sync);
+        }
+        lied
     }
 
     fn touch(&mut self, process: ProcessId) {

@@ -38,7 +38,9 @@ impl FileSystem {
     /// Calls `visit` with at most `limit` of the combinations of fates that the profile allows within the bounds
     /// above, in a fixed order, likely ones first. Returns how many more there are (counted up to a thousand).
     pub fn every_power_loss(&self, limit: usize, visit: &mut dyn FnMut(&Fates)) -> u64 {
-        let (mut every, mut visited, mut omitted) = (EveryWay::default(), 0, 0);
+        let mut every = EveryWay::default();
+        let mut visited = 0;
+        let mut omitted = 0;
         while omitted < COUNT_MAX {
             let fates = self.fates(LATER, &mut every);
             if visited < limit {
@@ -56,7 +58,9 @@ impl FileSystem {
 
     /// Drops the undo data of all durable changes.
     pub fn settle_all(&mut self) {
-        self.inodes.iter_mut().flatten().for_each(|inode| inode.settle(LATER));
+        for inode in self.inodes.iter_mut().flatten() {
+            inode.settle(LATER);
+        }
     }
 
     /// When the newest change that is still pending took effect; 0 if there is none.
@@ -95,26 +99,31 @@ impl FileSystem {
 /// Tries every combination of options, like an odometer with a wheel for each choice.
 #[derive(Default)]
 struct EveryWay {
-    /// For each choice so far, the option taken and the number of options.
-    wheels: Vec<(usize, usize)>,
+    wheels: Vec<Wheel>,
+    /// The wheel of the next choice.
     at: usize,
+}
+
+struct Wheel {
+    taken: usize,
+    ways: usize,
 }
 
 impl EveryWay {
     fn turn(&mut self, ways: usize) -> usize {
         if self.at == self.wheels.len() {
-            self.wheels.push((0, ways));
+            self.wheels.push(Wheel { taken: 0, ways });
         }
         self.at += 1;
-        self.wheels[self.at - 1].0
+        self.wheels[self.at - 1].taken
     }
 
     /// Moves on to the next combination; `false` if there is none.
     fn advance(&mut self) -> bool {
         self.at = 0;
-        while let Some((way, ways)) = self.wheels.pop() {
-            if way + 1 < ways {
-                self.wheels.push((way + 1, ways));
+        while let Some(Wheel { taken, ways }) = self.wheels.pop() {
+            if taken + 1 < ways {
+                self.wheels.push(Wheel { taken: taken + 1, ways });
                 return true;
             }
         }
@@ -235,11 +244,15 @@ impl Digest {
     fn change(&mut self, change: &Change) {
         match change {
             Change::Write { offset, len, old, old_len } => {
-                [*offset, *len, *old_len].into_iter().for_each(|number| self.number(number as u64));
+                for number in [*offset, *len, *old_len] {
+                    self.number(number as u64);
+                }
                 self.text(old);
             }
             Change::Resize { len, old_len, tail } => {
-                [*len, *old_len].into_iter().for_each(|number| self.number(number as u64));
+                for number in [*len, *old_len] {
+                    self.number(number as u64);
+                }
                 self.text(tail);
             }
             Change::Entries(entries) => {

@@ -272,14 +272,22 @@ impl FileSystem {
     pub(super) fn collect(&mut self) {
         self.unlinks = 0;
         let mut reachable = vec![false; self.inodes.len()];
-        let mut reach = |ino: Ino| reachable.get_mut(ino as usize).into_iter().for_each(|it| *it = true);
+        let mut reach = |ino: Ino| {
+            if let Some(is_reachable) = reachable.get_mut(ino as usize) {
+                *is_reachable = true;
+            }
+        };
         for inode in self.inodes.iter().flatten() {
             if let Body::Directory(entries) = &inode.body {
-                entries.values().copied().for_each(&mut reach);
+                for ino in entries.values().copied() {
+                    reach(ino);
+                }
             }
             for pending in &inode.pending {
                 if let Change::Entries(entries) = &pending.change {
-                    entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten().for_each(&mut reach);
+                    for ino in entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten() {
+                        reach(ino);
+                    }
                 }
             }
         }

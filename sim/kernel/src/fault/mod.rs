@@ -10,7 +10,7 @@ use contract::NodeId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What a fault strikes.
+/// The part of a system that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Family {
     /// Processes and machines.
@@ -23,7 +23,7 @@ pub enum Family {
     Clock,
 }
 
-/// Which nodes one occurrence strikes. All of them get the same random draws.
+/// Which nodes one occurrence affects. All of them get the same random draws.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scope {
     /// The drawn target.
@@ -42,15 +42,15 @@ pub struct FaultSpec {
     pub kind: FaultKind,
     /// The possible targets. Each occurrence draws one.
     pub targets: Vec<NodeId>,
-    /// Whether an occurrence also strikes other targets.
+    /// Whether an occurrence also affects other targets.
     pub scope: Scope,
     /// The other ends of a link fault; empty means all other nodes.
     pub peers: Vec<NodeId>,
     /// Time from the start of the run, or the end of the previous occurrence, to the next.
     pub every: Span,
-    /// If set, a fault that is due waits for the next mark of this kind by a target and strikes
+    /// If set, a fault that is due waits for the next mark of this kind by a target and begins
     /// right after it. `every` then counts from the start of the previous occurrence, so that the
-    /// fault can strike again during the restart after a crash.
+    /// fault can occur again during the restart after a crash.
     pub after: Option<Arc<str>>,
     /// How long an occurrence lasts.
     pub lasts: Span,
@@ -63,7 +63,7 @@ pub struct FaultSpec {
     /// Keys the random draws of this slot instead of its index, so that they stay the same when a
     /// scenario drops other faults.
     pub key: Option<u32>,
-    /// If set, only these occurrences strike, counted from 1; the others are skipped.
+    /// If set, only these occurrences happen, counted from 1; the others are skipped.
     pub occurrences: Option<Arc<BTreeSet<u32>>>,
     /// If set, only messages with these identities are affected.
     pub messages: Option<Arc<BTreeSet<u64>>>,
@@ -89,7 +89,7 @@ impl FaultKind {
         self.entry().about
     }
 
-    /// What it strikes.
+    /// The part of a system that it affects.
     pub fn family(self) -> Family {
         self.entry().family
     }

@@ -107,11 +107,11 @@ impl World {
 
     /// Ends a hung call of `process` now, and moves the effects that it delayed forward by the time saved.
     pub(crate) fn end_hung_call(&mut self, process: ProcessId) {
-        let it = &mut self.processes[process];
-        let rest = it.hung_until.saturating_sub(self.now);
-        if rest > 0 && it.busy_until >= it.hung_until {
-            it.busy_until -= rest;
-            it.hung_until = self.now;
+        let state = &mut self.processes[process];
+        let rest = state.hung_until.saturating_sub(self.now);
+        if rest > 0 && state.busy_until >= state.hung_until {
+            state.busy_until -= rest;
+            state.hung_until = self.now;
             self.shift_effects(process, -(rest as i64));
             self.schedule_wake(process);
         }
@@ -176,7 +176,7 @@ impl ProcessHost<'_> {
         time
     }
 
-    /// Whether the disk refuses the errand. A failing device may report the error after the work
+    /// Whether the disk refuses the operation. A failing device may report the error after the work
     /// was done; a full or read-only file system refuses it beforehand.
     #[cold]
     pub(crate) fn refusal(&mut self, about: Identity, operation: Operation) -> Option<Refusal> {

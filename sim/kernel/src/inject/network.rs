@@ -146,11 +146,12 @@ impl World {
     #[cold]
     pub(crate) fn slowness(&mut self, from: ProcessId, to: ProcessId, message: Identity) -> u64 {
         let mut longer = 0;
-        let (a, b) = (self.topology.node_of(from), self.topology.node_of(to));
-        for window in self.net.slow.iter().filter(|window| window.touches(message, self.now, a, b)) {
+        let from_node = self.topology.node_of(from);
+        let to_node = self.topology.node_of(to);
+        for window in self.net.slow.iter().filter(|window| window.touches(message, self.now, from_node, to_node)) {
             let bits = self.draw.slot_bits(message, window.key as usize);
             longer = (longer + window.amount.draw(bits)).min(FOREVER);
-            self.faults.fired_on_message(self.now, window.slot, a, message);
+            self.faults.fired_on_message(self.now, window.slot, from_node, message);
         }
         longer
     }
@@ -158,14 +159,15 @@ impl World {
     /// Whether a message is lost because its slow receiver's buffer is full.
     #[cold]
     pub(crate) fn overflows(&mut self, message: &Message) -> bool {
-        let (a, b) = (self.topology.node_of(message.from), self.topology.node_of(message.to));
-        let found = self.net.slow.iter().find(|window| window.touches(message.identity, self.now, a, b));
+        let from_node = self.topology.node_of(message.from);
+        let to_node = self.topology.node_of(message.to);
+        let found = self.net.slow.iter().find(|window| window.touches(message.identity, self.now, from_node, to_node));
         let Some(slot) = found.map(|window| window.slot) else { return false };
         let waiting = &self.processes[message.to].mailbox;
         let held = waiting.iter().filter(|event| matches!(event, Event::Message(_))).count();
         let full = held >= self.settings.network.buffer;
         if full {
-            self.faults.fired_on_message(self.now, slot, a, message.identity);
+            self.faults.fired_on_message(self.now, slot, from_node, message.identity);
         }
         full
     }

@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
-/// A crash that waits for an effect strikes at one of this many next effects.
+/// A deferred crash happens before one of this many next effects.
 const DEFERRED_EFFECTS_MAX: u64 = 12;
 /// The `reason` in the exit mark of a killed process.
 const KILLED: &str = "crash";
@@ -156,7 +156,7 @@ impl World {
         let incarnation = self.processes[victim].incarnation;
         let was_up = self.processes[victim].is_up();
         self.cut(victim);
-        // Only after a plain kill does the machine tell the victim's peers, as by resetting their connections.
+        // An operating system closes the connections of a killed process. Without power it cannot.
         let farewells = match &mut self.processes[victim].cell {
             Some(cell) if reason == KILLED => cell.on_kill(),
             _ => Vec::new(),
@@ -173,17 +173,17 @@ impl World {
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
     }
 
-    /// Loses a message to a process that is down. Its machine may answer, if it is running.
+    /// Loses a message to a process that is down. Its machine may reply, if it is running.
     #[cold]
     #[inline(never)]
     pub(crate) fn bounce(&mut self, message: Message) {
         self.lose(&message);
         let Message { from, to, identity, payload, .. } = message;
-        let it = &self.processes[to];
-        if it.incarnation == 0 || it.lost || self.nodes[it.node].off {
+        let state = &self.processes[to];
+        if state.incarnation == 0 || state.lost || self.nodes[state.node].off {
             return;
         }
-        let Some(payload) = it.blueprint.answer_while_down(payload) else { return };
+        let Some(payload) = state.blueprint.answer_while_down(payload) else { return };
         self.send_as(to, from, self.trace.events(), identity.then(Step::Message, from.0, 0), payload);
     }
 
@@ -195,13 +195,13 @@ impl World {
     /// Undoes the effects of `victim` that are later than now.
     fn cut(&mut self, victim: ProcessId) {
         let now = self.now;
-        let it = &mut self.processes[victim];
-        if it.busy_until <= now {
+        let state = &mut self.processes[victim];
+        if state.busy_until <= now {
             return;
         }
-        it.busy_until = now;
-        it.hung_until = now;
-        self.nodes[it.node].disk.cut(victim, now);
+        state.busy_until = now;
+        state.hung_until = now;
+        self.nodes[state.node].disk.cut(victim, now);
         self.marks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,
@@ -257,15 +257,15 @@ impl World {
         let lasts = lasts.min(FOREVER.saturating_sub(node.paused_until));
         node.paused_until = node.paused_until.max(now) + lasts;
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &mut self.processes[process];
-            if it.is_up() {
+            let state = &mut self.processes[process];
+            if state.is_up() {
                 self.faults.fired(slot);
             }
-            let inside_a_span = it.busy_until > now;
-            if it.hung_until > now {
-                it.hung_until += lasts;
+            let inside_a_span = state.busy_until > now;
+            if state.hung_until > now {
+                state.hung_until += lasts;
             }
-            it.busy_until = it.busy_until.max(now) + lasts;
+            state.busy_until = state.busy_until.max(now) + lasts;
             if inside_a_span {
                 self.shift_effects(process, lasts as i64);
             }
@@ -299,11 +299,11 @@ impl World {
         let rest = node.paused_until.saturating_sub(now);
         node.paused_until = now;
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &mut self.processes[process];
-            if rest > 0 && it.busy_until > now {
+            let state = &mut self.processes[process];
+            if rest > 0 && state.busy_until > now {
                 // A process that died in a pause and was then paused again has less time left to wait than its node.
-                it.busy_until = it.busy_until.saturating_sub(rest).max(now);
-                it.hung_until = it.hung_until.saturating_sub(rest);
+                state.busy_until = state.busy_until.saturating_sub(rest).max(now);
+                state.hung_until = state.hung_until.saturating_sub(rest);
                 // If it was idle, only messages that it sent before the pause can be waiting.
                 self.shift_effects(process, -(rest as i64));
             }

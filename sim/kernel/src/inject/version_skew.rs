@@ -31,8 +31,8 @@ impl World {
 
     fn restart_changed(&mut self, slot: usize, target: NodeId, reason: &'static str) {
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let it = &self.processes[process];
-            if it.is_up() && self.plan.other_builds.contains_key(&process) {
+            let state = &self.processes[process];
+            if state.is_up() && self.plan.other_builds.contains_key(&process) {
                 self.faults.fired(slot);
                 let wait = self.restart_wait(process);
                 self.end(process, reason, wait);
@@ -57,11 +57,8 @@ impl World {
         if self.runs_other(from) == self.runs_other(to) {
             return;
         }
-        let skewed = [from, to].into_iter().find_map(|it| {
-            let node = self.topology.node_of(it);
-            self.nodes[node].skewed_by.filter(|_| self.runs_other(it))
-        });
-        if let Some(slot) = skewed {
+        let upgraded = if self.runs_other(from) { from } else { to };
+        if let Some(slot) = self.nodes[self.topology.node_of(upgraded)].skewed_by {
             self.faults.fired(slot);
         }
     }

@@ -60,7 +60,9 @@ fn apply(case: &Case, injection: Strike, world: &mut World) {
     match injection {
         Strike::Kill { node } => {
             let victims = case.processes().filter(|(_, on, _)| *on == node);
-            victims.for_each(|(process, _, _)| world.crash(process, Duration::from_millis(30)));
+            for (process, _, _) in victims {
+                world.crash(process, Duration::from_millis(30));
+            }
         }
         Strike::Cut { node, lasts } => {
             assert!(world.inject(fault(FaultKind::Partition, vec![NodeId(node as u32)], lasts)));

@@ -302,12 +302,12 @@ proptest! {
                     disk.write(file, from, &vec![byte; len], at(time)).expect("there is room");
                     model.resize(model.len().max(from + len), 0);
                     model[from..from + len].fill(byte);
-                    untouched.iter_mut().skip(from).take(len).for_each(|it| *it = false);
+for flag in untouched.iter_mut().skip(from).take(len) { *flag = false; }
                 }
                 Op::Truncate(len) => {
                     disk.resize(file, len, at(time)).expect("there is room");
                     model.resize(len, 0);
-                    untouched.iter_mut().skip(len).for_each(|it| *it = false);
+for flag in untouched.iter_mut().skip(len) { *flag = false; }
                 }
                 Op::Sync => {
                     disk.sync(file, until(time + 5, time)).expect("a file can be synced");

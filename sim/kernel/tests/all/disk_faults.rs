@@ -80,7 +80,7 @@ fn a_disk_that_hangs_is_repaired_with_its_calls() {
         marks.iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round").count()
     };
     rounds(&mut world, 2 * SECOND);
-    assert_eq!(rounds(&mut world, 10 * SECOND), 0, "its first call after the strike does not return");
+    assert_eq!(rounds(&mut world, 10 * SECOND), 0, "its first call under the fault does not return");
     world.heal();
     assert!(rounds(&mut world, 11 * SECOND) > 40, "healing lets it return");
 }
@@ -93,7 +93,7 @@ fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
         world.run_until(Time(world.now().0 + 1_000_000));
         !world.stricken().is_empty()
     });
-    assert!(injected_at.is_some(), "it strikes at second 1, and no call has met it yet");
+    assert!(injected_at.is_some(), "it begins at second 1, and no call has met it yet");
     world.heal_core(&[NodeId(1)]);
     let mut marks = Vec::new();
     world.run_until(Time(2 * SECOND));

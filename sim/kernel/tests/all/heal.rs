@@ -106,7 +106,7 @@ fn what_is_down_outside_stays_down_and_what_is_down_inside_starts() {
     for kind in [FaultKind::ProcessCrash, FaultKind::PowerLoss] {
         let (world, marks) = healed(fault(kind), &[0, 1, 3, 4], MIDST);
         let down = world.waiting().iter().any(|line| line.contains("probe-2") && line.contains("is down"));
-        assert!(down, "{kind:?}: struck at its time or by an ambush: {:?}", world.waiting());
+        assert!(down, "{kind:?}: the crash has happened, even if it was deferred: {:?}", world.waiting());
         assert!(marks.iter().all(|seen| seen.process.0 != 2), "{kind:?}");
         assert_eq!(count(&marks, 3, "probe.heard"), 0);
         let (_, marks) = healed(fault(kind), &[2], MIDST);

@@ -428,7 +428,7 @@ proptest! {
     fn posix_min_allows_whatever_another_allows(ops in prop::collection::vec(op(700, true), 1..6)) {
         let states = |profile| {
             let mut desk = Desk::new(profile);
-            ops.iter().for_each(|op| act(&mut desk, op));
+            for op in &ops { act(&mut desk, op); }
             all_states(&desk.disk, desk.now + 1)
         };
         let widest = states(Profile::PosixMin);

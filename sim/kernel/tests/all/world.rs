@@ -273,7 +273,7 @@ fn healing_ends_every_fault_and_brings_everyone_back() {
     }
 }
 
-/// Runs four probes up to `until`; `kind` strikes once, at 1 s, for 10 s, and the world is healed at 3 s.
+/// Runs four probes up to `until`; `kind` occurs once, at 1 s, for 10 s, and the world is healed at 3 s.
 fn healed_early(kind: FaultKind, targets: Vec<NodeId>, until: Time) -> (World, Vec<contract::Observed>) {
     let once = FaultSpec {
         every: Span::millis(1_000, 1_000),
