@@ -6,6 +6,7 @@
 //! itself has passed, so that a failure without them is reported in its simplest form.
 
 mod copies;
+mod steps;
 
 use crate::draw::{self, Drawn};
 use crate::file::{Fork, Scenario};
@@ -171,14 +172,6 @@ impl Engine {
         }
     }
 
-    /// This copy's oracles, if its events will be those of `original`, which has just been healed.
-    fn oracles_to_follow(&self, original: &World) -> Option<CopyOracles> {
-        let core = self.core();
-        let is_same = (self.world.now(), self.world.fingerprint()) == (original.now(), original.fingerprint());
-        let is_alike = is_same && matches!(self.phase, Phase::Calm(_)) && self.world.is_whole_around(&core);
-        is_alike.then(|| CopyOracles { judge: self.judge.clone(), core })
-    }
-
     /// Runs to the end and returns the result.
     pub fn run(mut self) -> Ended {
         self.run_out();
@@ -208,52 +201,6 @@ impl Engine {
         while self.perform_next_stop(limit) {}
         let Some(progress) = self.run_to(limit) else { return };
         self.end_slice(until, progress);
-    }
-
-    /// Handles one event, or stops at the end of a slice, at a fork or at a liveness check. Stepping gives the same run
-    /// as [`Engine::advance`], except that a broken invariant ends the run right at its event.
-    pub fn step(&mut self) {
-        let Some((limit, until)) = self.slice() else { return };
-        if self.slice.is_none() && self.alarm.as_ref().is_some_and(|rings| rings()) {
-            self.phase = Phase::Over(End::Late);
-            return;
-        }
-        self.slice = Some(limit);
-        let next = self.world.next_event_at().map_or(limit, |next| next.min(limit));
-        // Events in the same nanosecond come before a fork or a check.
-        if next > Time::ZERO && self.perform_next_stop(Time(next.0 - 1)) {
-            return self.switch_to_followed_copy();
-        }
-        // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
-        let stop = self.next_stop().filter(|stop| *stop <= limit);
-        let world = &mut self.world;
-        (self.around_steps)(Some(world.events() + 1));
-        let ran = panics::caught(|| world.step_until(stop.unwrap_or(limit)));
-        (self.around_steps)(None);
-        if let Some(Some(progress)) = self.check_marks(ran) {
-            if !self.perform_next_stop(limit) {
-                self.end_slice(until, progress);
-            }
-            self.switch_to_followed_copy();
-        }
-    }
-
-    /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
-    #[doc(hidden)]
-    pub fn heading_for(self, check: Option<Check>) -> Engine {
-        Engine { follows: check, ..self }
-    }
-
-    fn switch_to_followed_copy(&mut self) {
-        if let Some(copy) = self.copies.pop_if(|copy| copy.check == self.follows) {
-            *self = copy;
-        }
-    }
-
-    /// The true virtual time of the next step; `None` once the run is over.
-    pub fn next_at(&mut self) -> Option<Time> {
-        let (limit, _) = self.slice()?;
-        Some(self.world.next_event_at().map_or(limit, |next| next.min(limit)))
     }
 
     /// Runs to `limit` within the current phase, for callers that inject faults themselves. `None` once it is over.
@@ -442,16 +389,6 @@ impl Engine {
         self.world.reseed(seed);
     }
 
-    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
-    #[doc(hidden)]
-    pub fn follow(&mut self, check: Option<&Check>, events: u64) {
-        self.follows = check.cloned();
-        while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
-            self.step();
-            self.copies.clear();
-        }
-    }
-
     /// Ends the storm now and continues under another seed. Heals the core of `check`, or everything.
     #[doc(hidden)]
     pub fn calm(&mut self, seed: u64, check: Option<&Check>) {
@@ -467,59 +404,10 @@ impl Engine {
         self.world.loosen();
     }
 
-    /// Makes a copy for a liveness check, to run later: heals the check's core and leaves the rest broken for good.
-    fn copy_for(&mut self, check: &Check) {
-        // The operator would wait forever for the broken nodes, and the core may depend on a node with an empty disk.
-        if self.world.operator().is_some_and(|operator| operator.is_busy()) {
-            return;
-        }
-        let mut copies = std::mem::take(&mut self.copies);
-        let mut copy = Engine {
-            checks: VecDeque::new(),
-            forks: VecDeque::new(),
-            warnings: Vec::new(),
-            slice: None,
-            ..self.clone()
-        };
-        let core = liveness::leave_out(&self.scenario, &check.core, &self.world.stricken(), self.world.damaged());
-        copy.check = Some(Check { at: self.world.now(), core });
-        copy.heal();
-        copies.push(copy);
-        self.copies = copies;
-    }
-
-    /// Runs the copies. The first one that fails replaces this run.
-    fn run_copies(&mut self) {
-        for mut copy in std::mem::take(&mut self.copies) {
-            copy.run_out();
-            match copy.phase {
-                Phase::Over(End::Converged) => {}
-                Phase::Over(End::Hopeless) => self.warnings.append(&mut copy.warnings),
-                _ => {
-                    copy.warnings.splice(0..0, self.warnings.drain(..));
-                    *self = copy;
-                    return;
-                }
-            }
-        }
-    }
-
     /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
     #[doc(hidden)]
     pub fn core(&self) -> BTreeSet<NodeId> {
         self.check.as_ref().map_or_else(|| liveness::all(&self.scenario), |check| check.core.clone())
-    }
-
-    /// Which core was healed on this copy, and when; `None` if this is not a copy.
-    fn setting(&self) -> Option<String> {
-        let Check { at, core } = self.check.as_ref()?;
-        let outside: BTreeSet<NodeId> = liveness::all(&self.scenario).difference(core).copied().collect();
-        let healed = liveness::names(&self.scenario, core);
-        let rest = match outside.is_empty() {
-            true => String::new(),
-            false => format!("; {} stays broken for good", liveness::names(&self.scenario, &outside)),
-        };
-        Some(format!("judged on a copy of the run that was healed at {at}: {healed}{rest}"))
     }
 
     fn heal(&mut self) {

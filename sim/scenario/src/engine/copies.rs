@@ -4,10 +4,71 @@
 //! oracles differ, since they excuse the nodes outside the core. So they read the run's marks. A copy that does not pass
 //! that way is run after all, and its failure is reported as usual.
 
+use super::{End, Engine, Phase};
 use crate::judge::Judge;
+use crate::liveness::{self, Check};
 use contract::{NodeId, Observed};
 use kernel::World;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+
+impl Engine {
+    /// Makes a copy for a liveness check, to run later: heals the check's core and leaves the rest broken for good.
+    pub(super) fn copy_for(&mut self, check: &Check) {
+        // The operator would wait forever for the broken nodes, and the core may depend on a node with an empty disk.
+        if self.world.operator().is_some_and(|operator| operator.is_busy()) {
+            return;
+        }
+        let mut copies = std::mem::take(&mut self.copies);
+        let mut copy = Engine {
+            checks: VecDeque::new(),
+            forks: VecDeque::new(),
+            warnings: Vec::new(),
+            slice: None,
+            ..self.clone()
+        };
+        let core = liveness::leave_out(&self.scenario, &check.core, &self.world.stricken(), self.world.damaged());
+        copy.check = Some(Check { at: self.world.now(), core });
+        copy.heal();
+        copies.push(copy);
+        self.copies = copies;
+    }
+
+    /// Runs the copies. The first one that fails replaces this run.
+    pub(super) fn run_copies(&mut self) {
+        for mut copy in std::mem::take(&mut self.copies) {
+            copy.run_out();
+            match copy.phase {
+                Phase::Over(End::Converged) => {}
+                Phase::Over(End::Hopeless) => self.warnings.append(&mut copy.warnings),
+                _ => {
+                    copy.warnings.splice(0..0, self.warnings.drain(..));
+                    *self = copy;
+                    return;
+                }
+            }
+        }
+    }
+
+    /// This copy's oracles, if its events will be those of `original`, which has just been healed.
+    pub(super) fn oracles_to_follow(&self, original: &World) -> Option<CopyOracles> {
+        let core = self.core();
+        let is_same = (self.world.now(), self.world.fingerprint()) == (original.now(), original.fingerprint());
+        let is_alike = is_same && matches!(self.phase, Phase::Calm(_)) && self.world.is_whole_around(&core);
+        is_alike.then(|| CopyOracles { judge: self.judge.clone(), core })
+    }
+
+    /// Which core was healed on this copy, and when; `None` if this is not a copy.
+    pub(super) fn setting(&self) -> Option<String> {
+        let Check { at, core } = self.check.as_ref()?;
+        let outside: BTreeSet<NodeId> = liveness::all(&self.scenario).difference(core).copied().collect();
+        let healed = liveness::names(&self.scenario, core);
+        let rest = match outside.is_empty() {
+            true => String::new(),
+            false => format!("; {} stays broken for good", liveness::names(&self.scenario, &outside)),
+        };
+        Some(format!("judged on a copy of the run that was healed at {at}: {healed}{rest}"))
+    }
+}
 
 /// The oracles of a copy, which follow the original run.
 #[derive(Clone)]

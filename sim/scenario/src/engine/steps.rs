@@ -1,0 +1,64 @@
+//! Advances a run event by event, for the debugger and for explanations.
+
+use super::{End, Engine, Phase};
+use crate::liveness::Check;
+use crate::panics;
+use contract::Time;
+
+impl Engine {
+    /// Handles one event, or stops at the end of a slice, at a fork or at a liveness check. Stepping gives the same run
+    /// as [`Engine::advance`], except that a broken invariant ends the run right at its event.
+    pub fn step(&mut self) {
+        let Some((limit, until)) = self.slice() else { return };
+        if self.slice.is_none() && self.alarm.as_ref().is_some_and(|rings| rings()) {
+            self.phase = Phase::Over(End::Late);
+            return;
+        }
+        self.slice = Some(limit);
+        let next = self.world.next_event_at().map_or(limit, |next| next.min(limit));
+        // Events in the same nanosecond come before a fork or a check.
+        if next > Time::ZERO && self.perform_next_stop(Time(next.0 - 1)) {
+            return self.switch_to_followed_copy();
+        }
+        // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
+        let stop = self.next_stop().filter(|stop| *stop <= limit);
+        let world = &mut self.world;
+        (self.around_steps)(Some(world.events() + 1));
+        let ran = panics::caught(|| world.step_until(stop.unwrap_or(limit)));
+        (self.around_steps)(None);
+        if let Some(Some(progress)) = self.check_marks(ran) {
+            if !self.perform_next_stop(limit) {
+                self.end_slice(until, progress);
+            }
+            self.switch_to_followed_copy();
+        }
+    }
+
+    /// The true virtual time of the next step; `None` once the run is over.
+    pub fn next_at(&mut self) -> Option<Time> {
+        let (limit, _) = self.slice()?;
+        Some(self.world.next_event_at().map_or(limit, |next| next.min(limit)))
+    }
+
+    /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
+    #[doc(hidden)]
+    pub fn heading_for(self, check: Option<Check>) -> Engine {
+        Engine { follows: check, ..self }
+    }
+
+    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
+    #[doc(hidden)]
+    pub fn follow(&mut self, check: Option<&Check>, events: u64) {
+        self.follows = check.cloned();
+        while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
+            self.step();
+            self.copies.clear();
+        }
+    }
+
+    fn switch_to_followed_copy(&mut self) {
+        if let Some(copy) = self.copies.pop_if(|copy| copy.check == self.follows) {
+            *self = copy;
+        }
+    }
+}
