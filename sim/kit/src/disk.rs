@@ -259,7 +259,8 @@ impl Storage for FakeDisk {
         assert!(self.in_place, "nothing is written in place");
         let ino = self.ino(file)?;
         self.call("write", &self.name_of(ino)).1?;
-        let (cache, offset) = (&mut self.inodes[ino].cache, offset as usize);
+        let cache = &mut self.inodes[ino].cache;
+        let offset = offset as usize;
         cache.resize(cache.len().max(offset + bytes.len()), 0);
         cache[offset..offset + bytes.len()].copy_from_slice(bytes);
         Ok(bytes.len())

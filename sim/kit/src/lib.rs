@@ -7,7 +7,7 @@
 //! | a whole cluster in the simulator, under random faults | [`Rig`] |
 //! | a small cluster, in one order of its messages that the test chooses | [`Stepper`] |
 //! | a small cluster, in many orders of its messages, exhaustively | [`Explorer`] |
-//! | one service alone, or a judge | `component::alone`, `component::trial` |
+//! | one service alone, or an oracle | `component::alone`, `component::trial` |
 
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 

@@ -47,10 +47,10 @@ pub struct Run {
 impl Rig {
     /// A quiet cluster with every knob at its default.
     pub fn quiet(&self, seed: u64) -> Run {
-        self.start(seed, (&[], &[]), &[])
+        self.start(seed, &[], &[], &[])
     }
 
-    fn start(&self, seed: u64, (knobs, faults): (&[(&str, u64)], &[FaultKind]), defects: &[&str]) -> Run {
+    fn start(&self, seed: u64, knobs: &[(&str, u64)], faults: &[FaultKind], defects: &[&str]) -> Run {
         let populations: Vec<Population<'_>> =
             self.counts.iter().map(|(name, count)| population(&self.roles, name, *count, knobs)).collect();
         let defects: BTreeSet<String> = defects.iter().map(|id| (*id).to_owned()).collect();
@@ -63,7 +63,8 @@ impl Rig {
             spec.lasts = Span::millis(50, 2_000);
             spec
         });
-        let (faults, pid_max) = (faults.collect(), self.pid_max);
+        let faults = faults.collect();
+        let pid_max = self.pid_max;
         let mut settings = Settings { faults, choices: true, codec_sample: 16, pid_max, ..Settings::default() };
         if bits(seed, 77).is_multiple_of(2) {
             // On a slow disk, more crashes fall between an append and the end of its sync.
@@ -86,8 +87,9 @@ impl Rig {
     /// Runs the faults of a seed, then heals the cluster. Returns whether it came to rest.
     fn run_seed(&self, seed: u64, defects: &[&str]) -> (Run, Result<bool, Violation>) {
         let (knobs, kinds) = self.swarm(seed);
-        let mut run = self.start(seed, (&knobs, &kinds), defects);
-        let converged = run.run_both_phases(self.seconds);
+        let mut run = self.start(seed, &knobs, &kinds, defects);
+        let (safety, liveness) = self.seconds;
+        let converged = run.run_both_phases(safety, liveness);
         (run, converged)
     }
 
@@ -115,7 +117,7 @@ impl Rig {
     pub fn same_twice(&self, seed: u64) {
         let run = || {
             let (knobs, kinds) = self.swarm(seed);
-            let mut run = self.start(seed, (&knobs, &kinds), &[]);
+            let mut run = self.start(seed, &knobs, &kinds, &[]);
             // A violation fails the test, as it should.
             run.run(20, false).unwrap();
             (run.world.fingerprint(), run.marks)
@@ -166,7 +168,7 @@ impl Run {
         Ok(!self.panel.is_waiting())
     }
 
-    fn run_both_phases(&mut self, (safety, liveness): (u64, u64)) -> Result<bool, Violation> {
+    fn run_both_phases(&mut self, safety: u64, liveness: u64) -> Result<bool, Violation> {
         self.run(safety, false)?;
         self.world.heal();
         let converged = self.run(liveness, true)?;

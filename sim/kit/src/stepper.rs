@@ -1,7 +1,7 @@
 //! Steps a small cluster through one order of events that a test chooses: it holds, loses and repeats single messages.
 //!
 //! Left alone, messages arrive in the order in which they were sent and take no time. A timer fires only when no message
-//! is on its way. The judges see every mark.
+//! is on its way. The oracles see every mark.
 
 use crate::FakeDisk;
 use crate::event::{Desk, Event, Timer};
@@ -17,7 +17,7 @@ const EVENTS_MAX: u32 = 100_000;
 
 /// A cluster between two events. A clone goes on independently, so a test can try several continuations.
 ///
-/// Each method that handles events returns the first violation that a judge finds. The cluster is then of no further use.
+/// Each method that handles events returns the first violation that an oracle finds. The cluster is then of no further use.
 #[derive(Clone)]
 pub struct Stepper {
     plan: Rc<Plan>,
@@ -144,7 +144,7 @@ impl Stepper {
         &self.marks
     }
 
-    /// Runs until the workloads are done and no judge waits, then checks what must hold at rest.
+    /// Runs until the workloads are done and no oracle waits, then checks what must hold at rest.
     ///
     /// # Panics
     /// If the cluster does not come to rest.
@@ -202,16 +202,19 @@ impl Stepper {
         let me = event.process();
         if let Event::Boot(_) = event {
             let process = &mut self.processes[me.0 as usize];
-            (process.incarnation, process.is_done) = (process.incarnation + 1, false);
+            process.incarnation += 1;
+            process.is_done = false;
             self.observe(me, Mark::new("system.boot"))?;
         } else if self.processes[me.0 as usize].cell.is_none() {
             return Ok(());
         }
         let node = self.node_of(me).0 as usize;
-        let (Process { cell, draws, .. }, disk) = (&mut self.processes[me.0 as usize], &mut self.disks[node]);
+        let Process { cell, draws, .. } = &mut self.processes[me.0 as usize];
+        let disk = &mut self.disks[node];
         let mut desk = Desk { me, now: self.now, draws, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
         *cell = event.happen(&self.plan, cell.take(), &mut desk).map(Rc::from);
-        let (has_halted, Desk { sent, set, marks, .. }) = (cell.is_none(), desk);
+        let has_halted = cell.is_none();
+        let Desk { sent, set, marks, .. } = desk;
         self.queue.extend(sent.into_iter().map(|(_, message)| message));
         self.timers.extend(set);
         marks.into_iter().try_for_each(|mark| self.observe(me, mark))?;
@@ -236,9 +239,9 @@ impl Stepper {
     }
 
     fn observe(&mut self, process: ProcessId, mark: Mark) -> Result<(), Violation> {
-        let it = &mut self.processes[process.0 as usize];
-        it.is_done |= mark.kind == "workload.done";
-        let seen = Observed { at: self.now, process, incarnation: it.incarnation, event: 0, mark };
+        let state = &mut self.processes[process.0 as usize];
+        state.is_done |= mark.kind == "workload.done";
+        let seen = Observed { at: self.now, process, incarnation: state.incarnation, event: 0, mark };
         let judged = self.panel.observe(&seen);
         self.marks.push(seen);
         judged

@@ -71,7 +71,8 @@ impl FileErrors {
     fn clamp(&self, span: &Range<usize>) -> Range<usize> {
         let start = (0..=span.start.min(self.source.len())).rev().find(|&at| self.source.is_char_boundary(at));
         let end = (span.end.min(self.source.len())..=self.source.len()).find(|&at| self.source.is_char_boundary(at));
-        let (start, end) = (start.unwrap_or(0), end.unwrap_or(self.source.len()));
+        let start = start.unwrap_or(0);
+        let end = end.unwrap_or(self.source.len());
         start..end.max(start)
     }
 }

@@ -29,7 +29,7 @@ pub struct Drawn {
     pub plan: Arc<Plan>,
     /// The world's other settings.
     pub settings: Settings,
-    /// When the storm of faults ends and the system is healed.
+    /// When the safety phase ends and the system is healed.
     pub safety: Duration,
     /// Each group's knobs.
     pub knobs: Vec<Knobs>,
@@ -223,7 +223,8 @@ fn stretched(rng: &mut ChaCha8Rng, span: Span, power: u64) -> Span {
 
 /// Scales a span so that it ends at about `most` nanoseconds.
 fn ending_at(span: Span, most: u64) -> Span {
-    let (before, after) = (nanos(span.most).max(1), rounded(most).max(1));
+    let before = nanos(span.most).max(1);
+    let after = rounded(most).max(1);
     let least = u128::from(nanos(span.least)) * u128::from(after) / u128::from(before);
     Span { least: Duration::from_nanos(rounded(least as u64)), most: Duration::from_nanos(after) }
 }
@@ -251,24 +252,20 @@ fn written_knobs(group: &Group, draws: Draws) -> Knobs {
 
 /// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
 fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
-    let varies = scenario.swarm.knobs && draws.one_in("knobs", 2);
-    let vary_group = |group: &Group, written: &Knobs| {
-        let mut knobs = written.clone();
-        for knob in group.role.knobs.iter().filter(|knob| !knob.steady && !group.set.contains_key(knob.name)) {
+    let mut all = written.to_vec();
+    if !scenario.swarm.knobs || !draws.one_in("knobs", 2) {
+        return all;
+    }
+    for (group, knobs) in scenario.groups.iter().zip(&mut all) {
+        for knob in group.role.knobs {
+            let is_open = group.role.kind == RoleKind::System && !knob.steady && !group.set.contains_key(knob.name);
             let key = format!("knob/{}/{}", group.role.name, knob.name);
-            if draws.one_in(&format!("{key}/turned"), 4) {
+            if is_open && draws.one_in(&format!("{key}/turned"), 4) {
                 knobs.set(knob, vary_knob(knob, &mut draws.stream(&key)));
             }
         }
-        knobs
-    };
-    let groups = scenario.groups.iter().zip(written);
-    groups
-        .map(|(group, written)| match group.role.kind {
-            RoleKind::System if varies => vary_group(group, written),
-            _ => written.clone(),
-        })
-        .collect()
+    }
+    all
 }
 
 /// Draws a new value for a knob: within a factor of eight of its default, and in one case of four exactly at the limit.
@@ -276,7 +273,8 @@ fn vary_knob(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
     if knob.unit == Unit::Flag {
         return below(rng, 2);
     }
-    let (low, high) = (knob.default / 8, knob.default.saturating_mul(8).max(1));
+    let low = knob.default / 8;
+    let high = knob.default.saturating_mul(8).max(1);
     let value = match below(rng, 8) {
         0 => low,
         1 => high,
@@ -285,7 +283,7 @@ fn vary_knob(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
     legal(knob, value)
 }
 
-/// A quarter of the seeds heal the system early, so that it must converge from the middle of a storm.
+/// A quarter of the seeds heal the system early, so that it must converge from the middle of its faults.
 fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
     let whole = nanos(scenario.limits.safety);
     if !scenario.swarm.safety || !draws.one_in("safety/early", 4) {

@@ -1,9 +1,10 @@
-//! One simulated run: a storm, in which faults occur and safety is checked, then a healed system that must converge.
+//! One simulated run, in two phases:
 //!
-//! An engine can be copied, and advances by one slice of virtual time per call. A run can therefore report progress, be
-//! compared with another in lock-step, and be forked. Liveness checks use copies too: at drawn moments a copy heals
-//! only a core of the system, which must converge while the rest stays broken. These copies run only after the run
-//! itself has passed, so that a failure without them is reported in its simplest form.
+//! 1. **Safety** ([`Phase::Storm`]): faults occur, until the time is up or the workloads are done.
+//! 2. **Liveness** ([`Phase::Calm`]): the system is healed, and must converge before a deadline.
+//!
+//! The oracles check every mark in both. [`Engine::advance`] runs one slice of virtual time, and an engine can be
+//! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
 
 mod copies;
 mod steps;
@@ -38,6 +39,7 @@ pub struct Engine {
     phase: Phase,
     /// The end of the current slice, if single steps have begun it.
     slice: Option<Time>,
+    /// A reused buffer for the marks that the oracles have yet to see.
     marks: Vec<Observed>,
     /// All marks so far, if they are recorded.
     history: Option<Vec<Observed>>,
@@ -60,15 +62,22 @@ pub struct Engine {
     /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
     #[doc(hidden)]
     pub explains: bool,
-    /// What the oracles waited for in a run beyond its budget, and when to ask them again.
-    awaited: (Vec<(&'static str, String)>, Time),
+    stall: StallCheck,
     warnings: Vec<String>,
     /// Ends the run when it returns true.
     #[doc(hidden)]
     pub alarm: Option<Alarm>,
-    /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the judges.
+    /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the oracles.
     #[doc(hidden)]
     pub around_steps: fn(Option<u64>),
+}
+
+/// Detects that a run beyond its budget has stopped making progress.
+#[derive(Clone)]
+struct StallCheck {
+    /// The oracles that were waiting at the last check, with their reasons.
+    pending: Vec<(&'static str, String)>,
+    due: Time,
 }
 
 /// Called between slices: returns whether the run has taken too much real time. Does not affect runs that end in time.
@@ -77,9 +86,9 @@ pub type Alarm = Arc<dyn Fn() -> bool + Send + Sync>;
 /// The phase of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Faults occur until then.
+    /// The safety phase: faults occur until then.
     Storm(Time),
-    /// The system, or a core of it, is healed and must converge by then.
+    /// The liveness phase: the system, or a core of it, is healed and must converge by then.
     Calm(Time),
     /// The run is over.
     Over(End),
@@ -147,7 +156,7 @@ impl Engine {
             follows: None,
             healed: None,
             explains: true,
-            awaited: (Vec::new(), Time::ZERO),
+            stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
@@ -162,11 +171,11 @@ impl Engine {
 
     /// Runs until it is over.
     pub fn run_out(&mut self) {
-        while !matches!(self.phase, Phase::Over(_)) {
-            let was_safety_phase = matches!(self.phase, Phase::Storm(_));
+        while !self.is_over() {
+            let was_safety_phase = self.is_in_safety_phase();
             self.advance();
-            // Only here, where no caller can change the world between the healing and the end.
-            if was_safety_phase && matches!(self.phase, Phase::Calm(_)) {
+            // The copy's oracles can follow this run only in this loop, where no caller changes the world.
+            if was_safety_phase && self.is_in_liveness_phase() {
                 self.copy_oracles = self.copies.last().and_then(|copy| copy.oracles_to_follow(&self.world));
             }
         }
@@ -179,7 +188,7 @@ impl Engine {
         let core = self.core();
         let healed_at = self.healed_at();
         let Engine { world, judge, phase, healed, explains, warnings, history, .. } = self;
-        let end = if let Phase::Over(end) = phase { end } else { unreachable!("the run is over") };
+        let Phase::Over(end) = phase else { unreachable!("the run is over") };
         let waits = match (&end, healed) {
             (End::NotConverged, Some(healed)) if explains => {
                 // The handlers run again, and so do the panics that the scenario expects of children.
@@ -192,24 +201,23 @@ impl Engine {
 
     /// Runs one slice. Does nothing once the run is over.
     pub fn advance(&mut self) {
-        let Some((limit, until)) = self.slice() else { return };
-        if self.alarm.as_ref().is_some_and(|rings| rings()) {
+        let Some(limit) = self.slice_end() else { return };
+        if self.is_out_of_real_time() {
             self.phase = Phase::Over(End::Late);
             return;
         }
         // First the forks and liveness checks that are due in this slice.
         while self.perform_next_stop(limit) {}
         let Some(progress) = self.run_to(limit) else { return };
-        self.end_slice(until, progress);
+        self.end_slice(progress);
     }
 
     /// Runs to `limit` within the current phase, for callers that inject faults themselves. `None` once it is over.
     pub fn run_to(&mut self, limit: Time) -> Option<Progress> {
-        if let Phase::Over(_) = self.phase {
+        if self.is_over() {
             return None;
         }
-        let world = &mut self.world;
-        let ran = panics::caught(|| world.run_until(limit));
+        let ran = panics::caught(|| self.world.run_until(limit));
         self.check_marks(ran)
     }
 
@@ -224,14 +232,14 @@ impl Engine {
         if let Some(copy_oracles) = &mut self.copy_oracles {
             copy_oracles.observe(&self.marks);
         }
-        let judge = &mut self.judge;
-        let sound = self.marks.iter().all(|mark| judge.observe(mark));
+        let is_valid = self.marks.iter().all(|mark| self.judge.observe(mark));
         if let Some(history) = &mut self.history {
             history.append(&mut self.marks);
         }
         self.marks.clear();
         match ran {
-            _ if !sound => self.phase = Phase::Over(self.end_after_violation()),
+            // The marks precede any panic, so their violation is reported instead.
+            _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
             Err(caught) => self.phase = Phase::Over(End::Panicked(caught)),
             Ok(ran) => return Some(ran),
         }
@@ -239,11 +247,11 @@ impl Engine {
     }
 
     /// How a run with a broken invariant ends. If faults destroyed more data than the budget allows, a loss of data is
-    /// not a violation: the run is hopeless.
+    /// not a violation: the run is unrecoverable.
     fn end_after_violation(&mut self) -> End {
         let loss = self.judge.violation().filter(|violation| violation.loss);
         match loss {
-            Some(loss) if self.scenario.is_beyond_budget(self.world.damaged()) => {
+            Some(loss) if self.is_beyond_budget() => {
                 let damaged = liveness::hopeless(&self.scenario, self.world.damaged(), &self.core());
                 let why = damaged.unwrap_or_default();
                 self.warnings.push(format!("hopeless: {}, {why}", loss.signature()));
@@ -279,67 +287,81 @@ impl Engine {
         &mut self.world
     }
 
-    /// The ends of the current slice and of its phase; `None` once the run is over.
-    fn slice(&self) -> Option<(Time, Time)> {
-        let (Phase::Storm(until) | Phase::Calm(until)) = self.phase else { return None };
-        Some((self.slice.unwrap_or((self.world.now() + SLICE).min(until)), until))
+    /// The end of the current slice; `None` once the run is over.
+    fn slice_end(&self) -> Option<Time> {
+        let (Phase::Storm(deadline) | Phase::Calm(deadline)) = self.phase else { return None };
+        Some(self.slice.unwrap_or((self.world.now() + SLICE).min(deadline)))
     }
 
-    fn end_slice(&mut self, until: Time, progress: Progress) {
+    fn is_in_safety_phase(&self) -> bool {
+        matches!(self.phase, Phase::Storm(_))
+    }
+
+    fn is_in_liveness_phase(&self) -> bool {
+        matches!(self.phase, Phase::Calm(_))
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.phase, Phase::Over(_))
+    }
+
+    fn is_out_of_real_time(&self) -> bool {
+        self.alarm.as_ref().is_some_and(|alarm| alarm())
+    }
+
+    fn is_beyond_budget(&self) -> bool {
+        self.scenario.is_beyond_budget(self.world.damaged())
+    }
+
+    /// Decides whether the phase is over.
+    fn end_slice(&mut self, progress: Progress) {
         self.slice = None;
-        // Beyond the budget a copy ends by other rules. And the run's lists of files are not the copy's.
-        let mut copy_oracles =
-            self.copy_oracles.take().filter(|_| !self.scenario.is_beyond_budget(self.world.damaged()));
-        let has_passed = copy_oracles.as_mut().and_then(|it| it.has_passed(&self.world));
-        if has_passed == Some(true) {
-            self.copies.pop();
+        // The copy's oracles are set aside, so that they do not see the run's lists of files in `is_at_rest`.
+        let copy_oracles = self.take_undecided_copy_oracles();
+        let is_up = |deadline: Time| self.world.now() >= deadline || progress == Progress::Idle;
+        match self.phase {
+            _ if progress == Progress::Exhausted => self.phase = Phase::Over(End::Exhausted),
+            Phase::Storm(deadline) => self.end_safety_slice(is_up(deadline)),
+            Phase::Calm(deadline) => self.end_liveness_slice(is_up(deadline)),
+            Phase::Over(_) => {}
         }
-        self.phase = self.next_phase(until, progress);
         match self.phase {
             Phase::Over(End::Converged | End::Hopeless) => self.run_copies(),
-            _ => self.copy_oracles = copy_oracles.filter(|_| has_passed.is_none()),
+            _ => self.copy_oracles = copy_oracles,
         }
     }
 
-    fn next_phase(&mut self, until: Time, progress: Progress) -> Phase {
-        if progress == Progress::Exhausted {
-            return Phase::Over(End::Exhausted);
-        }
-        if matches!(self.phase, Phase::Calm(_)) && self.is_at_rest() {
-            return self.finish();
-        }
-        let late = self.world.now() >= until || progress == Progress::Idle;
-        match self.phase {
-            // An operator also works on an idle system.
-            Phase::Storm(_) if late || self.world.operator().is_none() && self.judge.is_quiescent() => {
-                if let Some(check) = self.checks.pop_back().filter(|check| check.at == AT_THE_END) {
-                    self.copy_for(&check);
-                }
-                self.checks.clear();
-                self.heal();
-                self.phase.clone()
+    fn end_safety_slice(&mut self, is_time_up: bool) {
+        // An operator also works on an idle system, so a run with one uses all of its time.
+        if is_time_up || (self.world.operator().is_none() && self.judge.is_quiescent()) {
+            // The copy comes first, because it must keep the faults outside its core.
+            if let Some(check) = self.checks.pop_back().filter(|check| check.at == AT_THE_END) {
+                self.copy_for(&check);
             }
-            Phase::Calm(_) if late => self.give_up(),
-            Phase::Calm(_) => {
-                if self.is_stalled_beyond_budget() {
-                    self.give_up()
-                } else {
-                    self.phase.clone()
-                }
-            }
-            _ => self.phase.clone(),
+            self.checks.clear();
+            self.heal();
+        }
+    }
+
+    fn end_liveness_slice(&mut self, is_time_up: bool) {
+        // `is_at_rest` ends the run if the lists of files break an invariant.
+        if self.is_at_rest() {
+            self.phase = self.finish();
+        } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget()) {
+            self.phase = self.give_up();
         }
     }
 
     /// Whether the run is beyond its budget and has stopped making progress. Such a run need not converge, and would
     /// spend the rest of its time restarting a process that has lost its data.
     fn is_stalled_beyond_budget(&mut self) -> bool {
-        if self.world.now() < self.awaited.1 || !self.scenario.is_beyond_budget(self.world.damaged()) {
+        if self.world.now() < self.stall.due || !self.is_beyond_budget() {
             return false;
         }
-        let before =
-            std::mem::replace(&mut self.awaited, (self.judge.panel.pending(), self.world.now() + STALL_TIMEOUT));
-        !before.0.is_empty() && before.0 == self.awaited.0
+        let pending = self.judge.panel.pending();
+        let is_stalled = !pending.is_empty() && pending == self.stall.pending;
+        self.stall = StallCheck { pending, due: self.world.now() + STALL_TIMEOUT };
+        is_stalled
     }
 
     /// Whether no oracle is waiting any more after healing. Lists the system's files first if an oracle needs them.
@@ -357,16 +379,16 @@ impl Engine {
         self.judge.converged()
     }
 
-    /// When the next fork or liveness check of the storm is due.
+    /// When the next fork or liveness check is due.
     fn next_stop(&self) -> Option<Time> {
         let stops = [self.forks.front().map(|fork| fork.at), self.checks.front().map(|check| check.at)];
-        stops.into_iter().flatten().min().filter(|_| matches!(self.phase, Phase::Storm(_)))
+        stops.into_iter().flatten().min().filter(|_| self.is_in_safety_phase())
     }
 
-    /// Runs to the next fork or liveness check of the storm up to `limit` and performs it; `false` if there is none. If
+    /// Runs to the next fork or liveness check up to `limit` and performs it; `false` if there is none. If
     /// both are due at the same moment, the fork comes first.
     fn perform_next_stop(&mut self, limit: Time) -> bool {
-        if !matches!(self.phase, Phase::Storm(_)) {
+        if !self.is_in_safety_phase() {
             return false;
         }
         let check = self.checks.front().map_or(AT_THE_END, |check| check.at);
@@ -389,14 +411,15 @@ impl Engine {
         self.world.reseed(seed);
     }
 
-    /// Ends the storm now and continues under another seed. Heals the core of `check`, or everything.
+    /// Ends the safety phase now and continues under another seed. Heals the core of `check`, or everything.
     #[doc(hidden)]
     pub fn calm(&mut self, seed: u64, check: Option<&Check>) {
         self.fork(seed);
         if let Phase::Storm(until) = self.phase {
-            (self.check, self.slice) = (check.cloned(), None);
+            self.check = check.cloned();
+            self.slice = None;
             self.heal();
-            // It has more work left than the run had, so it also gets the rest of the storm's time.
+            // The fork has more work left than the run had, so it also gets the unused time.
             if let Phase::Calm(deadline) = &mut self.phase {
                 *deadline = until + self.scenario.limits.liveness;
             }
@@ -412,24 +435,26 @@ impl Engine {
 
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
-        let world = &mut self.world;
-        if let Err(caught) = panics::caught(|| world.heal_core(&core)) {
+        if let Err(caught) = panics::caught(|| self.world.heal_core(&core)) {
             self.phase = Phase::Over(End::Panicked(caught));
             return;
         }
+        // Oracles must not wait for processes that stay broken.
         for (index, process) in self.world.plan().processes.iter().enumerate() {
             if !core.contains(&process.node) {
                 self.judge.excuse(ProcessId(index as u32));
             }
         }
-        self.world.lost().for_each(|process| self.judge.excuse(process));
+        for process in self.world.lost() {
+            self.judge.excuse(process);
+        }
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
     }
 
     fn finish(&mut self) -> Phase {
         // If the damage exceeds the budget, only the invariants that were checked during the run apply.
-        if !self.scenario.is_beyond_budget(self.world.damaged()) {
+        if !self.is_beyond_budget() {
             self.judge.finish();
         }
         Phase::Over(if self.judge.violation().is_some() { End::Violated } else { End::Converged })

@@ -13,7 +13,7 @@ use contract::{NodeId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 
-/// Stands for the end of the storm, as the time of a check.
+/// Stands for the end of the safety phase, as the time of a check.
 pub const AT_THE_END: Time = Time::MAX;
 
 /// A liveness check: a core to be healed on a copy of a run.
@@ -25,7 +25,7 @@ pub struct Check {
     pub core: BTreeSet<NodeId>,
 }
 
-/// The liveness checks of a seed in time order: up to two during the storm, and one at its end unless that core is the
+/// The liveness checks of a seed in time order: up to two during the safety phase, and one at its end unless that core is the
 /// whole system, which the run itself checks. Leaving nodes broken is a fault too, so no check comes before the
 /// scenario's own faults may begin.
 pub fn draw(scenario: &Scenario, drawn: &Drawn) -> Vec<Check> {

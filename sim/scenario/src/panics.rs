@@ -91,7 +91,7 @@ fn describe(info: &PanicHookInfo<'_>) -> Caught {
     let place =
         info.location().map_or_else(String::new, |at| format!("{}:{}", at.file().replace('\\', "/"), at.line()));
     let own = info.location().is_none_or(|at| places::is_own(Path::new(at.file())));
-    // A twin meets thousands of panics, and nobody reads them.
+    // A traced rerun meets thousands of panics, and nobody reads them.
     Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } }
 }
 

@@ -22,7 +22,8 @@ pub fn in_order<I: Send, R: Send>(
         items.into_iter().map(work).all(collect);
         return;
     }
-    let (items, results) = (Mutex::new(items.into_iter().enumerate()), Mutex::new(Vec::new()));
+    let items = Mutex::new(items.into_iter().enumerate());
+    let results = Mutex::new(Vec::new());
     let results = || results.lock().unwrap_or_else(PoisonError::into_inner);
     let work_on_next = || {
         // Also ends when another thread's panic has poisoned the lock.
@@ -51,7 +52,8 @@ fn coordinate(
         let (room, taken) = mpsc::sync_channel(AHEAD_MAX + threads);
         let (done, finished) = mpsc::channel();
         for _ in 0..threads {
-            let (room, done) = (room.clone(), done.clone());
+            let room = room.clone();
+            let done = done.clone();
             // Sending fails when the results are no longer wanted.
             scope.spawn(move || while room.send(()).is_ok() && work_on_next().is_some() && done.send(()).is_ok() {});
         }

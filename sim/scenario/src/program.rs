@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-/// The variable that tells a process that it is a twin: it repeats a run for the process that explains it.
+/// The variable that tells a process that it is a traced rerun: it repeats a run for the process that explains it.
 pub const TWIN: &str = "STORMPROOF_TWIN";
 
 static CALLED: OnceLock<String> = OnceLock::new();
@@ -21,7 +21,7 @@ pub fn command(arguments: &str) -> String {
     format!("{} {arguments}", CALLED.get().map_or("stormproof", |name| name))
 }
 
-/// Whether this process is a twin.
+/// Whether this process is a traced rerun.
 pub fn is_twin() -> bool {
     std::env::var_os(TWIN).is_some()
 }
@@ -32,7 +32,7 @@ pub const COPIES: std::ops::Range<u64> = 0x3000_0000_0000..0x5000_0000_0000;
 pub const COPY_SPACING: u64 = 1 << 32;
 /// Where the program itself begins; set before the first copy is made.
 pub static BASE: OnceLock<usize> = OnceLock::new();
-/// Called with the address of each new copy, before its code runs. A twin sets it, so that its copies are traced too.
+/// Called with the address of each new copy, before its code runs. A traced rerun sets it, so that its copies are traced too.
 pub static ON_COPY: OnceLock<fn(usize)> = OnceLock::new();
 
 /// The address in the program itself of code that may be in a copy.

@@ -49,7 +49,7 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// An application's roles and judges, together with the oracles that suit every application.
+    /// An application's roles and oracles, together with the oracles that suit every application.
     pub fn of(roles: Vec<Role>, own: impl IntoIterator<Item = OracleKind>) -> Registry {
         // Of several that object to the same fact, the first is reported. General ones come last.
         let oracles = own.into_iter().chain(oracles::all()).collect();

@@ -97,7 +97,8 @@ pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
 
 /// For how many nanoseconds at least one fault was active. Healing ends them all.
 fn time_under_faults(world: &World, healed_at: Time) -> u64 {
-    let (mut sum, mut until) = (0, 0);
+    let mut sum = 0;
+    let mut until = 0;
     for occurrence in world.decisions().iter().filter(|decision| !decision.message) {
         let begin = until.max(occurrence.at);
         until = until.max(occurrence.at + nanos(world.lasting(occurrence))).min(healed_at.0);

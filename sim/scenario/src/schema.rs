@@ -128,7 +128,8 @@ fn knob_schema(knob: &Knob) -> Value {
         Unit::Bytes => or_text(whole, SIZES),
         Unit::Time => json!({ "type": "string", "pattern": SPAN }),
         Unit::Rate => {
-            let (least, most) = (knob.least as f64 / 1e6, knob.most as f64 / 1e6);
+            let least = knob.least as f64 / 1e6;
+            let most = knob.most as f64 / 1e6;
             or_text(json!({ "type": "number", "minimum": least, "maximum": most }), RATES)
         }
         Unit::Flag => json!({ "anyOf": [{ "type": "boolean" }, { "const": "false..true" }] }),

@@ -67,7 +67,8 @@ pub fn unanswered_from_now(mut world: World, core: &BTreeSet<NodeId>) -> Vec<Tra
 /// Runs the world with a full trace. The pairs with the most undelivered messages come first.
 fn unanswered(world: &mut World, until: Time, core: &BTreeSet<NodeId>) -> Vec<Unanswered> {
     world.keep_whole_trace();
-    let (since, first) = (world.now(), world.events());
+    let since = world.now();
+    let first = world.events();
     while world.now() < until && world.events() - first < EVENTS_MAX {
         if world.run_until((world.now() + SLICE).min(until)) == Progress::Exhausted {
             break;
@@ -85,21 +86,23 @@ fn unanswered(world: &mut World, until: Time, core: &BTreeSet<NodeId>) -> Vec<Un
     found
 }
 
-fn sentence(world: &World, it: &Traffic, answered: bool, span: Duration) -> String {
+fn sentence(world: &World, traffic: &Traffic, answered: bool, span: Duration) -> String {
     let name = |process: ProcessId| &*world.plan().processes[process.0 as usize].name;
-    let why = world.obstacle(it.from, it.to).map_or(String::new(), |why| format!(" ({why})"));
+    let why = world.obstacle(traffic.from, traffic.to).map_or(String::new(), |why| format!(" ({why})"));
     let mut ends = Vec::new();
-    if it.lost > 0 {
-        ends.push(format!("{} lost{why}", it.lost));
+    if traffic.lost > 0 {
+        ends.push(format!("{} lost{why}", traffic.lost));
     }
-    if it.held > 0 {
-        ends.push(format!("{} under way or waiting{}", it.held, if it.lost > 0 { "" } else { &why }));
+    if traffic.held > 0 {
+        ends.push(format!("{} under way or waiting{}", traffic.held, if traffic.lost > 0 { "" } else { &why }));
     }
-    if it.delivered > 0 {
-        ends.push(format!("{} delivered", it.delivered));
+    if traffic.delivered > 0 {
+        ends.push(format!("{} delivered", traffic.delivered));
     }
     ends.push(if answered { "some answered" } else { "none answered" }.to_owned());
-    let count = it.lost + it.held + it.delivered;
-    let (from, to, span) = (name(it.from), name(it.to), span.as_secs_f64());
+    let count = traffic.lost + traffic.held + traffic.delivered;
+    let from = name(traffic.from);
+    let to = name(traffic.to);
+    let span = span.as_secs_f64();
     format!("{from} sent {} to {to} in the last {span} s: {}", counted(count, "message"), ends.join(", "))
 }

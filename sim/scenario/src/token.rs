@@ -47,9 +47,13 @@ impl Token {
             rest = before;
             Ok(value.to_owned())
         };
-        let (fingerprint, signature) = (last("fp")?, last("sig")?);
-        let (forks, aim, by) = (last("forks").ok(), last("aim").ok(), last("by").ok());
-        let (seed, hash) = (last("seed")?, last("hash")?);
+        let fingerprint = last("fp")?;
+        let signature = last("sig")?;
+        let forks = last("forks").ok();
+        let aim = last("aim").ok();
+        let by = last("by").ok();
+        let seed = last("seed")?;
+        let hash = last("hash")?;
         let bad = |what: &str, value: &str| format!("the token's {what} `{value}` is not a number");
         Ok(Token {
             path: rest.to_owned(),
@@ -74,7 +78,7 @@ impl Token {
     }
 }
 
-/// Quotes a word for a shell if necessary.
+/// Quotes a word for a shell if necessary. `shlex` would quote every token, because of its `=`.
 pub fn quoted_for_shell(word: &str) -> String {
     if !word.is_empty() && word.bytes().all(|b| b.is_ascii_alphanumeric() || b":=/._-+".contains(&b)) {
         word.to_owned()

@@ -91,7 +91,8 @@ pub fn rates(text: &str) -> Result<Bounds, String> {
 /// Parses both ends of a span; a single value stands for both.
 fn ends<T: Copy + PartialOrd>(text: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<(T, T), String> {
     let (first, last) = text.split_once("..").unwrap_or((text, text));
-    let (least, most) = (parse(first.trim())?, parse(last.trim())?);
+    let least = parse(first.trim())?;
+    let most = parse(last.trim())?;
     if least <= most {
         Ok((least, most))
     } else {
@@ -125,13 +126,15 @@ pub fn show_nanos(nanos: u64) -> String {
 
 /// Formats a span as in a scenario file.
 pub fn show_span(span: Span) -> String {
-    let (least, most) = (show_nanos(nanos(span.least)), show_nanos(nanos(span.most)));
+    let least = show_nanos(nanos(span.least));
+    let most = show_nanos(nanos(span.most));
     if least == most { least } else { format!("{least}..{most}") }
 }
 
 /// Formats bounds as in a scenario file, each end with `show`.
 pub fn show_bounds(bounds: Bounds, show: fn(u64) -> String) -> String {
-    let (least, most) = (show(bounds.least), show(bounds.most));
+    let least = show(bounds.least);
+    let most = show(bounds.most);
     if least == most { least } else { format!("{least}..{most}") }
 }
 
@@ -142,7 +145,8 @@ pub fn show_bytes(bytes: u64) -> String {
 
 /// Formats parts per million exactly, as a fraction.
 pub fn show_ppm(ppm: u64) -> String {
-    let (whole, rest) = (ppm / 1_000_000, ppm % 1_000_000);
+    let whole = ppm / 1_000_000;
+    let rest = ppm % 1_000_000;
     if rest == 0 {
         return format!("{whole}.0");
     }
@@ -169,7 +173,8 @@ fn show(value: u64, units: &[(&str, u64)]) -> String {
 fn quantity(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     let text = text.trim();
     let split = text.find(|c: char| c.is_ascii_alphabetic())?;
-    let (number, unit) = (text[..split].trim_end(), &text[split..]);
+    let number = text[..split].trim_end();
+    let unit = &text[split..];
     let &(_, size) = units.iter().find(|(name, _)| *name == unit)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let only_digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());

@@ -139,7 +139,9 @@ impl Verdict {
     /// The same verdict with readable facts: see `legible`.
     pub fn named(mut self, plan: &Plan) -> Verdict {
         if matches!(self.exit, Exit::Violated | Exit::NotConverged) {
-            self.facts.iter_mut().for_each(|fact| *fact = legible::named(fact, plan));
+            for fact in &mut self.facts {
+                *fact = legible::named(fact, plan);
+            }
         }
         self
     }
@@ -148,7 +150,8 @@ impl Verdict {
     pub fn not_deterministic(mut self, difference: Vec<String>) -> Verdict {
         self.exit = Exit::NotDeterministic;
         self.signature = Some("two runs of one seed differ".to_owned());
-        (self.oracle, self.invariant) = (None, None);
+        self.oracle = None;
+        self.invariant = None;
         self.facts = difference;
         self
     }
@@ -203,7 +206,9 @@ impl Verdict {
     pub fn object(&self) -> Value {
         let mut object = self.record();
         let details = ["facts", "evidence", "idle", "coverage", "explored"];
-        object.as_object_mut().into_iter().for_each(|object| object.retain(|key, _| !details.contains(&&**key)));
+        if let Some(object) = object.as_object_mut() {
+            object.retain(|key, _| !details.contains(&&**key));
+        }
         object
     }
 

@@ -72,7 +72,8 @@ impl Explorer {
     /// The first violation.
     pub fn explore(&self) -> Result<Explored, Box<Found>> {
         let mut explored = Explored::default();
-        let (mut seen, mut open) = (BTreeSet::new(), vec![self.start()]);
+        let mut seen = BTreeSet::new();
+        let mut open = vec![self.start()];
         while let Some(mut state) = open.pop() {
             if !seen.insert(state.key()) {
                 continue;

@@ -30,7 +30,7 @@ pub struct State {
     working: usize,
     marks: Vec<(ProcessId, Mark)>,
     panel: Rc<Panel>,
-    /// Identifies everything that the judges were told.
+    /// Identifies everything that the oracles were told.
     told: u64,
     last: Option<Rc<Step>>,
 }
@@ -140,7 +140,8 @@ impl State {
         if self.queue.is_empty() && self.late.is_empty() {
             let next = self.timers.iter().min().copied();
             let (Some(next), Some(waits)) = (next, self.left.waits.checked_sub(1)) else { return false };
-            (self.now, self.left.waits) = (next.due, waits);
+            self.now = next.due;
+            self.left.waits = waits;
             self.timers.retain(|timer| *timer != next);
             self.queue.push_back(Event::Timer(next));
         }
@@ -172,9 +173,11 @@ impl State {
     fn run(&mut self, plan: &Plan, event: &Event, cut: Option<Cut>) -> Effects {
         let me = event.process();
         let node = plan.processes[me.0 as usize].node.0 as usize;
-        let (process, disk) = (&mut self.processes[me.0 as usize], Rc::make_mut(&mut self.disks[node]));
+        let process = &mut self.processes[me.0 as usize];
+        let disk = Rc::make_mut(&mut self.disks[node]);
         disk.fuel = cut.map(|cut| cut.calls as u32);
-        let (now, draws) = (self.now, &mut process.draws);
+        let now = self.now;
+        let draws = &mut process.draws;
         let mut desk = Desk { me, now, draws, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
         let mut cell = event.happen(plan, process.cell.take(), &mut desk);
         let Desk { mut sent, set, marks, .. } = desk;
@@ -216,7 +219,7 @@ impl State {
         self.queue.extend(Vec::into_iter(due).map(Event::Timer));
     }
 
-    /// Shows the judges what workloads have reported. `from` is the mark after which events may happen in any order.
+    /// Shows the oracles what workloads have reported. `from` is the mark after which events may happen in any order.
     ///
     /// # Errors
     /// What they find.

@@ -22,7 +22,8 @@ pub fn draw(scenario: &Scenario, draws: Draws) -> Hardware {
         let is_open = scenario.swarm.capacities && !scenario.hardware.said.contains(key);
         is_open.then(|| draws.stream(&format!("hardware/{key}")))
     };
-    let (network, disk) = (&mut drawn.network, &mut drawn.disk);
+    let network = &mut drawn.network;
+    let disk = &mut drawn.disk;
     for (key, span) in [
         ("latency", &mut network.latency),
         ("local", &mut network.local),

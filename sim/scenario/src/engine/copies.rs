@@ -1,8 +1,6 @@
-//! Judges a liveness copy without running it.
+//! Liveness checks: copies of a run that heal only a core, which must converge while the rest stays broken.
 //!
-//! If nothing is broken outside its core when the storm ends, a copy has the same events as the run itself. Only its
-//! oracles differ, since they excuse the nodes outside the core. So they read the run's marks. A copy that does not pass
-//! that way is run after all, and its failure is reported as usual.
+//! The copies run only after the run itself has passed, so that a failure is reported in its simplest form.
 
 use super::{End, Engine, Phase};
 use crate::judge::Judge;
@@ -18,6 +16,7 @@ impl Engine {
         if self.world.operator().is_some_and(|operator| operator.is_busy()) {
             return;
         }
+        // Taken out, so that the clone does not contain the earlier copies.
         let mut copies = std::mem::take(&mut self.copies);
         let mut copy = Engine {
             checks: VecDeque::new(),
@@ -53,8 +52,21 @@ impl Engine {
     pub(super) fn oracles_to_follow(&self, original: &World) -> Option<CopyOracles> {
         let core = self.core();
         let is_same = (self.world.now(), self.world.fingerprint()) == (original.now(), original.fingerprint());
-        let is_alike = is_same && matches!(self.phase, Phase::Calm(_)) && self.world.is_whole_around(&core);
+        let is_alike = is_same && self.is_in_liveness_phase() && self.world.is_whole_around(&core);
         is_alike.then(|| CopyOracles { judge: self.judge.clone(), core })
+    }
+
+    /// Takes the last copy's oracles, and returns them if they still wait. Drops that copy if they have passed.
+    pub(super) fn take_undecided_copy_oracles(&mut self) -> Option<CopyOracles> {
+        let mut oracles = self.copy_oracles.take()?;
+        if self.is_beyond_budget() {
+            return None; // Such a copy ends by other rules, so it has to run.
+        }
+        let Some(has_passed) = oracles.has_passed(&self.world) else { return Some(oracles) };
+        if has_passed {
+            self.copies.pop();
+        }
+        None
     }
 
     /// Which core was healed on this copy, and when; `None` if this is not a copy.
@@ -70,21 +82,27 @@ impl Engine {
     }
 }
 
-/// The oracles of a copy, which follow the original run.
+/// Checks a copy without running it.
+///
+/// If nothing is broken outside its core when the safety phase ends, a copy has the same events as the run itself. Only
+/// its oracles differ, since they excuse the nodes outside the core. So they read the run's marks. A copy that does not
+/// pass that way is run after all, and its failure is reported as usual.
 #[derive(Clone)]
 pub(crate) struct CopyOracles {
-    pub(crate) judge: Judge,
-    pub(crate) core: BTreeSet<NodeId>,
+    judge: Judge,
+    core: BTreeSet<NodeId>,
 }
 
 impl CopyOracles {
     /// Processes the run's next marks.
     pub(crate) fn observe(&mut self, marks: &[Observed]) {
-        marks.iter().for_each(|mark| _ = self.judge.observe(mark));
+        for mark in marks {
+            self.judge.observe(mark);
+        }
     }
 
     /// Whether the copy would have passed, if it would be over at the end of this slice.
-    pub(crate) fn has_passed(&mut self, world: &World) -> Option<bool> {
+    fn has_passed(&mut self, world: &World) -> Option<bool> {
         if self.judge.violation().is_none() && !self.is_at_rest(world) {
             return None;
         }

@@ -9,8 +9,8 @@ impl Engine {
     /// Handles one event, or stops at the end of a slice, at a fork or at a liveness check. Stepping gives the same run
     /// as [`Engine::advance`], except that a broken invariant ends the run right at its event.
     pub fn step(&mut self) {
-        let Some((limit, until)) = self.slice() else { return };
-        if self.slice.is_none() && self.alarm.as_ref().is_some_and(|rings| rings()) {
+        let Some(limit) = self.slice_end() else { return };
+        if self.slice.is_none() && self.is_out_of_real_time() {
             self.phase = Phase::Over(End::Late);
             return;
         }
@@ -22,13 +22,12 @@ impl Engine {
         }
         // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
         let stop = self.next_stop().filter(|stop| *stop <= limit);
-        let world = &mut self.world;
-        (self.around_steps)(Some(world.events() + 1));
-        let ran = panics::caught(|| world.step_until(stop.unwrap_or(limit)));
+        (self.around_steps)(Some(self.world.events() + 1));
+        let ran = panics::caught(|| self.world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
         if let Some(Some(progress)) = self.check_marks(ran) {
             if !self.perform_next_stop(limit) {
-                self.end_slice(until, progress);
+                self.end_slice(progress);
             }
             self.switch_to_followed_copy();
         }
@@ -36,7 +35,7 @@ impl Engine {
 
     /// The true virtual time of the next step; `None` once the run is over.
     pub fn next_at(&mut self) -> Option<Time> {
-        let (limit, _) = self.slice()?;
+        let limit = self.slice_end()?;
         Some(self.world.next_event_at().map_or(limit, |next| next.min(limit)))
     }
 
@@ -50,7 +49,7 @@ impl Engine {
     #[doc(hidden)]
     pub fn follow(&mut self, check: Option<&Check>, events: u64) {
         self.follows = check.cloned();
-        while self.world.events() < events && !matches!(self.phase, Phase::Over(_)) {
+        while self.world.events() < events && !self.is_over() {
             self.step();
             self.copies.clear();
         }

@@ -55,14 +55,18 @@ impl TrialDisk {
     /// The disk as a crash left it, for the next start of the process.
     pub fn after_crash(left: FileSystem) -> TrialDisk {
         let clock = left.latest_stamp();
-        let (handles, points) = (Vec::new(), Vec::new());
+        let handles = Vec::new();
+        let points = Vec::new();
         TrialDisk { disk: left, handles, clock, refusal: None, refused: false, short: false, takers: 0, points }
     }
 
     /// Makes one call fail for lack of space: of the calls that need space from now on, number `after`, counted from 0;
     /// `None` for none. If that call is a write of at least two bytes, it writes half, and the next call fails instead.
     pub fn refuse(&mut self, after: Option<u32>) {
-        (self.refusal, self.refused, self.short, self.takers) = (after, false, false, 0);
+        self.refusal = after;
+        self.refused = false;
+        self.short = false;
+        self.takers = 0;
     }
 
     /// Counts a call that needs space; returns whether it gets it.
@@ -88,7 +92,9 @@ impl TrialDisk {
             return Err(DiskError::NoSpace);
         }
         // The next call, most likely for the rest, finds no space.
-        (self.refusal, self.refused, self.short) = (Some(self.takers), false, true);
+        self.refusal = Some(self.takers);
+        self.refused = false;
+        self.short = true;
         Ok(len / 2)
     }
 

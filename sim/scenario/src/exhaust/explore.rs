@@ -2,7 +2,7 @@
 
 use super::disk::TrialDisk;
 use super::restart::{Outcome, Restart, Restarts};
-use super::subject::{Model, Protocol, Shown, State};
+use super::subject::{Abort, Model, Protocol, Shown, State};
 use super::{Counts, Crash, Failure, Options, Report};
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
@@ -33,8 +33,9 @@ struct Scene {
 struct Later {
     scene: Rc<Scene>,
     fates: Option<Fates>,
-    /// The model before and after the recovery.
-    models: (Model, Model),
+    /// The model before the recovery.
+    before: Model,
+    after: Model,
     restart: Rc<Restart>,
 }
 
@@ -55,7 +56,9 @@ impl<'p> Explorer<'p> {
     /// A search that has not started.
     pub fn new(protocol: &'p dyn Protocol, options: &'p Options, tick: &'p mut dyn FnMut(&Counts)) -> Self {
         let restarts = Restarts::new(protocol, options);
-        let (counts, judged, later) = (Counts::default(), BTreeSet::new(), Vec::new());
+        let counts = Counts::default();
+        let judged = BTreeSet::new();
+        let later = Vec::new();
         Explorer { protocol, options, tick, counts, restarts, judged, later }
     }
 
@@ -98,7 +101,7 @@ impl<'p> Explorer<'p> {
         for point in std::mem::take(&mut disk.points) {
             self.crash(&model, point.disk, format!("in the first start, after `{}`", point.call), &[])?;
         }
-        let (state, found) = recovered.map_err(|why| Failure::after(&[]).refused(why))?;
+        let (state, found) = recovered.map_err(|why| Failure::after(&[]).refused(&why))?;
         let model = self.find(&model, &Ok(found), || Failure::after(&[]))?;
         self.crash(&model, disk.disk.clone(), "after the first start".to_owned(), &[])?;
         Ok(Node { disk, state, model, steps: Vec::new(), refused: false })
@@ -163,8 +166,8 @@ impl<'p> Explorer<'p> {
             if self.judged.insert((model.clone(), left.digest)) {
                 let restart = self.restarts.restart(&left, &mut self.counts);
                 let after = self.find(model, &restart.outcome, || scene.story(left.fates.as_ref()))?;
-                let models = (model.clone(), after);
-                self.later.push(Later { scene: Rc::clone(&scene), fates: left.fates, models, restart });
+                let before = model.clone();
+                self.later.push(Later { scene: Rc::clone(&scene), fates: left.fates, before, after, restart });
             }
         }
         Ok(())
@@ -172,7 +175,7 @@ impl<'p> Explorer<'p> {
 
     /// Checks recoveries from a second crash, during and after each recovery of the current length.
     fn judge_second_crashes(&self) -> Checked {
-        for Later { scene, fates, models: (before, after), restart } in &self.later {
+        for Later { scene, fates, before, after, restart } in &self.later {
             let story = || scene.story(fates.as_ref());
             for next in &restart.inside {
                 self.find(before, &next.outcome, || story().second(&next.crash))?;
@@ -186,7 +189,7 @@ impl<'p> Explorer<'p> {
 
     /// Checks one more operation after each of these recoveries, and a crash after that.
     fn judge_one_more(&self, later: &[Later]) -> Checked {
-        for Later { scene, fates, models: (_, after), restart } in later {
+        for Later { scene, fates, after, restart, .. } in later {
             for more in &restart.more {
                 let told = || match &more.ack {
                     Ok(ack) => format!("{:?} -> {ack:?}", more.op),
@@ -206,7 +209,7 @@ impl<'p> Explorer<'p> {
     /// The model after a recovery.
     fn find(&self, model: &Model, outcome: &Outcome, story: impl FnOnce() -> Failure) -> Checked<Model> {
         match outcome {
-            Err(why) => Err(story().refused(why.clone())),
+            Err(why) => Err(story().refused(why)),
             Ok(found) => {
                 let judged = self.protocol.judge_recovery(model, found);
                 judged.map_err(|why| story().broken(format!("{:?}", found.shown), why))
@@ -238,7 +241,9 @@ impl Restart {
 /// Builders for a failure, starting from the steps that led to it.
 impl Failure {
     fn after(steps: &[String]) -> Failure {
-        let (then, found, why) = (Vec::new(), String::new(), String::new());
+        let then = Vec::new();
+        let found = String::new();
+        let why = String::new();
         Failure { steps: steps.to_vec(), crash: None, then, second: None, found, why }
     }
 
@@ -251,8 +256,11 @@ impl Failure {
         Failure { second: Some(crash.clone()), ..self }
     }
 
-    fn refused(self, why: String) -> Box<Failure> {
-        self.broken(why, "the recovery did not come to its end, and nothing but crashes had happened".to_owned())
+    fn refused(self, why: &Abort) -> Box<Failure> {
+        self.broken(
+            why.to_string(),
+            "the recovery did not come to its end, and nothing but crashes had happened".to_owned(),
+        )
     }
 
     fn broken(self, found: String, why: String) -> Box<Failure> {

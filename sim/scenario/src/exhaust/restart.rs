@@ -2,7 +2,7 @@
 //! each distinct disk state is restarted once.
 
 use super::disk::TrialDisk;
-use super::subject::{Found, Protocol, Shown};
+use super::subject::{Abort, Found, Protocol, Shown};
 use super::{Counts, Crash, Options};
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// What a recovery read back, or why it failed.
-pub type Outcome = Result<Found, String>;
+pub type Outcome = Result<Found, Abort>;
 
 /// Everything that can follow one state of the disk.
 pub struct Restart {
@@ -35,7 +35,7 @@ pub struct Next {
 pub struct More {
     pub op: Shown,
     /// What was acknowledged, or why the process ended.
-    pub ack: Result<Shown, String>,
+    pub ack: Result<Shown, Abort>,
     /// Outcomes after a crash at that point.
     pub ends: Vec<Next>,
 }
@@ -79,7 +79,8 @@ impl<'p> Restarts<'p> {
 
     /// The distinct states that a crash of `disk` in this boot may leave, likeliest first.
     pub fn crash(&self, disk: &FileSystem, boot: u64, counts: &mut Counts) -> Vec<Left> {
-        let (mut seen, mut all) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut all = Vec::new();
         let mut leave = |disk: FileSystem, boot: u64, fates: Option<&Fates>| {
             let digest = disk.digest() ^ u128::from(boot);
             if seen.insert(digest) {
@@ -133,7 +134,8 @@ impl<'p> Restarts<'p> {
         boot: u64,
         counts: &mut Counts,
     ) -> Vec<Next> {
-        let (mut nexts, mut states) = (Vec::<Next>::new(), BTreeSet::<u128>::new());
+        let mut nexts = Vec::<Next>::new();
+        let mut states = BTreeSet::<u128>::new();
         for (disk, place) in disks {
             let after = self.aftermath(disk, boot);
             counts.omitted += after.omitted;
@@ -156,7 +158,9 @@ impl<'p> Restarts<'p> {
         if let Some(known) = self.aftermaths.get(&key) {
             return Rc::clone(known);
         }
-        let (mut counts, mut states, mut nexts) = (Counts::default(), Vec::new(), Vec::<Next>::new());
+        let mut counts = Counts::default();
+        let mut states = Vec::new();
+        let mut nexts = Vec::<Next>::new();
         for left in self.crash(disk, boot, &mut counts) {
             states.push(left.digest);
             let outcome = self.outcome(&left);

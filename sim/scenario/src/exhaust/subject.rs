@@ -91,13 +91,33 @@ impl PartialEq for Found {
     }
 }
 
+/// Why a recovery or an operation did not finish.
+#[derive(Clone, PartialEq)]
+pub(crate) enum Abort {
+    /// The protocol returned this error.
+    Failed(String),
+    Panicked {
+        place: String,
+        message: String,
+    },
+}
+
+impl std::fmt::Display for Abort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Abort::Failed(why) => f.write_str(why),
+            Abort::Panicked { place, message } => write!(f, "panicked at {place}: {message}"),
+        }
+    }
+}
+
 /// The methods of a [`FileProtocol`]. Panics of recoveries and operations become errors.
-pub trait Protocol {
+pub(crate) trait Protocol {
     fn tells_boots_apart(&self) -> bool;
     fn operations(&self, step: usize) -> Vec<Shown>;
     fn empty_model(&self) -> Model;
-    fn recover(&self, boot: u64, disk: &mut TrialDisk) -> Result<(State, Found), String>;
-    fn apply(&self, state: &State, op: &Shown, disk: &mut TrialDisk) -> Result<(State, Shown), String>;
+    fn recover(&self, boot: u64, disk: &mut TrialDisk) -> Result<(State, Found), Abort>;
+    fn apply(&self, state: &State, op: &Shown, disk: &mut TrialDisk) -> Result<(State, Shown), Abort>;
     /// The model after an operation, which was cut short if it has no acknowledgement.
     fn judge_operation(&self, model: &Model, op: &Shown, ack: Option<&Shown>) -> Result<Model, String>;
     /// The model after a recovery.
@@ -117,13 +137,13 @@ impl<P: FileProtocol> Protocol for P {
         Ordered::new(Rc::new(P::Model::default()))
     }
 
-    fn recover(&self, boot: u64, disk: &mut TrialDisk) -> Result<(State, Found), String> {
+    fn recover(&self, boot: u64, disk: &mut TrialDisk) -> Result<(State, Found), Abort> {
         let (state, found) = caught(|| self.restart(boot, &mut Disk::new(disk)))?;
         let found = Rc::new(found);
         Ok((Rc::new(state), Found { value: Ordered::new(Rc::clone(&found)), shown: found }))
     }
 
-    fn apply(&self, state: &State, op: &Shown, disk: &mut TrialDisk) -> Result<(State, Shown), String> {
+    fn apply(&self, state: &State, op: &Shown, disk: &mut TrialDisk) -> Result<(State, Shown), Abort> {
         let mut state = typed::<P::State>(&**state).clone();
         let ack = caught(|| FileProtocol::apply(self, &mut state, typed(&**op), &mut Disk::new(disk)))?;
         Ok((Rc::new(state), Rc::new(ack)))
@@ -150,7 +170,9 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
 }
 
 /// Turns a panic into an error. The protocol's state is not used after that; the disk is, as after any crash.
-fn caught<T>(body: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    let panicked = |caught: Caught| Err(format!("panicked at {}: {}", caught.place, caught.message));
-    panics::caught(body).unwrap_or_else(panicked)
+fn caught<T>(body: impl FnOnce() -> Result<T, String>) -> Result<T, Abort> {
+    match panics::caught(body) {
+        Ok(result) => result.map_err(Abort::Failed),
+        Err(Caught { place, message, .. }) => Err(Abort::Panicked { place, message }),
+    }
 }

@@ -38,7 +38,9 @@ pub fn learn(scenario: &Scenario, registry: &Registry) -> Result<Lessons, PlanEr
     for nth in 0..RUNS {
         let mut drawn = draw::draw(scenario, FIRST_SEED + nth, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
         if nth == 0 {
-            drawn.settings.faults.iter_mut().for_each(|fault| fault.limit = 0);
+            for fault in &mut drawn.settings.faults {
+                fault.limit = 0;
+            }
         }
         lessons.add(scenario, registry, &drawn);
     }

@@ -42,9 +42,17 @@ pub struct Watch {
     roles: Arc<[u64]>,
     /// For each process its last two marks.
     last: Vec<[u64; 2]>,
-    /// The latest mark of the run, and the latest mark of another process than that one's, each with its process.
-    latest: [(usize, u64); 2],
+    /// The latest mark of the run, and the latest mark of another process than that one's.
+    latest: [Latest; 2],
 }
+
+#[derive(Clone, Copy, Debug)]
+struct Latest {
+    process: usize,
+    mark: u64,
+}
+
+const NO_MARK: Latest = Latest { process: usize::MAX, mark: 0 };
 
 impl Watch {
     /// For a run of that plan, from its start.
@@ -54,7 +62,7 @@ impl Watch {
             xxh3_64_with_seed(name.as_bytes(), xxh3_64(plan.nodes[process.node.0 as usize].role.as_bytes()))
         };
         let roles: Arc<[u64]> = plan.processes.iter().map(role).collect();
-        Watch { last: vec![[0; 2]; roles.len()], roles, latest: [(usize::MAX, 0); 2] }
+        Watch { last: vec![[0; 2]; roles.len()], roles, latest: [NO_MARK; 2] }
     }
 
     /// The states that this mark completes.
@@ -63,11 +71,11 @@ impl Watch {
         let mark = xxh3_64_with_seed(seen.mark.kind.as_bytes(), self.roles[process]);
         let [before, last] = self.last[process];
         self.last[process] = [last, mark];
-        let (_, elsewhere) = self.latest.into_iter().find(|(other, _)| *other != process).unwrap_or_default();
-        if self.latest[0].0 != process {
+        let elsewhere = self.latest.into_iter().find(|latest| latest.process != process).unwrap_or(NO_MARK).mark;
+        if self.latest[0].process != process {
             self.latest[1] = self.latest[0];
         }
-        self.latest[0] = (process, mark);
+        self.latest[0] = Latest { process, mark };
         [hash(&[before, last, mark]), hash(&[elsewhere, mark])]
     }
 }
@@ -82,7 +90,7 @@ mod tests {
     use contract::{Mark, ProcessId, Time};
 
     fn watch() -> Watch {
-        Watch { roles: Arc::new([1, 1, 2]), last: vec![[0; 2]; 3], latest: [(usize::MAX, 0); 2] }
+        Watch { roles: Arc::new([1, 1, 2]), last: vec![[0; 2]; 3], latest: [NO_MARK; 2] }
     }
 
     fn said(watch: &mut Watch, process: u32, kind: &'static str) -> [u64; 2] {

@@ -73,7 +73,7 @@ pub enum Vocabulary {
     Oracle,
     Workload,
     Defect,
-    /// How many nodes an occurrence strikes.
+    /// How many nodes an occurrence affects.
     Scope,
     /// File systems that a disk may behave like.
     Profile,

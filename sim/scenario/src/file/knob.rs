@@ -3,7 +3,7 @@
 
 use crate::diagnostic::{Diagnostic, Sink, unknown};
 use crate::file::reader::{self, Place, Placed};
-use crate::file::value::{float, integer};
+use crate::file::value::{Bad, float, integer};
 use crate::units::{self, Bounds, show_bounds};
 use contract::knobs::{Knob, Unit};
 use contract::plan::Role;
@@ -28,8 +28,10 @@ pub fn read(role: &Role, name: &str, place: Place, value: &Placed<'_>, sink: &Si
     match bounds(knob, value.get_ref()) {
         Ok(bounds) if knob.least <= bounds.least && bounds.most <= knob.most => Some((knob.name, bounds)),
         Ok(_) => report(format!("knob `{name}` must lie in {}", range(knob)), "out of range".to_owned()),
-        Err(Some(why)) => report(why, "not valid here".to_owned()),
-        Err(None) => report(format!("knob `{name}` must be {}", texts(knob.unit).2), reader::found(value)),
+        Err(Bad::Content(why)) => report(why, "not valid here".to_owned()),
+        Err(Bad::Type | Bad::Name) => {
+            report(format!("knob `{name}` must be {}", expected(knob.unit)), reader::found(value))
+        }
     }
 }
 
@@ -41,7 +43,7 @@ pub fn show(knob: &Knob, value: u64) -> String {
 /// A knob's value or span as written in a file.
 pub fn show_set(knob: &Knob, set: Bounds) -> String {
     let is_text = set.least < set.most || matches!(knob.unit, Unit::Bytes | Unit::Time);
-    let text = show_bounds(set, texts(knob.unit).1);
+    let text = show_bounds(set, format_of(knob.unit));
     if is_text { format!("\"{text}\"") } else { text }
 }
 
@@ -50,39 +52,51 @@ pub fn range(knob: &Knob) -> String {
     format!("{}..={}", show(knob, knob.least), show(knob, knob.most))
 }
 
-type Read = fn(&str) -> Result<Bounds, String>;
-type Show = fn(u64) -> String;
-
-/// For each unit: how to parse a value, how to format it, and a description of what to write.
-fn texts(unit: Unit) -> (Read, Show, &'static str) {
+fn format_of(unit: Unit) -> fn(u64) -> String {
     match unit {
-        Unit::Count => (units::numbers, |it| it.to_string(), "a whole number or a span, as in 8 or \"1..16\""),
-        Unit::Bytes => (units::sizes, units::show_bytes, "a size or a span, as in 4096 or \"4KiB..64KiB\""),
-        Unit::Time => (units::times, units::show_nanos, "a duration or a span, as in \"250ms\" or \"1s..5s\""),
-        Unit::Rate => (units::rates, units::show_ppm, "a number a second or a span, as in 50.0 or \"0.5..200\""),
-        Unit::Flag => (units::numbers, |it| (it != 0).to_string(), "true or false"),
+        Unit::Count => |count| count.to_string(),
+        Unit::Bytes => units::show_bytes,
+        Unit::Time => units::show_nanos,
+        Unit::Rate => units::show_ppm,
+        Unit::Flag => |flag| (flag != 0).to_string(),
     }
 }
 
-/// The value or span in the knob's unit; `Err(None)` if the value has the wrong type.
-fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Option<String>> {
-    let outside = || Some(format!("knob `{}` must lie in {}", knob.name, range(knob)));
+fn expected(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Count => "a whole number or a span, as in 8 or \"1..16\"",
+        Unit::Bytes => "a size or a span, as in 4096 or \"4KiB..64KiB\"",
+        Unit::Time => "a duration or a span, as in \"250ms\" or \"1s..5s\"",
+        Unit::Rate => "a number a second or a span, as in 50.0 or \"0.5..200\"",
+        Unit::Flag => "true or false",
+    }
+}
+
+/// The value or span in the knob's unit.
+fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Bad> {
+    let outside = || Bad::Content(format!("knob `{}` must lie in {}", knob.name, range(knob)));
     if knob.unit == Unit::Flag {
         if value.as_str() == Some("false..true") {
             return Ok(Bounds { least: 0, most: 1 });
         }
-        return value.as_bool().map(|on| Bounds::exactly(u64::from(on))).ok_or(None);
+        return value.as_bool().map(|on| Bounds::exactly(u64::from(on))).ok_or(Bad::Type);
     }
     if let Some(text) = value.as_str() {
-        return texts(knob.unit).0(text).map_err(Some);
+        let parsed = match knob.unit {
+            Unit::Count | Unit::Flag => units::numbers(text),
+            Unit::Bytes => units::sizes(text),
+            Unit::Time => units::times(text),
+            Unit::Rate => units::rates(text),
+        };
+        return parsed.map_err(Bad::Content);
     }
     let number = match knob.unit {
-        Unit::Rate => match float(value).ok_or(None)? {
+        Unit::Rate => match float(value).ok_or(Bad::Type)? {
             rate if (0.0..=1e12).contains(&rate) => (rate * 1e6).round() as u64,
             _ => return Err(outside()),
         },
-        Unit::Count | Unit::Bytes => integer(value).ok_or(None)?.map_err(|()| outside())?,
-        Unit::Time | Unit::Flag => return Err(None),
+        Unit::Count | Unit::Bytes => integer(value).ok_or(Bad::Type)?.map_err(|()| outside())?,
+        Unit::Time | Unit::Flag => return Err(Bad::Type),
     };
     Ok(Bounds::exactly(number))
 }

@@ -1,4 +1,4 @@
-//! Reads a scenario that is `like` a sound one: the same nodes, faults and judges, with a planted defect switched on.
+//! Reads a scenario that is `like` a sound one: the same nodes, faults and oracles, with a planted defect switched on.
 //!
 //! If the defect is found there, the sound scenario is able to find it. A scenario written for the defect cannot prove
 //! that.
@@ -93,14 +93,16 @@ fn read_sound(path: &str, top: &Section<'_>) -> Result<Option<Scenario>, FileErr
 
 /// Resolves `name` relative to the folder of the file `path`.
 fn beside(path: &str, name: &str) -> String {
-    let (mut folder, mut rest) = (Path::new(path).parent().unwrap_or(Path::new("")), name);
+    let mut folder = Path::new(path).parent().unwrap_or(Path::new(""));
+    let mut rest = name;
     while let (Some(_), Some(above), Some(shorter)) = (folder.file_name(), folder.parent(), rest.strip_prefix("../")) {
-        (folder, rest) = (above, shorter);
+        folder = above;
+        rest = shorter;
     }
     folder.join(rest).to_string_lossy().replace('\\', "/")
 }
 
-/// Reads the defect and who must catch it. The judges must be among those of the sound scenario.
+/// Reads the defect and who must catch it. The oracles must be among those of the sound scenario.
 fn read_expect(top: &Section<'_>, sound: &Scenario) -> Expect {
     top.required("expect");
     let Some(section) = top.section("expect") else { return Expect::default() };

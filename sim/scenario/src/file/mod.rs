@@ -84,7 +84,7 @@ pub enum Strategy {
     /// Each seed draws its run independently.
     #[default]
     Uniform,
-    /// Faults strike right after processes report events such as recoveries, rotations and grants.
+    /// Faults occur right after processes report events such as recoveries, rotations and grants.
     Biased,
     /// Nodes have priorities that change a few times; messages to and from low-priority nodes are delayed.
     Pct,
@@ -150,11 +150,11 @@ pub struct HostSettings {
 pub struct FaultAsk {
     /// The kind of fault.
     pub kind: FaultKind,
-    /// The nodes it may strike.
+    /// The nodes that it may affect.
     pub targets: Vec<NodeId>,
     /// The other ends of its links; empty for all other nodes.
     pub peers: Vec<NodeId>,
-    /// How many targets one occurrence strikes.
+    /// How many targets one occurrence affects.
     pub scope: Scope,
     /// The kind of mark that it waits for.
     pub after: Option<String>,
@@ -172,7 +172,7 @@ pub struct FaultAsk {
     pub scripted: bool,
     /// The key of its random draws, if that is not its slot.
     pub key: Option<u32>,
-    /// If set, only these occurrences strike.
+    /// If set, only these occurrences happen.
     pub occurrences: Option<BTreeSet<u32>>,
     /// If set, only messages with these identities are affected.
     pub messages: Option<BTreeSet<u64>>,
@@ -331,7 +331,8 @@ impl Scenario {
     /// A copy with only the limits, hardware, swarm and budget, which is cheap to change and to compare.
     #[doc(hidden)]
     pub fn settings(&self) -> Scenario {
-        let (hardware, budget) = (self.hardware.clone(), self.budget.clone());
+        let hardware = self.hardware.clone();
+        let budget = self.budget.clone();
         Scenario { limits: self.limits, hardware, swarm: self.swarm, budget, ..Scenario::default() }
     }
 
@@ -356,7 +357,7 @@ impl Scenario {
         self.expect.defect.is_some()
     }
 
-    /// The earliest time at which a drawn fault may strike; zero if the file leaves a time open. Scripted faults and
+    /// The earliest time at which a drawn fault may occur; zero if the file leaves a time open. Scripted faults and
     /// those that wait for a mark do not count.
     pub fn quiet(&self) -> Duration {
         let drawn = self.faults.iter().filter(|fault| !fault.scripted && fault.awaited().is_none());
@@ -420,7 +421,8 @@ impl Hardware {
     /// The hardware that a run's settings describe, with no key marked as set by a file.
     pub fn of(settings: &Settings) -> Hardware {
         let &Settings { zones, pid_max, network, codec_sample, disk, .. } = settings;
-        let (capacity, inodes) = (Bounds::exactly(disk.capacity), Bounds::exactly(disk.inodes));
+        let capacity = Bounds::exactly(disk.capacity);
+        let inodes = Bounds::exactly(disk.inodes);
         Hardware { zones, pid_max, network, codec_sample, disk, capacity, inodes, said: BTreeSet::new() }
     }
 }

@@ -21,7 +21,9 @@ pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario,
     if !syntax.is_empty() {
         let mut errors: Vec<_> = syntax.iter().map(syntax_error).collect();
         errors[0].help = input::lookalike_at(source, errors[0].span.start).map(str::to_owned);
-        errors.into_iter().for_each(|error| sink.push(error));
+        for error in errors {
+            sink.push(error);
+        }
         return Err(wrong(sink.into_sorted()));
     }
     if like::is_one(table.get_ref()) {
@@ -58,11 +60,14 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         ..Scenario::default()
     };
     for name in ["limits", "swarm", "budget"] {
-        top.section(name).into_iter().for_each(|section| _ = section.fill(&mut scenario));
+        if let Some(section) = top.section(name) {
+            section.fill(&mut scenario);
+        }
     }
     for name in ["machines", "network", "disk"] {
-        let said = top.section(name).map(|section| section.fill(&mut scenario));
-        scenario.hardware.said.extend(said.into_iter().flatten());
+        let Some(section) = top.section(name) else { continue };
+        let said = section.fill(&mut scenario);
+        scenario.hardware.said.extend(said);
     }
     check_limits(top, &scenario.limits);
     read_damage(top, &mut scenario);
@@ -223,7 +228,7 @@ pub(super) fn read_expect(section: &Section<'_>) -> Expect {
     Expect { oracles, reached, defect, partner: None, caught_by, panic, signature, origin }
 }
 
-/// Checks that the oracle that must catch a defect is one of the judges, and that there is a defect to catch.
+/// Checks that the oracle that must catch a defect is one of the oracles, and that there is a defect to catch.
 fn check_catcher(section: &Section<'_>, oracles: &[&str], catcher: Option<&str>) {
     let Some(catcher) = catcher else { return };
     let place = section.key_place("caught_by").unwrap_or_else(|| section.place.clone());

@@ -1,4 +1,4 @@
-//! Parses one `[[fault]]`: which keys its kind takes, and which nodes it strikes.
+//! Parses one `[[fault]]`: which keys its kind takes, and which nodes it affects.
 
 use crate::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
@@ -103,7 +103,7 @@ pub(super) fn check_alternatives(section: &Section<'_>) {
     }
 }
 
-/// Reads `every`, which must not be zero: such a fault would strike forever without time advancing.
+/// Reads `every`, which must not be zero: such a fault would occur forever without time advancing.
 fn read_every(section: &Section<'_>) -> Option<Span> {
     let every: Span = section.read("every")?;
     if nanos(every.most) > 0 {
@@ -115,12 +115,12 @@ fn read_every(section: &Section<'_>) -> Option<Span> {
     None
 }
 
-/// Whether a kind strikes links, so that a scenario may name their other ends.
+/// Whether a kind affects links, so that a scenario may name their other ends.
 pub fn takes_peers(kind: FaultKind) -> bool {
     kind.family() == Family::Network && kind != FaultKind::Swizzle
 }
 
-/// Reads the other ends of the links. A target whose only peer is itself has no link to strike, and is removed.
+/// Reads the other ends of the links. A target whose only peer is itself has no link to affect, and is removed.
 fn read_peers(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targets: &mut Vec<NodeId>) -> Vec<NodeId> {
     let Some(place) = section.key_place("peers").filter(|_| takes_peers(kind)) else { return Vec::new() };
     let Some(peers) = read_nodes(section, scenario, "peers") else { return Vec::new() };

@@ -75,18 +75,21 @@ impl<'a> Section<'a> {
 
     /// The value of a key, parsed according to its form.
     pub fn read<T: Value>(&self, name: &str) -> Option<T> {
-        let (key, value) = (self.key(name)?, self.get(name)?);
+        let key = self.key(name)?;
+        let value = self.get(name)?;
         self.taken(key, value, T::read(key, value.get_ref()))
     }
 
     /// Reads every key that sets a single field of the scenario. Returns the names of those that the file has.
     pub fn fill(&self, scenario: &mut Scenario) -> Vec<&'static str> {
-        let here = self.keys.iter().filter_map(|key| Some((key, key.field?, self.table.get(key.name)?)));
-        let set = here.map(|(key, field, value)| {
-            self.taken(key, value, field(scenario).set(key, value.get_ref()));
-            key.name
-        });
-        set.collect()
+        let mut present = Vec::new();
+        for key in self.keys {
+            if let (Some(field), Some(value)) = (key.field, self.table.get(key.name)) {
+                self.taken(key, value, field(scenario).set(key, value.get_ref()));
+                present.push(key.name);
+            }
+        }
+        present
     }
 
     /// One name with its position.
@@ -96,7 +99,8 @@ impl<'a> Section<'a> {
 
     /// One name, or a list of names if the key accepts one, each with its position.
     pub fn names(&self, name: &str) -> Option<Vec<(&'a str, Place)>> {
-        let (key, value) = (self.key(name)?, self.get(name)?);
+        let key = self.key(name)?;
+        let value = self.get(name)?;
         let text = |item: &'a Placed<'a>| Some((item.get_ref().as_str()?, item.span()));
         let names = match (value.get_ref().as_array(), key.form) {
             (Some(list), Form::Names(_) | Form::Marks) => list.iter().map(text).collect(),

@@ -85,7 +85,8 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
 
 /// The keys of a table that each set one field. Those at their default are omitted unless `keep` selects them.
 fn fields(scenario: &Scenario, keys: &[Key], keep: impl Fn(&str) -> bool) -> Vec<Row> {
-    let (mut mine, mut usual) = (scenario.settings(), Scenario::default());
+    let mut mine = scenario.settings();
+    let mut usual = Scenario::default();
     let row = |key: &Key| {
         let field = key.field?;
         let value = field(&mut mine).show(key);

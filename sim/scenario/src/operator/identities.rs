@@ -99,7 +99,8 @@ impl Identities {
         let mut rejected = BTreeMap::new();
         let others = cluster.iter().filter(|node| !wrong.contains_key(node));
         for node in wrong.keys().chain(others) {
-            let (name, found) = (&self.cookies[node].node, present[node].clone());
+            let name = &self.cookies[node].node;
+            let found = present[node].clone();
             // A real node's stamp file names its owner.
             let admitted = if found.stamp.is_some() && found.node != *name {
                 Err(Mismatch::OtherDisk)

@@ -26,7 +26,9 @@ use step::{Step, Wait};
 
 /// Holds the scenario's commands back, and gives the world an operator if the seed has drawn any action.
 pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
-    scenario.commands().into_iter().for_each(|node| world.hold_node(node));
+    for node in scenario.commands() {
+        world.hold_node(node);
+    }
     if world.needs_operator() {
         let mixes_up_disks = scenario.faults.iter().filter_map(|ask| ask.procedure()).any(|it| it.takes("admission"));
         world.set_operator(Box::new(Operator {
@@ -52,7 +54,7 @@ struct Operator {
     jobs: VecDeque<Job>,
     monitor: Monitor,
     configuration: Configuration,
-    /// What to go back to if the current job's settings are refused.
+    /// The configuration to restore if the current job's settings are refused.
     previous: Option<Configuration>,
     backup: Arc<Backup>,
     /// When each node was last restored together with peers.
@@ -68,13 +70,13 @@ struct Job {
     task: Task,
     action: ActionSpec,
     steps: VecDeque<Step>,
-    /// What the current step was last reported to wait for.
+    /// The last reported reason why the current step waits.
     wait: Option<Wait>,
     /// Whether it has done more than wait.
     has_acted: bool,
     /// The backup that `mixed_restore` confuses with the right one.
     other_backup: Option<Arc<Backup>>,
-    /// While it has, the identities of the own disks stay as they are.
+    /// While wrong volumes are mounted, the identities of the nodes' own disks are not updated.
     has_wrong_volumes: bool,
     /// The nodes for which neither the own nor the wrong volume had a stamp.
     unstamped: Vec<NodeId>,
@@ -90,7 +92,9 @@ impl Job {
     /// Reports something about nodes, in the name of each of their processes.
     fn report_each(&self, world: &mut World, nodes: &[NodeId], mark: &Mark) {
         let processes: Vec<ProcessId> = nodes.iter().flat_map(|node| world.plan().on_node(*node)).collect();
-        processes.into_iter().for_each(|process| world.report(&self.task, process, mark.clone()));
+        for process in processes {
+            world.report(&self.task, process, mark.clone());
+        }
     }
 }
 

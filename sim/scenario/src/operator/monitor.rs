@@ -28,8 +28,14 @@ impl Monitor {
                 self.signals.retain(|signal| signal.process != process);
                 self.done.remove(&process);
             }
-            "system.exit" => self.halts.extend(mark.text("why").map(|why| (process, why.to_owned()))),
-            "workload.done" => drop(self.done.insert(process)),
+            "system.exit" => {
+                if let Some(why) = mark.text("why") {
+                    self.halts.insert(process, why.to_owned());
+                }
+            }
+            "workload.done" => {
+                self.done.insert(process);
+            }
             _ => {}
         }
         let planned = &plan.processes[process.0 as usize];

@@ -83,6 +83,7 @@ impl Operator {
 
     pub(super) fn take_back_if_refused(&mut self, job: &mut Job, world: &mut World) {
         let Some(previous) = &self.previous else { return };
+        // Halt reasons are users' texts. By convention, a process that refuses a knob names it in backquotes.
         let names_a_change =
             |why: &&String| self.configuration.changes(previous).any(|it| why.contains(&format!("`{}`", it.knob)));
         let Some(why) = self.monitor.halts.values().find(names_a_change) else { return };

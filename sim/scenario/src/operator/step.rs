@@ -84,10 +84,15 @@ pub fn procedure(action: Procedure, nodes: &[NodeId], checks: &[NodeId]) -> VecD
             Step::MountWrongVolumes,
         ]],
     };
+    // Each round waits for the whole system, so that a rolling procedure stops no node before the last one is back.
     let settle = || [Step::AwaitReady].into_iter().chain(checks.iter().flat_map(run));
-    settle()
-        .chain(rounds.into_iter().flat_map(|round| [Step::Begin].into_iter().chain(round).chain(settle())))
-        .collect()
+    let mut steps: VecDeque<Step> = settle().collect();
+    for round in rounds {
+        steps.push_back(Step::Begin);
+        steps.extend(round);
+        steps.extend(settle());
+    }
+    steps
 }
 
 /// Stops nodes, works on them, and starts them.
@@ -130,6 +135,7 @@ impl Operator {
     }
 
     fn stop(&mut self, nodes: &[NodeId], job: &Job, world: &mut World) -> Result<(), Wait> {
+        // Collected, so that all nodes stop at once even if the first is still busy.
         let running: Vec<&NodeId> = nodes.iter().filter(|node| !world.stop_node(&job.task, **node)).collect();
         if let Some(node) = running.first() {
             return Err(Wait::Stopped(**node));

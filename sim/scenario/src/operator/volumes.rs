@@ -21,7 +21,7 @@ struct Volume {
     files: Files,
     /// `None` if it has no identity.
     cookie: Option<Cookie>,
-    /// What it holds, for reports.
+    /// Its contents in words, for reports.
     holds: &'static str,
 }
 
@@ -121,7 +121,8 @@ impl Operator {
     /// They are neighbours in the file, which often makes them a whole role.
     fn volumes_of_other_backup(&self, job: &mut Job, world: &World) -> Vec<Volume> {
         let Some(backup) = job.other_backup.take() else { unreachable!("an earlier step took it") };
-        let (nodes, now) = (&job.task.nodes, true_date(world));
+        let nodes = &job.task.nodes;
+        let now = true_date(world);
         let mut identities = self.identities.clone();
         identities.restore(nodes, &backup.identities, now);
         let first = below(&mut job.task.rng, nodes.len() as u64) as usize;
