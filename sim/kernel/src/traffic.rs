@@ -64,7 +64,7 @@ impl World {
             return Some(format!("{name} is down"));
         }
         if self.nodes[to_node].paused_until > self.now {
-            return Some(format!("{name} stands still"));
+            return Some(format!("{name} is paused"));
         }
         if from_node == to_node {
             return None;
@@ -72,6 +72,6 @@ impl World {
         if let Some(slot) = self.net.cut_between(from_node, to_node) {
             return Some(format!("the link is cut by {}", kind(slot)));
         }
-        self.net.window_between(from_node, to_node).map(|slot| format!("the link suffers from {}", kind(slot)))
+        self.net.window_between(from_node, to_node).map(|slot| format!("the link is affected by {}", kind(slot)))
     }
 }

@@ -111,9 +111,9 @@ impl World {
         let node = &self.plan.nodes[decision.node.0 as usize].name;
         let at = Time(decision.at);
         if decision.message {
-            format!("{at} {kind} meets message {:016x} from {node}", decision.key)
+            format!("{at} {kind} affects message {:016x} from {node}", decision.key)
         } else {
-            format!("{at} {kind} #{} strikes {node}", decision.key)
+            format!("{at} {kind} #{} begins on {node}", decision.key)
         }
     }
 

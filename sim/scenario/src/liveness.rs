@@ -111,7 +111,7 @@ pub fn hopeless(scenario: &Scenario, damaged: &BTreeSet<NodeId>, core: &BTreeSet
         lacks.then(|| {
             let role = group.role.name;
             let nodes = counted(group.count, &format!("{role} node"));
-            format!("a core needs {least} of {nodes}, and has {whole} with their data whole")
+            format!("a core needs {least} of {nodes}, and has {whole} with intact data")
         })
     })
 }

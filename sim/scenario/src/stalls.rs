@@ -94,7 +94,7 @@ fn sentence(world: &World, traffic: &Traffic, answered: bool, span: Duration) ->
         ends.push(format!("{} lost{why}", traffic.lost));
     }
     if traffic.held > 0 {
-        ends.push(format!("{} under way or waiting{}", traffic.held, if traffic.lost > 0 { "" } else { &why }));
+        ends.push(format!("{} in flight or waiting{}", traffic.held, if traffic.lost > 0 { "" } else { &why }));
     }
     if traffic.delivered > 0 {
         ends.push(format!("{} delivered", traffic.delivered));

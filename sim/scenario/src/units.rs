@@ -82,7 +82,7 @@ pub fn times(text: &str) -> Result<Bounds, String> {
 /// Bounds of a rate per second such as `0.5..200`, in millionths, both ends included, or one number for both.
 pub fn rates(text: &str) -> Result<Bounds, String> {
     let rate = |text: &str| {
-        let bad = || format!("`{text}` is not a number a second: write one, or two as in \"0.5..200\"");
+        let bad = || format!("`{text}` is not a rate per second: write one, or two as in \"0.5..200\"");
         quantity(&format!("{text}x"), &[("x", 1_000_000)]).ok_or_else(bad)
     };
     ends(text, rate).map(|(least, most)| Bounds { least, most })
@@ -108,7 +108,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
 
 /// Seeds such as `0..1000`, the end excluded.
 pub fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let bad = || format!("`{text}` is not a range of seeds: write its first and the one after its last, as in 0..1000");
+    let bad = || format!("`{text}` is not a range of seeds: write FIRST..END with the end excluded, as in 0..1000");
     let (first, end) = text.split_once("..").ok_or_else(bad)?;
     let range = first.trim().parse().map_err(|_| bad())?..end.trim().parse().map_err(|_| bad())?;
     if range.start < range.end {

@@ -111,7 +111,7 @@ impl Verdict {
                 verdict.exit = Exit::NotConverged;
                 verdict.signature = Some("livelock: the run used up its events".to_owned());
                 verdict.facts = vec![format!(
-                    "{} and no end: some actor goes round in circles (see `--trace`; `limits.events` sets the limit)",
+                    "{} and the run has not ended: an actor is probably in a loop (see `--trace`; `limits.events` sets the limit)",
                     counted(verdict.events, "event")
                 )];
             }

@@ -71,20 +71,20 @@ catalogue! {
     }
     /// The target's disk is full for `lasts`: ENOSPC on write (short first), fsync, rename and create.
     DiskFull("disk_full", Family::Storage) {
-        about: "ENOSPC on write, fsync, rename and create until relief",
+        about: "ENOSPC on write, fsync, rename and create until the fault ends",
         lasts: Span::millis(500, 10_000),
     }
     /// Reads and changes on the target fail with EIO with probability `chance` for `lasts`. Half
     /// of the failed changes (writes, creations, renames, unlinks) take effect anyway.
     DiskError("disk_error", Family::Storage) {
-        about: "EIO on reads and changes; some of the changes are made all the same",
+        about: "EIO on reads and changes; some failed changes still take effect",
         lasts: Span::millis(100, 3_000),
         chance_ppm: 100_000,
     }
     /// fsync on the target fails with EIO with probability `chance` for `lasts`. Half of the failed syncs
     /// made the data durable anyway; after the others it stays dirty, and a later sync can still write it.
     FsyncFailure("fsync_failure", Family::Storage) {
-        about: "fsync fails with EIO; perhaps nothing became durable",
+        about: "fsync fails with EIO; the data may or may not be durable",
         lasts: Span::millis(100, 3_000),
         chance_ppm: 300_000,
     }
@@ -130,7 +130,7 @@ catalogue! {
     }
     /// The target receives nothing from its peers, or they receive nothing from it (drawn), for `lasts`.
     OneWayPartition("one_way_partition", Family::Network) {
-        about: "a node can send but not hear, or hear but not send",
+        about: "a node can send but not receive, or receive but not send",
         every: Span::millis(2_000, 20_000),
         lasts: Span::millis(200, 10_000),
     }
@@ -142,7 +142,7 @@ catalogue! {
     }
     /// All processes of the target are paused for `lasts` while its clocks keep running.
     Pause("pause", Family::Process) {
-        about: "a node stands still while time passes for the others",
+        about: "a node is paused while time passes for the others",
         lasts: Span::millis(100, 10_000),
     }
     /// The target's wall clock is off by up to `amount`, either way, for `lasts`.
@@ -169,7 +169,7 @@ catalogue! {
     /// The target's file system is read-only for `lasts`: every change, and every sync with
     /// something to write, fails with EROFS.
     ReadOnly("read_only", Family::Storage) {
-        about: "a node's file system is read-only until it is mounted anew",
+        about: "a node's file system is read-only until it is remounted",
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 8_000),
     }
@@ -195,7 +195,7 @@ catalogue! {
     }
     /// A disk call on the target hangs until the end of the occurrence, with probability `chance`.
     HungDisk("hung_disk", Family::Storage) {
-        about: "disk calls do not return until relief",
+        about: "disk calls do not return until the fault ends",
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(500, 15_000),
         chance_ppm: 200_000,
@@ -249,7 +249,7 @@ catalogue! {
     /// A read on the target returns, with probability `chance`, the bytes of another sector, of
     /// the same file or of another file of the same process. Fires if they differ.
     MisdirectedRead("misdirected_read", Family::Storage) {
-        about: "a read returns what another place holds",
+        about: "a read returns data from the wrong place",
         every: Span::millis(5_000, 30_000),
         lasts: Span::millis(200, 3_000),
         chance_ppm: 50_000,
@@ -295,7 +295,7 @@ catalogue! {
     /// Like `pause`, but messages in flight from the target to other nodes are also held back
     /// until it resumes. If it dies first, they are never sent.
     Zombie("zombie", Family::Process) {
-        about: "a node stands still and resumes with its queued sends intact",
+        about: "a node is paused and resumes with its queued sends intact",
         every: Span::millis(5_000, 20_000),
         lasts: Span::millis(1_000, 15_000),
     }
@@ -310,12 +310,12 @@ catalogue! {
     /// The target's wall clock jumps by up to `amount`, either way, or to just before the seconds
     /// overflow 31 or 32 bits. It is corrected after `lasts`.
     ClockJump("clock_jump", Family::Clock) {
-        about: "a node's wall clock jumps, and half of the time far",
+        about: "a node's wall clock jumps, in half of the cases to 2038 or 2106",
         amount: Span::millis(1_000, 86_400_000),
     }
     /// The target's wall clock is frozen for `lasts` while its monotonic clock keeps running.
     ClockFreeze("clock_freeze", Family::Clock) {
-        about: "a node's wall clock stands still",
+        about: "a node's wall clock is frozen",
         lasts: Span::millis(500, 10_000),
     }
     /// The target's wall clock repeats one second, or smears it over the occurrence (drawn).
@@ -333,7 +333,7 @@ catalogue! {
     /// The target's processes are split between two users (drawn) for `lasts`. Of another user's
     /// process, the process table shows only that it is running. Fires when a process looks one up.
     OtherUsers("other_users", Family::Process) {
-        about: "processes of one machine may not know more of each other than that they run",
+        about: "processes of one machine run as different users and cannot inspect each other",
         every: Span::millis(0, 10_000),
         lasts: Span::millis(2_000, 20_000),
     }

@@ -257,10 +257,7 @@ impl Failure {
     }
 
     fn refused(self, why: &Abort) -> Box<Failure> {
-        self.broken(
-            why.to_string(),
-            "the recovery did not come to its end, and nothing but crashes had happened".to_owned(),
-        )
+        self.broken(why.to_string(), "the recovery failed, although the only faults were crashes".to_owned())
     }
 
     fn broken(self, found: String, why: String) -> Box<Failure> {

@@ -84,7 +84,7 @@ fn read_commands(section: &Section<'_>, scenario: &mut Scenario, key: &str) -> V
         if group.role.kind == RoleKind::System {
             let help = Some("name a [[workload]]; it then starts only when the operator runs it".to_owned());
             let place = section.key_place(key).unwrap_or_default();
-            section.push(format!("`{}` is no command", group.role.name), place, "a system role", help);
+            section.push(format!("`{}` cannot be run as a command", group.role.name), place, "a system role", help);
         }
         group.make_command();
     }

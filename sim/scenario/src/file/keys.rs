@@ -121,9 +121,9 @@ pub const TOP: &[Key] = keys! {
     nodes: Form::Counts, "How many nodes of each role: role = count.";
     limits: Form::Table(LIMITS), "When a run is over.";
     knobs: Form::Knobs, "Knobs of system roles: [knobs.ROLE].";
-    machines: Form::Table(MACHINES), "What the machines are like.";
-    network: Form::Table(NETWORK), "The network's quiet behaviour.";
-    disk: Form::Table(DISK), "The disks' quiet behaviour.";
+    machines: Form::Table(MACHINES), "Zones and process ids.";
+    network: Form::Table(NETWORK), "The network's behaviour without faults.";
+    disk: Form::Table(DISK), "The disks' behaviour without faults.";
     host: Form::Table(HOST), "Lowers the limits of a real host, so that small runs reach them.";
     swarm: Form::Table(SWARM), "What each seed draws for itself.";
     workload: Form::Workloads, "The clients that drive the system, with their knobs.";
@@ -143,10 +143,10 @@ table! {
     /// `[limits]`: when a run is over.
     Limits, LIMITS, limits:
     requests: u64 = 200, Form::Integer(1, 1_000_000_000), "Operations that all workloads together issue.";
-    safety: Duration = Duration::from_secs(60), Form::Time, "Virtual time during which faults strike.";
+    safety: Duration = Duration::from_secs(60), Form::Time, "Virtual time during which faults are injected.";
     liveness: Duration = Duration::from_secs(60), Form::Time, "Virtual time that a healed system gets to converge.";
     events: u64 = 20_000_000, Form::Integer(1, 1_000_000_000_000),
-        "Events of a whole run; one with more goes round in circles and has not converged.";
+        "The most events in a run; a run that needs more is reported as a livelock.";
     restart: Span = Settings::default().restart, Form::Span,
         "Time from the end of a process to its next start by its supervisor.";
 }
@@ -155,7 +155,7 @@ table! {
 pub const MACHINES: &[Key] = keys! {
     zones: Form::Integer(1, NODES_MAX) => hardware.zones, "Availability zones; node n lies in zone n modulo this.";
     pid_max: Form::Integer(8, 4_194_304) => hardware.pid_max,
-        "Process numbers start again after this one: a small one is soon used again.";
+        "The highest process id; with a small one, ids are soon reused.";
 };
 
 /// `[network]`
@@ -176,7 +176,7 @@ pub const DISK: &[Key] = keys! {
     inodes: Form::Numbers(1, MANY) => hardware.inodes,
         "Files and directories that a node's disk can hold; each seed draws from a span.";
     profile: Form::Name(Vocabulary::Profile) => hardware.disk.profile,
-        "The file system that it behaves like when the power goes; what is right under posix-min is right under all.";
+        "The file system to imitate in a power loss; code that is correct under posix-min is correct under all.";
     dir_sync: Form::Switch => hardware.disk.dir_sync,
         "Whether directories can be synced; false refuses it as some file systems do.";
 };
@@ -188,9 +188,9 @@ table! {
         "Each seed draws which faults exist and the rates that the file leaves open.";
     knobs: bool = true, Form::Switch, "Some seeds draw some of the knobs that the file leaves open.";
     capacities: bool = true, Form::Switch,
-        "Each seed draws what the file leaves open of `[machines]`, `[network]` and `[disk]`; room on disks only within spans.";
+        "Each seed draws what the file leaves open of `[machines]`, `[network]` and `[disk]`; disk sizes vary only if given as spans.";
     choices: bool = true, Form::Switch, "Some seeds take rare legal choices inside actors.";
-    safety: bool = true, Form::Switch, "Some seeds heal the system early, in the middle of the storm.";
+    safety: bool = true, Form::Switch, "Some seeds heal the system early, in the middle of the safety phase.";
     liveness: bool = true, Form::Switch,
         "Each seed draws at which moments, and around which core, a copy of the run is healed and must converge.";
 }
@@ -198,22 +198,22 @@ table! {
 /// `[[fault]]`
 pub const FAULT: &[Key] = keys! {
     kind: Form::Name(Vocabulary::Fault), "What goes wrong; `stormproof list` explains each kind.";
-    target: Form::Names(Vocabulary::Target), "Whom it strikes: roles or nodes; every system node if left out.";
+    target: Form::Names(Vocabulary::Target), "The roles or nodes that the fault affects; every system node if left out.";
     peers: Form::Names(Vocabulary::Target),
-        "The other ends of the links that it strikes: roles or nodes; everybody else if left out.";
+        "The other ends of the affected links: roles or nodes; all other nodes if left out.";
     scope: Form::Name(Vocabulary::Scope),
-        "How many targets one occurrence strikes: node, zone (every target in the zone of one) or all.";
+        "How many targets one occurrence affects: node, zone (every target in the zone of one) or all.";
     after: Form::Name(Vocabulary::Mark),
-        "Strikes right after the next mark of this kind by a target, counted from when it would have struck.";
+        "An occurrence that is due waits for a target's next mark of this kind, and begins right after it.";
     every: Form::Span, "Time from one occurrence to the next.";
     at: Form::Span, "Time of a single occurrence; such a fault is never left out by the swarm.";
     lasts: Form::Span, "How long an occurrence lasts.";
     relief: Form::Span, "Another word for `lasts`.";
     chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
-    amount: Form::Span, "How late or how far off.";
+    amount: Form::Span, "The length of a delay, or the size of a clock error.";
     limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the fault off.";
-    key: Form::Integer(0, u32::MAX as u64), "Keys its draws in place of its position in the file.";
-    occurrences: Form::Occurrences, "Only these strike, the first being 1; the others are skipped.";
+    key: Form::Integer(0, u32::MAX as u64), "Selects the entry's random stream; its position in the file if left out.";
+    occurrences: Form::Occurrences, "Only these occurrences happen, counted from 1; the others are skipped.";
     messages: Form::Identities, "Only the messages of these identities are affected.";
 };
 
@@ -232,8 +232,8 @@ pub const OPERATOR: &[Key] = keys! {
     from: Form::Text, "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";
     admission: Form::Switch, "If false, a node starts on a wrong volume or backup without the identity check of real nodes.";
     limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the action off.";
-    key: Form::Integer(0, u32::MAX as u64), "Keys its draws in place of its position in the file.";
-    occurrences: Form::Occurrences, "Only these take place, the first being 1; the others are skipped.";
+    key: Form::Integer(0, u32::MAX as u64), "Selects the entry's random stream; its position in the file if left out.";
+    occurrences: Form::Occurrences, "Only these occurrences happen, counted from 1; the others are skipped.";
 };
 
 /// `[host]`
@@ -255,7 +255,7 @@ pub const EXPECT: &[Key] = keys! {
     reached: Form::Marks, "Kinds of marks that some run must reach; otherwise the sweep proves nothing.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
-    panic: Form::Text, "A panic of a child whose message contains this goes to its supervisor, and is no finding.";
+    panic: Form::Text, "A panic of a child whose message contains this goes to its supervisor, and does not fail the run.";
     signature: Form::Text, "The failure that this file reproduces; `replay` compares.";
     origin: Form::Text, "The scenario that this one was shrunk from; `explain` tests its suspects there.";
 };

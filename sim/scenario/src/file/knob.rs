@@ -67,7 +67,7 @@ fn expected(unit: Unit) -> &'static str {
         Unit::Count => "a whole number or a span, as in 8 or \"1..16\"",
         Unit::Bytes => "a size or a span, as in 4096 or \"4KiB..64KiB\"",
         Unit::Time => "a duration or a span, as in \"250ms\" or \"1s..5s\"",
-        Unit::Rate => "a number a second or a span, as in 50.0 or \"0.5..200\"",
+        Unit::Rate => "a rate per second or a span, as in 50.0 or \"0.5..200\"",
         Unit::Flag => "true or false",
     }
 }

@@ -115,7 +115,7 @@ fn read_forks(top: &Section<'_>) -> Vec<Fork> {
     let Some((text, place)) = top.name("forks") else { return Vec::new() };
     fork::parse(text).unwrap_or_else(|why| {
         let help = "as in \"1500000000.7+2000000000.8\"".to_owned();
-        top.push(format!("`forks` is no path: {why}"), place, "here", Some(help));
+        top.push(format!("`forks` is invalid: {why}"), place, "here", Some(help));
         Vec::new()
     })
 }
@@ -170,7 +170,7 @@ fn read_workloads(top: &Section<'_>, groups: &mut Vec<Group>) {
         let Some(role) = section.known("name").first().and_then(|name| section.registry.role(name)) else { continue };
         if groups.iter().any(|group| group.role.name == name) {
             let help = Some("write `count = 2` in the first one instead".to_owned());
-            section.push(format!("workload `{name}` is there already"), place, "for the second time", help);
+            section.push(format!("workload `{name}` is listed twice"), place, "for the second time", help);
             continue;
         }
         let knobs: Vec<&str> = role.knobs.iter().map(|knob| knob.name).collect();
@@ -234,7 +234,7 @@ fn check_catcher(section: &Section<'_>, oracles: &[&str], catcher: Option<&str>)
     let place = section.key_place("caught_by").unwrap_or_else(|| section.place.clone());
     if !oracles.is_empty() && !oracles.contains(&catcher) {
         let help = Some(format!("add \"{catcher}\" to `oracles`, or leave `oracles` out"));
-        let message = format!("`{catcher}` must catch the defect, but does not judge");
+        let message = format!("`{catcher}` must catch the defect, but is not an oracle of this scenario");
         section.push(message, place, "not among `oracles`", help);
     } else if section.get("defect").is_none() {
         let help = Some("name the planted defect: defect = \"P01\"".to_owned());

@@ -19,7 +19,7 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     check_strength(section, kind);
     check_alternatives(section);
     refuse(section, kind, "messages", meets_messages, "leave it out", "faults that affect single messages:");
-    refuse(section, kind, "peers", takes_peers, "it strikes no link", "leave it out; faults of links have peers:");
+    refuse(section, kind, "peers", takes_peers, "not a link fault", "leave it out; faults of links have peers:");
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes());
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
@@ -191,7 +191,7 @@ fn check_damage(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, tar
     let role = scenario.group_of(*first).map_or("edge", |group| scenario.groups[group].role.name);
     let message = format!("`{}` destroys durable data, and the budget allows that on none of its targets", kind.name());
     let help = format!(
-        "write under [budget] on how many nodes another copy repairs it, damage = {{ {role} = 1 }}; \
+        "under [budget], set how many nodes may lose data: damage = {{ {role} = 1 }}; \
          or, where no copy need survive, unsurvivable = true"
     );
     let place = section.get("kind").map_or(section.place.clone(), |value| value.span());

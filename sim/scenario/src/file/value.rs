@@ -108,7 +108,7 @@ impl Value for Bounds {
     fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
         let number = integer(value).map(|number| number.map(Bounds::exactly));
         match (key.form, number) {
-            (Form::Sizes, Some(size)) => size.map_err(|()| Bad::Content("a size is not negative".to_owned())),
+            (Form::Sizes, Some(size)) => size.map_err(|()| Bad::Content("a size must not be negative".to_owned())),
             (Form::Sizes, None) => text(value, units::sizes),
             (_, Some(number)) => within(key, number),
             (_, None) => within(key, Ok(text(value, units::numbers)?)),
@@ -192,9 +192,7 @@ impl Value for BTreeSet<u64> {
         let identity = |value: &DeValue<'_>| {
             let text = value.as_str().ok_or(Bad::Type)?;
             let read = u64::from_str_radix(text, 16).ok().filter(|_| text.len() == 16);
-            read.ok_or_else(|| {
-                Bad::Content(format!("`{text}` is no identity of a message: it has 16 hexadecimal digits"))
-            })
+            read.ok_or_else(|| Bad::Content(format!("`{text}` is not a message identity: write 16 hexadecimal digits")))
         };
         match value.as_array() {
             Some(list) => list.iter().map(|item| identity(item.get_ref())).collect(),
