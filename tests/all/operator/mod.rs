@@ -180,7 +180,7 @@ fn mistakes_are_named() {
     for (rest, message) in [
         (r#"operator = [{ action = "restart" }]"#, "unknown action `restart`"),
         (r#"operator = [{ action = "run" }]"#, "`target` is missing"),
-        (r#"operator = [{ action = "stop", check = "store" }]"#, "`store` is no command"),
+        (r#"operator = [{ action = "stop", check = "store" }]"#, "`store` cannot be run as a command"),
         (r#"operator = [{ action = "backup", scope = "node" }]"#, "action `backup` has no `scope`"),
         (r#"operator = [{ action = "reconfigure", target = "store-0" }]"#, "share their settings"),
         (r#"operator = [{ action = "reconfigure", set = {} }]"#, "nothing to change"),

@@ -174,7 +174,7 @@ fn a_core_leaves_out_what_is_broken_and_a_run_is_hopeless_only_beyond_the_budget
     assert_eq!(hopeless(&scenario, &nodes(&[1]), &whole), None, "the copies of the others are left");
     assert_eq!(hopeless(&scenario, &nodes(&[1]), &nodes(&[0, 2, 3])), None, "the core is whole");
     let lacks = hopeless(&scenario, &nodes(&[1]), &nodes(&[0, 1, 3])).expect("one whole keeper is no majority");
-    assert_eq!(lacks, "a core needs 2 of 3 keeper nodes, and has 1 with their data whole");
+    assert_eq!(lacks, "a core needs 2 of 3 keeper nodes, and has 1 with intact data");
     assert!(hopeless(&scenario, &nodes(&[0, 1]), &whole).is_some());
 }
 

@@ -265,7 +265,7 @@ fn a_key_keeps_what_a_fault_draws_when_it_moves_in_the_file() {
 fn only_faults_of_messages_name_messages_and_what_they_name_are_identities() {
     for (line, why) in [
         ("kind = \"pause\"\nmessages = []", "fault `pause` has no `messages`"),
-        ("kind = \"loss\"\nmessages = \"xyz\"", "`xyz` is no identity of a message"),
+        ("kind = \"loss\"\nmessages = \"xyz\"", "`xyz` is not a message identity"),
         ("kind = \"loss\"\noccurrences = [0]", "must hold whole numbers from 1"),
         ("kind = \"loss\"\noccurrences = 3", "`occurrences` must be a list of whole numbers from 1"),
         ("kind = \"loss\"\nat = \"1s\"\noccurrences = [1]", "both `occurrences` and `at`"),

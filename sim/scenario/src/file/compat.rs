@@ -93,7 +93,7 @@ impl FaultAsk {
 
     /// The options of its action.
     #[doc(hidden)]
-    pub fn mishap(&self) -> ActionOptions {
+    pub fn options(&self) -> ActionOptions {
         self.decode().map(|action| action.options).unwrap_or_default()
     }
 

@@ -122,7 +122,7 @@ impl Envelope<'_> {
         let allows = |source: &FaultAsk| {
             (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
                 && has_settings_of(source)
-                && source.mishap() == fault.mishap()
+                && source.options() == fault.options()
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)
                 && among(&fault.peers, &source.peers)

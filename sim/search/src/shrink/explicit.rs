@@ -22,11 +22,7 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups = drawn_knobs.map(|(group, knobs)| Group { set: turned(group, knobs), ..group.clone() }).collect();
-    for name in reserved::HOST {
-        if let Some(limit) = draw::host_limit(scenario, name, drawn.seed) {
-            explicit.set_host_limit(name, Bounds::exactly(limit));
-        }
-    }
+    explicit.update_host(draw::host(scenario, drawn.seed));
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
         *fault = match drawn.present[slot] {
@@ -47,14 +43,13 @@ fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
         limit: Some(0),
         every: (!quiet.is_zero()).then(|| Span::exactly(quiet)),
         scripted: false,
-        after: fault.procedure().and(fault.after.clone()),
         lasts: None,
         chance_ppm: None,
         amount: None,
         key: None,
         occurrences: None,
         messages: None,
-        ..fault.clone()
+        ..fault.without_awaited()
     }
 }
 
