@@ -23,8 +23,8 @@ mod systems {
 }
 
 mod clients {
-    use crate::commands::{Check, Empty, Put, Writer};
-    use crate::workload::Client;
+    use crate::testing::commands::{Check, Empty, Put, Writer};
+    use crate::testing::workload::Client;
 
     component::roles! {
         client "ingest": "clients that hand records in at the edges and read the primary's ledger in the end" {

@@ -1,9 +1,9 @@
 //! The intake's process. It reads a page of the ledger, and then notes and sends one record after the other.
 
+use crate::Config;
 use crate::backfill::Backfill;
-use crate::judge::Fact;
+use crate::facts::Fact;
 use crate::notes::{Dedup, Note, Notes, check_subgraphs};
-use crate::{Config, cursors};
 use component::{Answer, Backoff, Ctx, Question, Service, To};
 use contract::plan::Directory;
 use contract::{Halt, mark};
@@ -33,7 +33,7 @@ component::config! {
 }
 
 component::hears! {
-    /// [`Heard`](crate::Heard), and the messages that were added later.
+    /// Replies from the ledger and from the hosts.
     pub(crate) enum Input {
         Rows(Answer<Scan>),
         Reply(Answer<Request>),
@@ -280,7 +280,7 @@ impl Feeder {
         let edit = Edit { from: edge.from, to: edge.to, weight: Weight::Add(edge.weight) };
         let change = Change { id: note.change, since: note.since(), edits: vec![edit], step: None };
         if let Dedup::Source(source) = note.dedup {
-            ctx.state(cursors::Fact::Fed { record: note.cursor.record, timeline: source, lsn: note.cursor.lsn });
+            ctx.mark(mark!("intake.fed", record = note.cursor.record, timeline = source, lsn = note.cursor.lsn));
             let feed = Feed::new(subgraph, source, note.cursor.lsn, change);
             self.locator.ask(subgraph, &self.hosts(), feed, &self.config.retry, ctx);
         } else {

@@ -1,6 +1,6 @@
 //! What an intake keeps on its disk: the record that it sent last, and its position in the ledger.
 
-use crate::judge::Fact;
+use crate::facts::Fact;
 use contract::{Actor, Context, Disk, DiskError, Halt, Open, mark};
 use edge::cursor::Cursor;
 use journal::{Failure, Log};

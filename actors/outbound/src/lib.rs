@@ -20,13 +20,13 @@
 pub mod billing;
 pub mod boundary;
 pub mod chunks;
+mod compat;
 mod content;
 pub mod cost;
 mod cursor;
 pub mod evidence;
-pub mod exchange;
+pub mod facts;
 mod json;
-pub mod judge;
 mod layout;
 pub mod message;
 mod metrics;
@@ -44,14 +44,17 @@ pub mod request;
 mod restorer;
 mod roles;
 mod schema;
+pub mod testing;
 pub mod upload;
 mod walk;
 mod wide;
-pub mod workload;
-pub mod world;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released programs use these paths")]
+pub use compat::{judge, workload, world};
 pub use metrics::METRICS;
 pub use roles::roles;
+pub use testing::oracles::oracles;
 
 /// The most entries that share a sync, or a message.
 const BATCH: usize = 128;

@@ -17,6 +17,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released programs use these paths")]
+pub use crate::compat::purse::{Heard, Purse};
+
 component::config! {
     /// Configuration of a purse.
     pub struct Config {
@@ -38,20 +42,6 @@ component::hears! {
         Balances(Ask<Balances>),
         /// After spending, if jobs are involved.
         SettleJobs(Ask<SettleJobs>),
-    }
-}
-
-component::hears! {
-    /// The messages of 0.1.0. [`Input`] replaces this type.
-    pub enum Heard {
-        /// Before something is spent.
-        Reserve(Ask<Reserve>),
-        /// After that.
-        Settle(Ask<Settle>),
-        /// Instead of that.
-        Cancel(Ask<Cancel>),
-        /// From reports.
-        Balances(Ask<Balances>),
     }
 }
 
@@ -113,10 +103,6 @@ pub struct PurseV2 {
     /// Where the log must end once all changes so far are written.
     due: u64,
     held: Vec<Held>,
-}
-
-component::forward! {
-    Purse => PurseV2, Heard => Input { Reserve, Settle, Cancel, Balances }
 }
 
 impl Service for PurseV2 {

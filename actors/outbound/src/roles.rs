@@ -1,6 +1,7 @@
 //! The systems and clients that scenario files can use.
 
-use crate::{boundary::BoundaryV2, purse::PurseV2, workload::SenderV2, world::PlantedWorld};
+use crate::testing::{workload::SenderV2, world::PlantedWorld};
+use crate::{boundary::BoundaryV2, purse::PurseV2};
 use component::client::Driver;
 
 component::roles! {

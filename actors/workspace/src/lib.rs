@@ -12,10 +12,9 @@
 //! | A1, A2, A3, A4 | a file is whole, old or new; an acknowledged save survives; versions never go back; failed saves leave nothing |
 
 pub mod atomic;
+mod compat;
 mod error;
-pub mod files;
 pub mod format;
-pub mod judges;
 pub mod ledger;
 pub mod lock;
 pub mod message;
@@ -26,13 +25,15 @@ pub mod roles;
 pub mod sealed;
 pub mod snapshot;
 pub mod telemetry;
+pub mod testing;
 pub mod work;
-pub mod workload;
 
+#[doc(hidden)]
+pub use compat::{files, judges, workload};
 pub use component::date;
 pub use error::Error;
-pub use judges::judges;
 pub use roles::roles;
+pub use testing::oracles::oracles;
 
 /// The turn of an operation, with this component's planted defects.
 pub type Turn<'t> = shared::Turn<'t, planted::Planted>;

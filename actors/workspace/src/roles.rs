@@ -1,7 +1,7 @@
 //! The systems and clients that scenario files can use.
 
 use crate::program::Program;
-use crate::workload::Editor;
+use crate::testing::workload::Editor;
 
 component::roles! {
     system "workspace": "a machine whose programs share one workspace: its locks, its files and its ledger" {

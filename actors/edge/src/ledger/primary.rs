@@ -127,7 +127,7 @@ mod tests {
     use kit::FakeDisk;
 
     fn boot(skip_damage_at: u64, disk: &mut FakeDisk) -> Result<Alone<LedgerV2>, String> {
-        let ledger = Arc::new(crate::files::ledger::config());
+        let ledger = Arc::new(crate::testing::crash_points::ledger::config());
         let readers = Readers { has_intake: false };
         Alone::boot(NodeConfig { ledger, readers, skip_damage_at, defects: Planted::default() }, &mut Disk::new(disk))
     }

@@ -13,7 +13,7 @@ mod planted;
 
 use super::cost::Amount;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
-use super::judge::Fact;
+use super::facts::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
 use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
 use super::{AGAIN, BATCH, short};
@@ -25,6 +25,10 @@ use edge_protocol::planted::{Defect, Planted};
 use journal::{Failure, Log};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+
+#[doc(hidden)]
+#[expect(deprecated, reason = "released programs use these paths")]
+pub use crate::compat::boundary::{Boundary, Heard};
 
 /// For what must arrive in the end.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
@@ -71,26 +75,6 @@ component::hears! {
         Carried(Answer<Carry>),
         /// The purse knows of some costs and jobs.
         SettledJobs(Answer<SettleJobs>),
-    }
-}
-
-component::hears! {
-    /// The messages of 0.1.0. [`Input`] replaces this type.
-    pub enum Heard {
-        /// From senders.
-        Release(Ask<Release>),
-        /// From reports.
-        Backlog(Ask<Backlog>),
-        /// The purse grants or refuses.
-        Reserved(Answer<Reserve>),
-        /// The purse knows what some transmissions have cost.
-        Settled(Answer<Settle>),
-        /// The purse has barred a transmission.
-        Cancelled(Answer<Cancel>),
-        /// From a carrier.
-        Returned(Answer<Transmit>),
-        /// Custody has a piece of evidence.
-        Kept(Answer<Ingest>),
     }
 }
 
@@ -144,10 +128,6 @@ pub struct BoundaryV2 {
     offered: BTreeMap<u64, u64>,
     /// What was left of the budget when the purse last said so. Only P74 trusts it.
     left: Amount,
-}
-
-component::forward! {
-    Boundary => BoundaryV2, Heard => Input { Release, Backlog, Reserved, Settled, Cancelled, Returned, Kept }
 }
 
 impl Service for BoundaryV2 {

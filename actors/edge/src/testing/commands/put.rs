@@ -1,0 +1,51 @@
+//! `edge put`: hands in some records under new ids, and ends when the edges have confirmed them.
+
+use super::RETRY;
+use crate::message::{Ingest, Ingested, Record};
+use crate::testing::oracles::confirmed::Fact;
+use crate::testing::workload::payload;
+use component::{Answer, Ctx, Service, To};
+use contract::{Halt, Wall, mark};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// The longest payload: every setting of `record_bytes_max` admits it.
+pub(super) const RECORD_BYTES: u64 = 1_024;
+
+component::config! {
+    /// Configuration of the command.
+    pub struct Config {
+        buffers: Vec<To<Ingest>> = at("edge", "buffer"),
+        records: u64 = count(16, 1..=256, "records of one run, at most"),
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Put;
+
+impl Service for Put {
+    type Config = Config;
+    type Heard = Answer<Ingest>;
+    type Timer = Infallible;
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        // As in the client library, ids count up from a random number.
+        let first = ctx.random();
+        for id in (0..=ctx.random_below(config.records)).map(|nth| first.wrapping_add(nth)) {
+            let payload = payload(id, 1 + ctx.random_below(RECORD_BYTES) as usize);
+            let edge = config.buffers[ctx.random_below(config.buffers.len() as u64) as usize];
+            ctx.ask(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
+        }
+        Ok(Put)
+    }
+
+    fn hear(&mut self, reply: Answer<Ingest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if reply.answer == Some(Ingested::Accepted) {
+            ctx.state(Fact::Confirmed { id: reply.question.0.id });
+        }
+        if ctx.open::<Ingest>() == 0 {
+            ctx.mark(mark!("workload.done"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,7 @@
+//! Test equipment: the [`oracles`], the simulated clients of the [`workload`], the simulated operator's `commands`, and
+//! the file protocols that [`crash_points`] interrupts at every disk call.
+
+pub(crate) mod commands;
+pub mod crash_points;
+pub mod oracles;
+pub mod workload;

@@ -1,0 +1,44 @@
+//! What a restore may take back, and what it may not.
+
+use crate::testing::oracles::confirmed::Confirmed;
+use component::judge;
+use component::trial::check;
+
+fn after_a_restore(story: &str) {
+    let restored = "
+        put put.confirmed id=1
+        primary operator.backed_up
+        put put.confirmed id=2
+        primary edge.ledger_applied id=1 lsn=1
+        primary operator.restored
+        primary custody.found place=primary-0/ledger ids=[]
+        put put.confirmed id=3
+        primary edge.ledger_applied id=3 lsn=1
+    ";
+    check(judge::<Confirmed>(), &format!("{restored}{story}"));
+}
+
+#[test]
+fn only_records_between_backup_and_restore_may_be_missing() {
+    after_a_restore("primary edge.ledger_applied id=1 lsn=2\nreader put.read_back ids=[3 1]\nfinish");
+    after_a_restore("reader put.read_back ids=[3]   <- E2");
+    after_a_restore("reader put.read_back ids=[1]   <- E2");
+    after_a_restore("pending record 1\nfinish   <- E2");
+}
+
+#[test]
+fn no_record_may_be_read_twice() {
+    after_a_restore("reader put.read_back ids=[3 1 3]   <- E2");
+}
+
+#[test]
+fn a_reading_may_miss_only_records_that_were_accepted_after_it_began() {
+    let story = "
+        reader put.reading
+        edge custody.accepted id=1 by=edge-0/buffer
+        reader put.read_back ids=[]
+        pending record 1
+        reader put.reading
+        reader put.read_back ids=[]   <- E2";
+    check(judge::<Confirmed>(), story);
+}

@@ -1,0 +1,3 @@
+//! Test equipment: the [`oracles`]. The workload is that of the crate `edge`.
+
+pub mod oracles;

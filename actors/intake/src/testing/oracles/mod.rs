@@ -1,0 +1,16 @@
+//! Oracles for the guarantees N1 to N4.
+
+mod cursors;
+mod intakes;
+#[cfg(test)]
+mod tests;
+
+pub use intakes::Intakes;
+
+use component::judge;
+use component::oracle::OracleKind;
+
+/// The oracles that scenario files can use.
+pub fn oracles() -> Vec<OracleKind> {
+    vec![judge::<Intakes>(), judge::<cursors::Cursors>()]
+}

@@ -1,0 +1,4 @@
+//! Tests of the oracles on written histories.
+
+mod exchanges;
+mod outbound;

@@ -1,0 +1,158 @@
+//! The carrier and the destination in simulations: takes what arrives, bills it, and answers.
+
+use super::exchange::{self, Exchange};
+use crate::cost::{Amount, Usage};
+use crate::evidence::Job;
+use crate::facts::Fact;
+use crate::message::{Carry, Outcome, Receipt, Refusal, Transmit};
+use crate::planted::Planted;
+use crate::policy::Policy;
+use crate::short;
+use component::config::Place;
+use component::{Ask, Ctx, Service, Settings};
+use contract::Halt;
+use contract::knobs::Knob;
+use contract::plan::PlanError;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+component::config! {
+    /// Configuration of the world.
+    pub struct Config {
+        unanswered: u64 = count(0, 0..=1_000, "transmissions out of a thousand that get no answer"),
+        unreached: u64 = count(0, 0..=1_000, "transmissions out of a thousand for which there is no connection"),
+    }
+}
+
+component::hears! {
+    /// Messages that the world receives.
+    #[non_exhaustive]
+    pub enum Input {
+        /// A payload of a `Release`.
+        Transmit(Ask<Transmit>),
+        /// A payload of a `Declare`.
+        Carry(Ask<Carry>),
+    }
+}
+
+/// The world.
+#[derive(Clone, Debug)]
+pub struct WorldV2 {
+    config: Arc<Config>,
+    /// Messages that have arrived. Connections deliver each once, whatever the network does.
+    arrived: BTreeSet<u64>,
+    /// The cost of the latest job. Replies repeat it until the next job starts.
+    report: Option<Job>,
+    policy: Arc<Policy>,
+    planted: Planted,
+}
+
+impl Service for WorldV2 {
+    type Config = Config;
+    type Heard = Input;
+    type Timer = ();
+
+    fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(WorldV2 {
+            config: Arc::clone(config),
+            arrived: BTreeSet::new(),
+            report: None,
+            policy: Arc::new(exchange::policy("")),
+            planted: Planted::default(),
+        })
+    }
+
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Input::Transmit(Ask { call, question }) => {
+                if let Some(receipt) = self.serve(call.id, question, ctx) {
+                    call.answer(receipt.outcome, ctx);
+                }
+            }
+            Input::Carry(Ask { call, question: Carry(question) }) => {
+                if let Some(receipt) = self.serve(call.id, question, ctx) {
+                    call.answer(receipt, ctx);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl WorldV2 {
+    fn serve(
+        &mut self,
+        id: u64,
+        Transmit { transmission, payload }: Transmit,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Option<Receipt> {
+        if !self.arrived.insert(id) {
+            return None;
+        }
+        if ctx.random_below(1_000) < self.config.unreached {
+            return Some(Outcome::Refused(Refusal::Unsent).into());
+        }
+        let (bytes, hash) = (payload.len() as u64, short(blake3::hash(&payload).as_bytes()));
+        let exchange =
+            Exchange::run(transmission, &payload, &self.policy, self.planted, &mut |it| ctx.random_below(it));
+        if let Some(Exchange { bill, receipt, facts }) = exchange {
+            ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: bill.tokens, money: bill.money });
+            for fact in facts {
+                ctx.state(fact);
+            }
+            return (ctx.random_below(1_000) >= self.config.unanswered).then_some(receipt);
+        }
+        // The bill is computed here from the payload alone, so the judge does not depend on the boundary's arithmetic.
+        let request: serde_json::Value = serde_json::from_slice(&payload).unwrap_or_default();
+        let limit = request["max_tokens"].as_u64().unwrap_or(0).min(1_000);
+        let (input, output) = (bytes / 2 + 900, ctx.random_below(limit + 1));
+        let money = (input + 4 * output) * 1_000_000;
+        ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
+        if ctx.random_below(1_000) < self.config.unanswered {
+            return None;
+        }
+        let usage = (ctx.random_below(10) > 0).then_some(Usage { input, cached: 0, output });
+        let mut receipt = Receipt::from(Outcome::Answered { status: 200, back: 4 * output, usage });
+        receipt.details.job = self.report.filter(|_| hash.is_multiple_of(2));
+        if usage.is_none() {
+            let cost = Amount { bytes: 0, tokens: input + output, money };
+            self.report = Some(Job::Reported { key: transmission, cost, is_rough: false });
+            receipt.details.job = Some(Job::Started { key: transmission });
+        }
+        Some(receipt)
+    }
+}
+
+/// A world whose carrier can have planted defects. [`Config`] is released, and cannot get a field for them.
+#[derive(Clone, Debug)]
+pub(crate) struct PlantedWorld(WorldV2);
+
+#[derive(Clone, Debug)]
+pub(crate) struct PlantedConfig {
+    world: Arc<Config>,
+    planted: Planted,
+}
+
+impl Settings for PlantedConfig {
+    fn knobs() -> Vec<Knob> {
+        Config::knobs()
+    }
+
+    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
+        Ok(PlantedConfig { world: Arc::new(Config::read(place)?), planted: Planted::among(place.site.defects)? })
+    }
+}
+
+impl Service for PlantedWorld {
+    type Config = PlantedConfig;
+    type Heard = Input;
+    type Timer = ();
+
+    fn boot(config: &Arc<PlantedConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(PlantedWorld(WorldV2 { planted: config.planted, ..WorldV2::boot(&config.world, &mut ctx.lend())? }))
+    }
+
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.hear(heard, &mut ctx.lend())
+    }
+}

@@ -1,0 +1,25 @@
+//! Oracles for what the workspace promises to the programs and machines that share it.
+
+use component::judge;
+use component::oracle::OracleKind;
+use rewind::Rewinding;
+
+pub(crate) mod damage;
+pub mod files;
+pub mod ledger;
+pub mod locks;
+mod repairs;
+mod rewind;
+#[cfg(test)]
+mod tests;
+
+/// The oracles that scenario files can use.
+pub fn oracles() -> Vec<OracleKind> {
+    vec![
+        judge::<locks::Locks>(),
+        judge::<Rewinding<files::Files>>(),
+        judge::<Rewinding<ledger::Ledger>>(),
+        judge::<damage::Damage>(),
+        judge::<Rewinding<repairs::Repairs>>(),
+    ]
+}
