@@ -1,7 +1,7 @@
 //! Opens the layers of a payload (form, file, JSON, base64) until it reaches text to inspect or opaque content.
 
 use super::cursor::Cursor;
-use super::json::{Edit, apply};
+use super::edit::{Edit, apply};
 use super::multipart::{self, Part};
 use super::opaque::{Opaque, is_binary};
 use super::patterns::{Seen, is_secret_field};

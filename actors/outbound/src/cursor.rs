@@ -1,6 +1,6 @@
 //! Reads valid JSON token by token, without a tree, so memory does not grow with the number of fields.
 
-use super::json::Edit;
+use super::edit::Edit;
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
 

@@ -2,7 +2,7 @@
 
 use super::content::{Opened, shifted};
 use super::cursor::Cursor;
-use super::json::{Edit, apply};
+use super::edit::{Edit, apply};
 use super::opaque::Uninspected;
 use super::patterns::Seen;
 use super::placeholder::{self, Naming};

@@ -5,7 +5,7 @@
 //! dropped, and each is parsed once. Placeholders contain nothing that JSON escapes, so strings are never decoded.
 
 use super::cursor::Cursor;
-use super::json::{Edit, apply};
+use super::edit::{Edit, apply};
 use super::layout::{Channel, Layout, Part, may_be_signed};
 use super::opaque::is_binary;
 use super::placeholder::{LONGEST, Values, beginnings, escape};

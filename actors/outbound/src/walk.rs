@@ -1,7 +1,7 @@
 //! Visits every string of a JSON text, duplicate fields and field names included, and collects the edits.
 
 use super::cursor::{Cursor, Literal};
-use super::json::Edit;
+use super::edit::Edit;
 use super::paths::{self, Remaining, Step};
 use super::patterns::Seen;
 use super::reduction::{REMOVED, Reducer};

@@ -44,11 +44,11 @@
 //! another place or for a deleted file are therefore never taken for a record, and a client's payload cannot imitate
 //! one.
 //!
-//! **Parts.** Components that need more than a log build on [`Segment`] (one file) and [`Names`]. [`files`] serves
-//! `stormproof exhaust`.
+//! **Parts.** Components that need more than a log build on [`Segment`] (one file) and [`Names`]. [`crash_points`] is test
+//! equipment.
 
+pub mod crash_points;
 mod failure;
-pub mod files;
 mod log;
 pub mod name;
 mod patch;
@@ -56,6 +56,8 @@ mod reading;
 mod reserve;
 mod segment;
 
+#[doc(hidden)]
+pub use crash_points as files;
 pub use failure::Failure;
 pub use log::Log;
 pub use name::{Name, Names};

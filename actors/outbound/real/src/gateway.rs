@@ -3,9 +3,9 @@
 use super::coding::{Arrived, Decoder};
 use super::headers::{self, ID};
 use super::now;
-use super::passing::{Call, Passing, Stage};
 use super::permits::{Permit, Permits};
 use super::proxy::{Connector, with_tls};
+use super::reply_body::{Call, ReplyBody, Stage};
 use super::vault::{Owner, Vault};
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Bytes, Incoming};
@@ -40,7 +40,7 @@ const PAYLOAD_PATIENCE: Duration = Duration::from_secs(120);
 /// A request on a connection that the destination is just closing has an unknown outcome, so we close idle ones first.
 const IDLE: Duration = Duration::from_secs(4);
 
-type Answer = Response<Either<Full<Bytes>, Passing>>;
+type Answer = Response<Either<Full<Bytes>, ReplyBody>>;
 
 pub(super) struct Gateway {
     policy: watch::Receiver<Arc<Policy>>,
@@ -223,7 +223,7 @@ impl Gateway {
             head.headers.remove(header::CONTENT_LENGTH);
         }
         head.version = Default::default();
-        Ok(Response::from_parts(head, Either::Right(Passing::new(body, decoder, call))))
+        Ok(Response::from_parts(head, Either::Right(ReplyBody::new(body, decoder, call))))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Administration of a workspace: status, verification, repair, snapshots, migrations.
 
 use crate::TOOL;
-use crate::hand::is_unwritable;
 use crate::open::{Options, Workspace};
+use crate::session::is_unwritable;
 use ::workspace::format::migrate::{self, Migrated};
 use ::workspace::format::{self, Status};
 use ::workspace::ledger::{self, Salvaged};
@@ -99,14 +99,14 @@ impl Workspace {
         let ledger = self.read_ledger(|turn, paths| ledger::verify(turn, paths, PAGE));
         let found = ledger.map(|sound| format!("{} events, {} bytes", sound.events, sound.end));
         let mut checked = vec![Checked { what: "ledger".to_owned(), found }];
-        for name in self.hands.look(snapshot::saved)? {
-            let damaged = || Error::FileDamaged(self.hands.paths.state(&name));
+        for name in self.sessions.look(snapshot::saved)? {
+            let damaged = || Error::FileDamaged(self.sessions.paths.state(&name));
             let version = self.load(&name).and_then(|loaded| Ok(loaded.ok_or_else(damaged)?.version));
             let found = version.map(|version| format!("version {version}"));
             checked.push(Checked { what: format!("state/{name}"), found });
         }
         for id in self.snapshots()? {
-            let found = self.hands.look(|turn, paths| snapshot::verify(turn, paths, &id));
+            let found = self.sessions.look(|turn, paths| snapshot::verify(turn, paths, &id));
             let found = found.map(|manifest| format!("{} files, {}", manifest.files.len(), manifest.created_at));
             checked.push(Checked { what: format!("snapshot {id}"), found });
         }
@@ -176,7 +176,7 @@ impl Workspace {
     /// # Errors
     /// When the disk refuses.
     pub fn snapshots(&self) -> Result<Vec<String>, Error> {
-        self.hands.look(snapshot::list)
+        self.sessions.look(snapshot::list)
     }
 
     /// Removes a snapshot.
@@ -186,7 +186,7 @@ impl Workspace {
     pub fn remove_snapshot(&self, id: &str) -> Result<(), Error> {
         match self.under_events(|turn, locker| Ok(snapshot::remove(turn, &locker.paths, id).tried()?)) {
             // A lock needs an inode. So does every operation that it would keep out: a snapshot, a restore or a salvage.
-            Err(error) if is_unwritable(&error) => self.hands.look(|turn, paths| {
+            Err(error) if is_unwritable(&error) => self.sessions.look(|turn, paths| {
                 if locks(turn, paths)?.iter().any(|lock| lock.domain == ledger::DOMAIN && lock.alive) {
                     return Err(error.into());
                 }

@@ -4,7 +4,7 @@
 //! constant use, the program leaves the lock alone for [`Pace::rest`], so that other processes get their turn.
 
 use crate::group::{Group, held};
-use crate::hand::{Hand, Hands};
+use crate::session::{Session, Sessions};
 use ::workspace::Error;
 use ::workspace::ledger::line::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{self, NewEvent, Tail, Unfit, batch};
@@ -45,7 +45,7 @@ struct Call {
 /// State that only the leader uses.
 #[derive(Default)]
 struct Writer {
-    hand: Option<Hand>,
+    session: Option<Session>,
     tail: Option<Tail>,
     held: Option<Held>,
     pace: Pace,
@@ -65,21 +65,21 @@ impl Appender {
     ///
     /// # Errors
     /// When they are not acknowledged. The error says whether they may be in the ledger all the same.
-    pub fn append(&self, hands: &Hands, events: &[NewEvent]) -> Result<Range<u64>, Error> {
+    pub fn append(&self, sessions: &Sessions, events: &[NewEvent]) -> Result<Range<u64>, Error> {
         let call = Call { events: events.to_vec(), bytes: measure(events)? };
-        let first = self.calls.join(call, || self.lead(hands)).unwrap_or(Err(Error::Abandoned))?;
+        let first = self.calls.join(call, || self.lead(sessions)).unwrap_or(Err(Error::Abandoned))?;
         Ok(first..first + events.len() as u64)
     }
 
     /// Appends as many of the waiting calls as fit into one batch.
-    fn lead(&self, hands: &Hands) {
+    fn lead(&self, sessions: &Sessions) {
         let (mut events, mut bytes) = (0, 0);
         let batch = self.calls.take(|call| {
             (events, bytes) = (events + call.events.len(), bytes + call.bytes);
             events <= BATCH_EVENTS_MAX && bytes <= BATCH_BYTES_MAX
         });
         let events: Vec<&NewEvent> = batch.iter().flat_map(|call| &call.job.events).collect();
-        let mut next = held(&self.writer).commit(hands, &events);
+        let mut next = held(&self.writer).commit(sessions, &events);
         for call in batch {
             let (first, count) = (next.clone(), call.job.events.len() as u64);
             next = next.map(|next| next + count);
@@ -90,29 +90,29 @@ impl Appender {
     }
 
     /// Releases the lock and closes the files.
-    pub fn close(&self, hands: &Hands) {
+    pub fn close(&self, sessions: &Sessions) {
         let mut writer = held(&self.writer);
         writer.let_go();
         let tail = writer.tail.take();
-        if let Some(mut hand) = writer.hand.take() {
+        if let Some(mut session) = writer.session.take() {
             if let Some(tail) = tail {
                 // Closing a file cannot fail.
-                let _ = hand.run(|turn, _| Ok(ledger::forget(turn, &tail)?));
+                let _ = session.run(|turn, _| Ok(ledger::forget(turn, &tail)?));
             }
-            hands.give_back(hand);
+            sessions.give_back(session);
         }
     }
 }
 
 impl Writer {
     /// Appends a batch under the lock; returns the number of its first event.
-    fn commit(&mut self, hands: &Hands, events: &[&NewEvent]) -> Result<u64, Error> {
-        self.take_lock(hands)?;
-        let (Some(hand), Some(held)) = (&mut self.hand, &self.held) else {
-            unreachable!("the lock has just been taken with a hand");
+    fn commit(&mut self, sessions: &Sessions, events: &[&NewEvent]) -> Result<u64, Error> {
+        self.take_lock(sessions)?;
+        let (Some(session), Some(held)) = (&mut self.session, &self.held) else {
+            unreachable!("the lock has just been taken with a session");
         };
         let known = self.tail.take();
-        let appended = hand.run(|turn, locker| ledger::append(turn, &locker.paths, held, known, events));
+        let appended = session.run(|turn, locker| ledger::append(turn, &locker.paths, held, known, events));
         match appended {
             Ok(appended) => {
                 self.tail = Some(appended.tail);
@@ -125,17 +125,17 @@ impl Writer {
         }
     }
 
-    fn take_lock(&mut self, hands: &Hands) -> Result<(), Error> {
+    fn take_lock(&mut self, sessions: &Sessions) -> Result<(), Error> {
         if self.held.is_some() {
             return Ok(());
         }
         self.rest();
-        let hand = match &mut self.hand {
-            Some(hand) => hand,
-            empty => empty.insert(hands.take()?),
+        let session = match &mut self.session {
+            Some(session) => session,
+            empty => empty.insert(sessions.take()?),
         };
-        let held = hand.run(|turn, locker| lock::acquire(turn, locker, ledger::DOMAIN))?;
-        let usable = hand.run(|turn, locker| restore::check_finished(turn, &locker.paths, held.recovered));
+        let held = session.run(|turn, locker| lock::acquire(turn, locker, ledger::DOMAIN))?;
+        let usable = session.run(|turn, locker| restore::check_finished(turn, &locker.paths, held.recovered));
         self.held = Some(held);
         self.busy_since.get_or_insert_with(Instant::now);
         if usable.is_err() {
@@ -146,11 +146,11 @@ impl Writer {
 
     /// Releases the lock. If that fails, it becomes free when this process ends.
     fn let_go(&mut self) {
-        if let (Some(hand), Some(held)) = (&mut self.hand, self.held.take()) {
-            let _ = hand.run(|turn, locker| lock::release(turn, locker, &held));
+        if let (Some(session), Some(held)) = (&mut self.session, self.held.take()) {
+            let _ = session.run(|turn, locker| lock::release(turn, locker, &held));
             self.left = Some(Instant::now());
         }
-        if self.hand.take_if(|hand| hand.is_blank).is_some() {
+        if self.session.take_if(|session| session.is_blank).is_some() {
             self.tail = None;
         }
     }

@@ -9,10 +9,10 @@ pub mod append;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod group;
-mod hand;
 mod open;
 #[cfg(feature = "projection")]
 pub mod projection;
+mod session;
 
 pub use ::workspace::Error;
 pub use ::workspace::atomic::{Durability, Loaded, Saved};

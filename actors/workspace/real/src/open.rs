@@ -2,7 +2,7 @@
 
 use crate::TOOL;
 use crate::append::{Appender, Pace};
-use crate::hand::{Hand, Hands, is_unwritable};
+use crate::session::{Session, Sessions, is_unwritable};
 use ::workspace::atomic::{self, Loaded, Saved};
 use ::workspace::format::{self, CURRENT, Status};
 use ::workspace::ledger::{self, Cursor, DOMAIN, NewEvent, Page, Wanted};
@@ -35,7 +35,7 @@ impl Default for Options {
 /// An open workspace. Threads can share it; each call blocks until it is done.
 pub struct Workspace {
     path: PathBuf,
-    pub(crate) hands: Hands,
+    pub(crate) sessions: Sessions,
     appender: Appender,
 }
 
@@ -46,7 +46,7 @@ impl Workspace {
     /// [`Error::AlreadyThere`], or when the directory cannot be used.
     pub fn init(path: &Path) -> Result<Workspace, Error> {
         let workspace = Workspace::at(path, Options::default())?;
-        workspace.hands.look(check_missing)?;
+        workspace.sessions.look(check_missing)?;
         // Two programs may get here at once; the second one to take the lock finds the workspace and fails.
         workspace.under_events(|turn, Locker { paths, .. }| {
             check_missing(turn, paths)?;
@@ -105,14 +105,14 @@ impl Workspace {
             return Err(Error::Format(Status::Missing));
         }
         let workspace = Workspace::at(path, options)?;
-        workspace.hands.look(|turn, paths| {
+        workspace.sessions.look(|turn, paths| {
             let status = format::status(turn, paths)?;
             if !usable(turn, paths, status)? && !restore::is_unfinished(turn, paths)? {
                 return Err(Error::Format(status).into());
             }
             Ok(())
         })?;
-        match workspace.hands.prepare() {
+        match workspace.sessions.prepare() {
             Err(error) if !is_unwritable(&error) => Err(error),
             // Reads go on, and the first write tries again.
             _ => Ok(workspace),
@@ -128,8 +128,8 @@ impl Workspace {
         let (Some(name), Some(parent)) = (name, path.parent()) else {
             return Err(unusable("it has no name that is a text".to_owned()));
         };
-        let hands = Hands::new(parent, Paths::of(name), options.limits);
-        Ok(Workspace { path: path.clone(), hands, appender: Appender::new(options.pace) })
+        let sessions = Sessions::new(parent, Paths::of(name), options.limits);
+        Ok(Workspace { path: path.clone(), sessions, appender: Appender::new(options.pace) })
     }
 
     /// Its directory.
@@ -144,7 +144,7 @@ impl Workspace {
     /// When nothing was acknowledged. Only after [`Error::Unsettled`] and [`Error::Abandoned`]
     /// the events may still be in the ledger.
     pub fn append(&self, events: &[NewEvent]) -> Result<Range<u64>, Error> {
-        self.appender.append(&self.hands, events)
+        self.appender.append(&self.sessions, events)
     }
 
     /// Reads about `bytes` of events from `cursor` on; waits for no lock.
@@ -157,10 +157,10 @@ impl Workspace {
 
     /// Runs a read of the ledger. If events were copied in and no writer is at work, settles them first.
     pub(crate) fn read_ledger<T>(&self, read: impl FnOnce(&mut Turn<'_>, &Paths) -> Step<T>) -> Result<T, Error> {
-        self.hands.look(|turn, paths| {
+        self.sessions.look(|turn, paths| {
             if turn.stat(&paths.lock(DOMAIN))?.is_none() && ledger::is_unsettled(turn, paths)? {
                 // If this fails, the read returns what is settled, and the next writer reports the error.
-                let _ = self.hands.run(|turn, locker| {
+                let _ = self.sessions.run(|turn, locker| {
                     let limits = Limits { patience: Duration::ZERO, ..locker.limits };
                     let locker = Locker { limits, ..locker.clone() };
                     lock::under(turn, &locker, &[DOMAIN.to_owned()], |turn| settle_copied_events(turn, paths))
@@ -175,7 +175,7 @@ impl Workspace {
     /// # Errors
     /// When the save was not acknowledged.
     pub fn save(&self, name: &str, data: &Value) -> Result<Saved, Error> {
-        self.hands.run(|turn, locker| {
+        self.sessions.run(|turn, locker| {
             restore::check_finished(turn, &locker.paths, false)?;
             atomic::save(turn, locker, name, data)
         })
@@ -186,9 +186,9 @@ impl Workspace {
     /// # Errors
     /// When it is damaged or cannot be read.
     pub fn load(&self, name: &str) -> Result<Option<Loaded>, Error> {
-        match self.hands.run(|turn, locker| atomic::load(turn, locker, name)) {
+        match self.sessions.run(|turn, locker| atomic::load(turn, locker, name)) {
             Err(error) if is_unwritable(&error) => {
-                self.hands.look(|turn, paths| atomic::load_unlocked(turn, paths, name))?.ok_or(error)
+                self.sessions.look(|turn, paths| atomic::load_unlocked(turn, paths, name))?.ok_or(error)
             }
             loaded => loaded,
         }
@@ -201,11 +201,11 @@ impl Workspace {
     /// [`Error::Contention`], naming the holder, if live processes held the lock until the patience ran out.
     pub fn lock(&self, domain: &str) -> Result<Lock<'_>, Error> {
         atomic::check_name(domain)?;
-        let mut hand = self.hands.take()?;
-        match hand.run(|turn, locker| lock::acquire(turn, locker, domain)) {
-            Ok(held) => Ok(Lock { workspace: self, held: Some((hand, held)) }),
+        let mut session = self.sessions.take()?;
+        match session.run(|turn, locker| lock::acquire(turn, locker, domain)) {
+            Ok(held) => Ok(Lock { workspace: self, held: Some((session, held)) }),
             Err(error) => {
-                self.hands.give_back(hand);
+                self.sessions.give_back(session);
                 Err(error)
             }
         }
@@ -216,12 +216,12 @@ impl Workspace {
     /// # Errors
     /// When the disk refuses.
     pub fn format(&self) -> Result<Status, Error> {
-        self.hands.look(format::status)
+        self.sessions.look(format::status)
     }
 
     /// Finishes a restore that a crash interrupted; returns its snapshot.
     pub(crate) fn finish_restore(&self) -> Result<Option<String>, Error> {
-        if !self.hands.look(restore::is_unfinished)? {
+        if !self.sessions.look(restore::is_unfinished)? {
             return Ok(None);
         }
         self.alone(|turn, locker| restore::finish(turn, &locker.paths))
@@ -241,7 +241,8 @@ impl Workspace {
         &self,
         operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>,
     ) -> Result<T, Error> {
-        self.hands.run(|turn, locker| lock::under(turn, locker, &[DOMAIN.to_owned()], |turn| operation(turn, locker)))
+        self.sessions
+            .run(|turn, locker| lock::under(turn, locker, &[DOMAIN.to_owned()], |turn| operation(turn, locker)))
     }
 }
 
@@ -265,7 +266,7 @@ fn check_missing(turn: &mut Turn<'_>, paths: &Paths) -> Step<()> {
 
 impl Drop for Workspace {
     fn drop(&mut self) {
-        self.appender.close(&self.hands);
+        self.appender.close(&self.sessions);
     }
 }
 
@@ -273,7 +274,7 @@ impl Drop for Workspace {
 #[must_use = "a lock that is dropped at once guards nothing"]
 pub struct Lock<'w> {
     workspace: &'w Workspace,
-    held: Option<(Hand, Held)>,
+    held: Option<(Session, Held)>,
 }
 
 impl Lock<'_> {
@@ -291,13 +292,13 @@ impl Lock<'_> {
     }
 
     fn give_back(&mut self) -> Result<(), Error> {
-        let Some((mut hand, held)) = self.held.take() else { return Ok(()) };
-        if *held.path == self.workspace.hands.paths.lock(DOMAIN) {
+        let Some((mut session, held)) = self.held.take() else { return Ok(()) };
+        if *held.path == self.workspace.sessions.paths.lock(DOMAIN) {
             // A writer of an older release would cut them off. After an error the next writer tries again.
-            let _ = hand.run(|turn, locker| settle_copied_events(turn, &locker.paths));
+            let _ = session.run(|turn, locker| settle_copied_events(turn, &locker.paths));
         }
-        let released = hand.run(|turn, locker| lock::release(turn, locker, &held));
-        self.workspace.hands.give_back(hand);
+        let released = session.run(|turn, locker| lock::release(turn, locker, &held));
+        self.workspace.sessions.give_back(session);
         released
     }
 }

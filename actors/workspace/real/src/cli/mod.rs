@@ -9,8 +9,8 @@ mod remedy;
 mod show;
 
 use crate::admin::Checked;
-use crate::hand::is_unwritable;
 use crate::open::{Options, Workspace};
+use crate::session::is_unwritable;
 use ::workspace::Error;
 use ::workspace::ledger::LOST_DOMAIN;
 use clap::{Args, Parser, Subcommand};

@@ -93,15 +93,15 @@ impl Reading {
 }
 
 /// The body of a destination's answer; `None` after an error.
-pub(super) struct Passing(Option<Reading>);
+pub(super) struct ReplyBody(Option<Reading>);
 
-impl Passing {
-    pub fn new(body: Incoming, decoder: Decoder, call: Call) -> Passing {
-        Passing(Some(Reading { body, decoder, call, has_ended: false }))
+impl ReplyBody {
+    pub fn new(body: Incoming, decoder: Decoder, call: Call) -> ReplyBody {
+        ReplyBody(Some(Reading { body, decoder, call, has_ended: false }))
     }
 }
 
-impl Body for Passing {
+impl Body for ReplyBody {
     type Data = Bytes;
     type Error = io::Error;
 
@@ -119,7 +119,7 @@ impl Body for Passing {
     }
 }
 
-impl Drop for Passing {
+impl Drop for ReplyBody {
     fn drop(&mut self) {
         if let Some(reading) = self.0.take().filter(Reading::lacks_usage)
             && let Ok(runtime) = tokio::runtime::Handle::try_current()

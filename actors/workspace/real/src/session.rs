@@ -1,6 +1,6 @@
-//! Hands: each thread that works in the workspace has its own open directory, random numbers and ticket.
+//! Sessions: each thread that works in the workspace has its own open directory, random numbers and ticket.
 //!
-//! A ticket costs a sync, so idle hands are kept for reuse. Their tickets are removed at the end.
+//! A ticket costs a sync, so idle sessions are kept for reuse. Their tickets are removed at the end.
 
 use crate::group::held;
 use ::workspace::lock::{self, Limits, Locker};
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The maximum number of files that one hand has open: its ticket, two of the ledger, and those being copied.
+/// The maximum number of files that one session has open: its ticket, two of the ledger, and those being copied.
 const OPEN_FILES_MAX: usize = 16;
 
 /// Runs an operation to completion.
@@ -23,36 +23,42 @@ fn run<T>(here: &mut Local, operation: impl FnOnce(&mut Turn<'_>) -> Step<T>) ->
 }
 
 /// Access to this machine, and a ticket.
-pub struct Hand {
+pub struct Session {
     here: Local,
     locker: Locker,
     /// Its ticket was made on a full disk, and is not reused.
     pub is_blank: bool,
 }
 
-impl Hand {
+impl Session {
     /// Runs an operation to completion.
     pub fn run<T>(&mut self, operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>) -> Result<T, Error> {
         run(&mut self.here, |turn| operation(turn, &self.locker))
     }
 }
 
-/// The idle hands of one workspace.
-pub struct Hands {
+/// The idle sessions of one workspace.
+pub struct Sessions {
     /// The directory that contains the workspace's directory.
     parent: PathBuf,
     /// The paths of the workspace.
     pub paths: Paths,
     limits: Limits,
-    idle: Mutex<Vec<Hand>>,
+    idle: Mutex<Vec<Session>>,
     /// Whether the directories exist and are durable.
     is_prepared: AtomicBool,
 }
 
-impl Hands {
-    /// Starts without any hands.
-    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Hands {
-        Hands { parent: parent.to_owned(), paths, limits, idle: Mutex::default(), is_prepared: AtomicBool::new(false) }
+impl Sessions {
+    /// Starts without any sessions.
+    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Sessions {
+        Sessions {
+            parent: parent.to_owned(),
+            paths,
+            limits,
+            idle: Mutex::default(),
+            is_prepared: AtomicBool::new(false),
+        }
     }
 
     fn open(&self) -> Result<Local, Error> {
@@ -74,36 +80,36 @@ impl Hands {
         Ok(())
     }
 
-    /// Takes an idle hand, or creates one.
-    pub fn take(&self) -> Result<Hand, Error> {
+    /// Takes an idle session, or creates one.
+    pub fn take(&self) -> Result<Session, Error> {
         let idle = held(&self.idle).pop();
-        if let Some(hand) = idle {
-            return Ok(hand);
+        if let Some(session) = idle {
+            return Ok(session);
         }
         self.prepare()?;
         let mut here = self.open()?;
         let locker = run(&mut here, |turn| lock::locker(turn, &self.paths, self.limits))?;
         let is_blank = run(&mut here, |turn| locker.is_blank(turn))?;
-        Ok(Hand { here, locker, is_blank })
+        Ok(Session { here, locker, is_blank })
     }
 
-    /// Keeps a hand for reuse.
-    pub fn give_back(&self, hand: Hand) {
-        if !hand.is_blank {
-            held(&self.idle).push(hand);
+    /// Keeps a session for reuse.
+    pub fn give_back(&self, session: Session) {
+        if !session.is_blank {
+            held(&self.idle).push(session);
         }
     }
 
-    /// Runs an operation with a hand.
+    /// Runs an operation with a session.
     pub fn run<T>(&self, operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>) -> Result<T, Error> {
-        let mut hand = self.take()?;
-        let done = hand.run(operation);
-        self.give_back(hand);
+        let mut session = self.take()?;
+        let done = session.run(operation);
+        self.give_back(session);
         done
     }
 }
 
-impl Drop for Hand {
+impl Drop for Session {
     fn drop(&mut self) {
         // If the ticket stays, it is swept later.
         let _ = self.run(|turn, locker| Ok(turn.unlink(&locker.ticket.path)?));
