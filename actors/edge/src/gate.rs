@@ -50,7 +50,7 @@ pub struct Gate {
 }
 
 /// The timeout grows to at most 2^3 times its configured value, which bounds how long a dead worker blocks the others.
-const PATIENCE_DOUBLINGS: u32 = 3;
+const TIMEOUT_DOUBLINGS: u32 = 3;
 
 impl Gate {
     /// A free gate. `epoch` is random, so that passes of earlier incarnations never match.
@@ -66,8 +66,8 @@ impl Gate {
             holder.seen = now;
             return Entry::Again;
         }
-        let patience = self.timeout * (1 << self.taken_over.min(PATIENCE_DOUBLINGS));
-        let silent = now.since(holder.seen) >= patience;
+        let timeout = self.timeout * (1 << self.taken_over.min(TIMEOUT_DOUBLINGS));
+        let silent = now.since(holder.seen) >= timeout;
         if holder.worker != worker && !silent {
             return Entry::Busy;
         }
@@ -107,7 +107,7 @@ impl Gate {
 
 #[cfg(test)]
 mod tests {
-    use super::{Entry, Gate, PATIENCE_DOUBLINGS};
+    use super::{Entry, Gate, TIMEOUT_DOUBLINGS};
     use crate::message::Record;
     use contract::{Duration, ProcessId, Time};
 
@@ -179,15 +179,15 @@ mod tests {
 
     /// Without this, two workers whose passes take longer than the timeout would keep taking over from each other.
     #[test]
-    fn each_takeover_doubles_the_patience_until_a_pass_ends_by_itself() {
+    fn each_takeover_doubles_the_timeout_until_a_pass_ends_by_itself() {
         let mut gate = Gate::new(7, Duration::from_millis(100));
         let mut now = 0;
         for turn in 0..10u32 {
             let worker = if turn % 2 == 0 { A } else { B };
             if turn > 0 {
-                let patience = 100u64 << (turn - 1).min(PATIENCE_DOUBLINGS);
-                assert_eq!(gate.enter(worker, 1, at(now + patience - 1)), Entry::Busy, "turn {turn}");
-                now += patience;
+                let timeout = 100u64 << (turn - 1).min(TIMEOUT_DOUBLINGS);
+                assert_eq!(gate.enter(worker, 1, at(now + timeout - 1)), Entry::Busy, "turn {turn}");
+                now += timeout;
                 assert!(matches!(gate.enter(worker, 1, at(now)), Entry::TakenOver(_)), "turn {turn}");
             }
             gate.open(worker, 1, one(), at(now));
@@ -196,6 +196,6 @@ mod tests {
         gate.open(A, 7, one(), at(now));
         gate.leave();
         gate.open(A, 2, one(), at(now));
-        assert!(matches!(gate.enter(B, 2, at(now + 100)), Entry::TakenOver(_)), "patience is short again");
+        assert!(matches!(gate.enter(B, 2, at(now + 100)), Entry::TakenOver(_)), "timeout is short again");
     }
 }

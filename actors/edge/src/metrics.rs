@@ -9,8 +9,8 @@ pub const METRICS: &[Role] = &[
     Role {
         role: "edge",
         metrics: &[
-            level("edge_records", "records in custody of this node", || stock("")),
-            level("edge_records_staged", "records that are being delivered", || stock("/staging")),
+            level("edge_records", "records in custody of this node", || records_in("")),
+            level("edge_records_staged", "records that are being delivered", || records_in("/staging")),
             count("edge_accepted", "records that were accepted from clients", &["custody.accepted"]),
             count("edge_retries", "records that a client sent again after they had been stored", &["edge.asked_again"]),
             count(
@@ -75,7 +75,7 @@ pub const METRICS: &[Role] = &[
 ];
 
 /// The number of records in the places whose names end with `end`. A record in two places counts twice.
-fn stock(end: &'static str) -> Level {
+fn records_in(end: &'static str) -> Level {
     let mut places: BTreeMap<String, u64> = BTreeMap::new();
     Box::new(move |mark| {
         let place = || mark.text("place").map(str::to_owned);
@@ -104,12 +104,12 @@ fn records(mark: &Mark) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::stock;
+    use super::records_in;
     use contract::mark;
 
     #[test]
-    fn the_stock_follows_records_from_place_to_place() {
-        let (mut all, mut staged) = (stock(""), stock("/staging"));
+    fn the_level_follows_records_from_place_to_place() {
+        let (mut all, mut staged) = (records_in(""), records_in("/staging"));
         let steps = [
             (mark!("custody.found", place = "edge-0/active", ids = vec![1_u64, 2]), 2, 0),
             (mark!("custody.stored", place = "edge-0/active", ids = vec![3_u64]), 3, 0),

@@ -8,16 +8,16 @@ pub fn roles() -> Vec<Role> {
 }
 
 mod systems {
-    use crate::{buffer::BufferV2, ledger::LedgerV2, uplink::Uplink, worker::Worker};
+    use crate::{buffer::EdgeBuffer, ledger::Primary, uplink::Uplink, worker::Worker};
 
     component::roles! {
         system "edge": "an edge node: takes custody of records and delivers them to the primary through an intermittent uplink" {
-            "buffer" => BufferV2,
+            "buffer" => EdgeBuffer,
             "uplink" => Uplink,
             "worker"[workers = count(2, 1..=4, "recovery workers")] => Worker,
         }
         system "primary": "the primary: an append-only ledger that keeps each record once" only 1 node, {
-            "ledger" => LedgerV2,
+            "ledger" => Primary,
         }
     }
 }

@@ -54,7 +54,7 @@ impl Service for Uplink {
         assert!(config.uplink_queue > 0, "knobs have their least values");
         let uplink = Uplink { config: Arc::clone(config), is_up: true, in_flight: BTreeMap::new() };
         if !config.down.is_zero() {
-            uplink.stay(ctx);
+            uplink.schedule_change(ctx);
         }
         Ok(uplink)
     }
@@ -63,8 +63,8 @@ impl Service for Uplink {
         match heard {
             Heard::Submit(Ask { call, question }) => self.carry(call, question, ctx),
             Heard::Submitted(Answer { id, answer, .. }) => {
-                let asker = self.in_flight.remove(&id);
-                asker.zip(answer).into_iter().for_each(|(asker, answer)| asker.answer(answer, ctx));
+                let call = self.in_flight.remove(&id);
+                call.zip(answer).into_iter().for_each(|(call, answer)| call.answer(answer, ctx));
             }
         }
         assert!(self.in_flight.len() <= self.config.uplink_queue, "the queue is bounded");
@@ -79,14 +79,14 @@ impl Service for Uplink {
             ctx.mark(mark!("uplink.up"));
         }
         self.is_up = !self.is_up;
-        self.stay(ctx);
+        self.schedule_change(ctx);
         Ok(())
     }
 }
 
 impl Uplink {
     /// Sets the timer for the next change.
-    fn stay(&self, ctx: &mut Ctx<'_, Self>) {
+    fn schedule_change(&self, ctx: &mut Ctx<'_, Self>) {
         ctx.set_timer_about((), if self.is_up { self.config.up } else { self.config.down });
     }
 

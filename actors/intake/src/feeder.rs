@@ -111,7 +111,7 @@ impl Service for Feeder {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.go_on(ctx)
+        self.advance(ctx)
     }
 }
 
@@ -146,12 +146,12 @@ impl Feeder {
             locator: Locator::default(),
             backoff: Backoff::default(),
         };
-        feeder.go_on(ctx)?;
+        feeder.advance(ctx)?;
         Ok(feeder)
     }
 
     /// Sends what is noted, or notes the next record, or reads more records.
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(note) = self.sending {
             self.send(&note, ctx);
         } else if let Some(backfill) = &self.backfill {
@@ -191,7 +191,7 @@ impl Feeder {
             (_, None) => None,
             (None, page) => {
                 self.unchecked = page;
-                return self.go_on(ctx);
+                return self.advance(ctx);
             }
             (Some(page), Some(probed)) if self.cursor.matches(&probed) => {
                 Some(Followed::Rows { cursor: self.cursor, page, timeline: 0 })
@@ -213,7 +213,7 @@ impl Feeder {
         if !is_same_ledger {
             self.backfill = None;
         }
-        self.go_on(ctx)
+        self.advance(ctx)
     }
 
     fn on_page(&mut self, answer: Option<Followed>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -226,7 +226,7 @@ impl Feeder {
                 self.cursor = cursor;
                 if self.needs_backfill {
                     self.backfill = Some(Backfill::new(cursor));
-                    return self.go_on(ctx);
+                    return self.advance(ctx);
                 }
                 for (lsn, record) in page.rows {
                     self.add_row(timeline, lsn, &record, ctx);
@@ -242,7 +242,7 @@ impl Feeder {
             ctx.set_timer_about((), self.config.look_every);
             return Ok(());
         }
-        self.go_on(ctx)
+        self.advance(ctx)
     }
 
     fn add_row(&mut self, timeline: u64, lsn: u64, record: &Record, ctx: &mut Ctx<'_, Self>) {
@@ -272,7 +272,7 @@ impl Feeder {
         ctx.state(note.sent());
         self.rows.pop_front();
         self.sending = Some(note);
-        self.go_on(ctx)
+        self.advance(ctx)
     }
 
     fn send(&mut self, note: &Note, ctx: &mut Ctx<'_, Self>) {
@@ -296,7 +296,7 @@ impl Feeder {
         reply: Option<Reply>,
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
-        let Some(reply) = reply.filter(|reply| *reply != Reply::Elsewhere) else { return self.go_on(ctx) };
+        let Some(reply) = reply.filter(|reply| *reply != Reply::Elsewhere) else { return self.advance(ctx) };
         self.locator.found(subgraph, &self.hosts(), host);
         let sent = self.sending.take();
         match (sent, reply) {
@@ -320,7 +320,7 @@ impl Feeder {
             // If this fails, the next start asks the hosts again.
             let _ = note.settle(&mut ctx.disk());
         }
-        self.go_on(ctx)
+        self.advance(ctx)
     }
 
     /// Who may have a subgraph. If its host is out of reach, a manager passes the question on.

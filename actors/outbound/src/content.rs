@@ -93,9 +93,9 @@ impl Reducer<'_> {
         }
         let mut edits = self.text_file(wide.text.as_bytes(), Place::Other);
         wide.locate(&mut edits);
-        for (_, instead) in &mut edits {
+        for (_, replacement) in &mut edits {
             // Replacements are ASCII, which zero bytes leave valid.
-            *instead = String::from_utf8_lossy(&wide.encode(instead)).into_owned();
+            *replacement = String::from_utf8_lossy(&wide.encode(replacement)).into_owned();
         }
         // Another program may have appended UTF-8.
         if !Seen::read(file).secrets().is_empty() {
@@ -211,5 +211,5 @@ fn data_start(value: &str) -> Option<usize> {
 }
 
 pub fn shifted(edits: Vec<Edit>, by: usize) -> impl Iterator<Item = Edit> {
-    edits.into_iter().map(move |(range, instead)| (range.start + by..range.end + by, instead))
+    edits.into_iter().map(move |(range, replacement)| (range.start + by..range.end + by, replacement))
 }

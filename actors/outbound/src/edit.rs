@@ -9,10 +9,10 @@ pub type Edit = (Range<usize>, String);
 pub fn apply(text: &[u8], mut edits: Vec<(Range<usize>, impl AsRef<[u8]>)>) -> Vec<u8> {
     edits.sort_by_key(|(range, _)| range.start);
     let (mut edited, mut end) = (Vec::with_capacity(text.len()), 0);
-    for (range, instead) in edits {
+    for (range, replacement) in edits {
         if range.start >= end {
             edited.extend_from_slice(&text[end..range.start]);
-            edited.extend_from_slice(instead.as_ref());
+            edited.extend_from_slice(replacement.as_ref());
         }
         end = end.max(range.end);
     }

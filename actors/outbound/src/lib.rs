@@ -59,7 +59,7 @@ pub use testing::oracles::oracles;
 /// The most entries that share a sync, or a message.
 const BATCH: usize = 128;
 /// The wait before a write is repeated that the disk has refused.
-const AGAIN: contract::Duration = contract::Duration::from_millis(200);
+const WRITE_RETRY_DELAY: contract::Duration = contract::Duration::from_millis(200);
 
 /// The first bytes of a hash, for facts.
 pub fn short(hash: &[u8; 32]) -> u64 {

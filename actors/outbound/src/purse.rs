@@ -9,7 +9,7 @@
 use super::cost::{Account, Amount};
 use super::evidence::Job;
 use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
-use super::{AGAIN, BATCH};
+use super::{BATCH, WRITE_RETRY_DELAY};
 use component::{Ask, Call, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
@@ -169,7 +169,7 @@ impl Service for PurseV2 {
         match self.write(ctx).and_then(|()| self.compact(ctx)) {
             Err(Failure::Refused(error)) => {
                 ctx.mark(mark!("purse.write_failed", error = error.to_string()));
-                ctx.set_timer((), AGAIN);
+                ctx.set_timer((), WRITE_RETRY_DELAY);
             }
             written => written?,
         }

@@ -92,13 +92,13 @@ impl<'p> Reducer<'p> {
             }
         }
         merge(&mut found);
-        for (range, instead) in &mut found {
+        for (range, replacement) in &mut found {
             // An empty replacement marks the rest of a secret that began in an earlier part.
-            self.removed.secrets += u64::from(!instead.is_empty());
+            self.removed.secrets += u64::from(!replacement.is_empty());
             if let Ok(value) = str::from_utf8(&text[range.clone()])
                 && let Some(placeholder) = self.naming.secret(value)
             {
-                instead.clone_from(self.placeholders.entry(value.to_owned()).or_insert(placeholder));
+                replacement.clone_from(self.placeholders.entry(value.to_owned()).or_insert(placeholder));
             }
         }
         people.append(&mut found);

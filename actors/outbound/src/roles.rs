@@ -1,6 +1,6 @@
 //! The systems and clients that scenario files can use.
 
-use crate::testing::{workload::SenderV2, world::PlantedWorld};
+use crate::testing::{workload::DeclaringSender, world::PlantedWorld};
 use crate::{boundary::BoundaryV2, purse::PurseV2};
 use component::client::Driver;
 
@@ -8,5 +8,5 @@ component::roles! {
     system "boundary": "the only way out: releases a payload once its cost is reserved and its evidence is durable" { "boundary" => BoundaryV2 }
     system "purse": "the budget of all boundaries" only 1 node, { "purse" => PurseV2 }
     system "world": "the services outside" only 1 node, { "service" => PlantedWorld }
-    client "sender": "programs that send things out" { "sender" => Driver<SenderV2> }
+    client "sender": "programs that send things out" { "sender" => Driver<DeclaringSender> }
 }

@@ -126,7 +126,7 @@ fn under<T>(turn: &mut Turn<'_>, locker: &Locker, name: &str, work: impl FnOnce(
     Ok(done?)
 }
 
-/// Makes the names of saved files durable, retrying until the patience for locks runs out.
+/// Makes the names of saved files durable, retrying until the lock timeout.
 fn insist(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
     let states = &locker.paths.states;
     lock::persist(turn, &locker.limits, |turn| {

@@ -91,7 +91,7 @@ impl Service for Program {
         let under_way = served.chain(&self.queue).any(|known| known.call.id == request.call.id);
         if self.queue.len() < self.config.queue && !under_way {
             self.queue.push_back(request);
-            self.go_on(ctx);
+            self.advance(ctx);
         } else if !under_way {
             ctx.mark(mark!("program.full", limit = "queue"));
         }
@@ -103,7 +103,7 @@ impl Service for Program {
             Timer::Turn => self.turn(ctx)?,
             Timer::Sweep => {
                 self.sweep_due = true;
-                self.go_on(ctx);
+                self.advance(ctx);
             }
         }
         Ok(())
@@ -117,7 +117,7 @@ impl Program {
     }
 
     /// Starts the next operation, unless one is under way.
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.work.is_some() {
             return;
         }
@@ -179,7 +179,7 @@ impl Program {
             Err(Stop::Failed(error)) => {
                 // The client will retry.
                 ctx.mark(mark!("program.refused", why = error.to_string()));
-                self.go_on(ctx);
+                self.advance(ctx);
             }
         }
         Ok(())
@@ -208,6 +208,6 @@ impl Program {
         for (request, answer) in work.requests().iter().zip(answers) {
             request.call.answer(answer.fitted(&request.question, ctx.message_bytes_max()), ctx);
         }
-        self.go_on(ctx);
+        self.advance(ctx);
     }
 }

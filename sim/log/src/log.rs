@@ -296,7 +296,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
     pub fn append_all(&mut self, entries: &[T], disk: &mut Disk<'_>) -> Result<u64, Failure> {
         assert!(!entries.is_empty(), "an append has something to write");
         let first = self.next();
-        let last = self.files.last_mut().filter(|last| !last.is_sealed());
+        let last = self.files.last_mut().filter(|last| !last.is_read_only());
         if let Some(last) = last.filter(|last| last.len() < self.file_bytes) {
             last.append(entries, disk)?;
             return Ok(first);
@@ -304,7 +304,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let begun = self.begin((self.start, first), disk, |draft| draft.add(entries));
         match (begun, self.files.last_mut()) {
             // Creating a file failed, but the current one can still grow.
-            (Err(Failure::Refused(_)), Some(last)) if !last.is_sealed() => last.append(entries, disk)?,
+            (Err(Failure::Refused(_)), Some(last)) if !last.is_read_only() => last.append(entries, disk)?,
             (begun, _) => begun?,
         }
         Ok(first)
@@ -360,7 +360,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let created = Segment::create(name, disk, fill);
         if let (Err(Failure::Unknown(_)), Some(last)) = (&created, self.files.last_mut()) {
             // If the new file exists after all, the next recovery ignores anything appended to the current one.
-            last.seal_off();
+            last.make_read_only();
         }
         let file = created?;
         let mut replaced = self.files.split_off(self.files.partition_point(|file| file.name().first < first));

@@ -53,7 +53,7 @@ impl Name {
     }
 
     /// Added to record offsets in checksums. Values of different files are far apart.
-    pub(crate) fn place(&self) -> u64 {
+    pub(crate) fn checksum_base(&self) -> u64 {
         // 2^64 divided by the golden ratio spreads small multiples evenly.
         (self.salt ^ self.number).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
@@ -140,7 +140,7 @@ impl Names {
         assert!(old.number <= self.last, "the file was found before");
         self.last += 1;
         let name = Name { number: self.last, salt: old.salt ^ old.number ^ self.last, ..old };
-        assert!(name.place() == old.place(), "the records stay valid");
+        assert!(name.checksum_base() == old.checksum_base(), "the records stay valid");
         name
     }
 

@@ -10,9 +10,9 @@ use serde::de::DeserializeOwned;
 use std::ops::Range;
 
 /// Number of reads before data counts as missing.
-const READINGS: usize = 8;
+const READ_ATTEMPTS: usize = 8;
 /// Bytes per read.
-const PIECE: u64 = 64 * 1024;
+const READ_BYTES: u64 = 64 * 1024;
 /// The smallest unit that a device loses, in bytes.
 const SECTOR: u64 = 512;
 
@@ -74,7 +74,7 @@ impl<T> Contents<T> {
 /// Opens an existing file and retries after an I/O error.
 pub(crate) fn open(path: &str, disk: &mut Disk<'_>) -> Result<File, DiskError> {
     let mut opened = disk.open(path, Open::Read);
-    for _ in 1..READINGS {
+    for _ in 1..READ_ATTEMPTS {
         if opened != Err(DiskError::Io) {
             break;
         }
@@ -87,15 +87,15 @@ pub(crate) fn open(path: &str, disk: &mut Disk<'_>) -> Result<File, DiskError> {
 /// before entry `wanted` are checked, but not decoded.
 pub(crate) fn read<T: DeserializeOwned>(
     (file, place): (File, u64),
-    stretch: Range<u64>,
+    range: Range<u64>,
     (first, wanted): (u64, u64),
     disk: &mut Disk<'_>,
 ) -> Result<Contents<T>, DiskError> {
     let mut found = Vec::new();
-    let (mut from, mut opaque_to) = (stretch.start, u64::MAX);
+    let (mut from, mut opaque_to) = (range.start, u64::MAX);
     let (mut last, mut refused) = (None, Ok(()));
-    for _ in 0..READINGS {
-        match Image::read(file, from..stretch.end, disk) {
+    for _ in 0..READ_ATTEMPTS {
+        match Image::read(file, from..range.end, disk) {
             // Identical bytes show nothing new.
             Ok(image) if last.as_ref() == Some(&image) => continue,
             Ok(image) => {
@@ -104,15 +104,15 @@ pub(crate) fn read<T: DeserializeOwned>(
             }
             Err(error) => refused = Err(error),
         }
-        from = whole(&found, first, stretch.start).1;
-        if from == stretch.end {
-            return Ok(Contents::of(found, first, &stretch, 0));
+        from = whole(&found, first, range.start).1;
+        if from == range.end {
+            return Ok(Contents::of(found, first, &range, 0));
         }
     }
     if opaque_to == u64::MAX {
         refused?;
     }
-    Ok(Contents::of(found, first, &stretch, opaque_to))
+    Ok(Contents::of(found, first, &range, opaque_to))
 }
 
 /// The entry number and the offset up to which no entry is missing.
@@ -129,13 +129,13 @@ fn whole<T>(found: &[Group<T>], first: u64, start: u64) -> (u64, u64) {
 
 impl<T> Contents<T> {
     /// Data after the last group counts as lost up to `opaque_to`, and as a torn append otherwise.
-    fn of(groups: Vec<Group<T>>, first: u64, stretch: &Range<u64>, opaque_to: u64) -> Self {
-        let (next, whole_to) = whole(&groups, first, stretch.start);
-        let end = groups.last().map_or(stretch.start, |group| group.place.end);
-        assert!(whole_to <= end && end <= stretch.end, "records lie inside their file");
+    fn of(groups: Vec<Group<T>>, first: u64, range: &Range<u64>, opaque_to: u64) -> Self {
+        let (next, whole_to) = whole(&groups, first, range.start);
+        let end = groups.last().map_or(range.start, |group| group.place.end);
+        assert!(whole_to <= end && end <= range.end, "records lie inside their file");
         let end_is_lost = opaque_to > end;
         let lost = (end_is_lost || whole_to < end).then_some(next);
-        Contents { groups, lost, end_is_lost, torn: stretch.end - end }
+        Contents { groups, lost, end_is_lost, torn: range.end - end }
     }
 }
 
@@ -153,12 +153,12 @@ struct Image {
 impl Image {
     /// # Errors
     /// When nothing can be read.
-    fn read(file: File, stretch: Range<u64>, disk: &mut Disk<'_>) -> Result<Image, DiskError> {
-        let start = stretch.start;
+    fn read(file: File, range: Range<u64>, disk: &mut Disk<'_>) -> Result<Image, DiskError> {
+        let start = range.start;
         let mut image =
-            Image { start, bytes: Vec::new(), unreadable_to: 0, readable: stretch.is_empty(), refused: DiskError::Io };
-        image.extend(file, stretch.end, PIECE, disk);
-        assert!(image.end() == stretch.end, "an image is as long as its stretch");
+            Image { start, bytes: Vec::new(), unreadable_to: 0, readable: range.is_empty(), refused: DiskError::Io };
+        image.extend(file, range.end, READ_BYTES, disk);
+        assert!(image.end() == range.end, "an image is as long as its stretch");
         if image.readable { Ok(image) } else { Err(image.refused) }
     }
 

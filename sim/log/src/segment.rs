@@ -7,7 +7,7 @@
 //!                      |  device error: truncated and synced at once, since the whole record may have been written
 //!                      |  the sync fails
 //!                      v
-//!                    Sealed: nothing more is written to this file
+//!                    ReadOnly: nothing more is written to this file
 //! ```
 //!
 //! A failed fsync may have dropped dirty pages from the page cache. The next fsync would then report success.
@@ -21,9 +21,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::ops::Range;
 
 /// Distance in bytes between the groups that are indexed.
-const LANDMARK_BYTES: u64 = 4_096;
+const INDEX_STEP_BYTES: u64 = 4_096;
 /// Number of buffered bytes at which a new file is written out.
-const CHUNK: usize = 256 * 1024;
+const FLUSH_BYTES: usize = 256 * 1024;
 
 /// How many torn tails of a log are kept.
 const TAILS_KEPT: usize = 8;
@@ -36,7 +36,7 @@ enum Health {
     /// An append failed. Bytes after the end must be truncated first.
     Torn,
     /// Nothing more may be appended.
-    Sealed,
+    ReadOnly,
 }
 
 /// An open log file.
@@ -51,13 +51,13 @@ pub struct Segment {
     next: u64,
     health: Health,
     /// Entry numbers and offsets of some groups, as a sparse index.
-    landmarks: Vec<(u64, u64)>,
+    index: Vec<(u64, u64)>,
 }
 
 /// A file that is being created.
 pub struct Draft<'d, 's> {
     segment: Segment,
-    gathered: Vec<u8>,
+    buffer: Vec<u8>,
     disk: &'d mut Disk<'s>,
 }
 
@@ -74,7 +74,7 @@ impl Segment {
         let path = name.draft();
         let file = create_new(&path, disk).map_err(Failure::Refused)?;
         let segment = Segment::at(name, file, Health::Sound);
-        let mut draft = Draft { segment, gathered: Vec::new(), disk };
+        let mut draft = Draft { segment, buffer: Vec::new(), disk };
         let filled = fill(&mut draft).and_then(|()| draft.flush());
         let Draft { segment, disk, .. } = draft;
         let made = filled.and_then(|()| {
@@ -98,10 +98,10 @@ impl Segment {
     pub fn open<T: DeserializeOwned>(name: Name, disk: &mut Disk<'_>) -> Result<(Segment, Contents<T>), DiskError> {
         let file = reading::open(&name.to_string(), disk)?;
         let len = disk.len(file);
-        let read = len.and_then(|len| reading::read((file, name.place()), 0..len, (name.first, 0), disk));
+        let read = len.and_then(|len| reading::read((file, name.checksum_base()), 0..len, (name.first, 0), disk));
         match read {
             Ok(contents) => {
-                let mut segment = Segment::at(name, file, Health::Sealed);
+                let mut segment = Segment::at(name, file, Health::ReadOnly);
                 contents.groups.iter().for_each(|group| segment.grow(group.next(), group.place.clone()));
                 Ok((segment, contents))
             }
@@ -113,7 +113,7 @@ impl Segment {
     }
 
     fn at(name: Name, file: File, health: Health) -> Segment {
-        Segment { name, path: name.path(), file, end: 0, next: name.first, health, landmarks: Vec::new() }
+        Segment { name, path: name.path(), file, end: 0, next: name.first, health, index: Vec::new() }
     }
 
     /// Its name.
@@ -142,8 +142,8 @@ impl Segment {
     }
 
     /// Whether the file accepts no more appends.
-    pub(crate) fn is_sealed(&self) -> bool {
-        self.health == Health::Sealed
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.health == Health::ReadOnly
     }
 
     /// Makes entries durable, all or none, with one fsync.
@@ -167,7 +167,7 @@ impl Segment {
         disk: &mut Disk<'_>,
     ) -> Result<(), Failure> {
         let place = self.write(distance, entries, disk)?;
-        self.health = Health::Sealed;
+        self.health = Health::ReadOnly;
         disk.sync(self.file).map_err(Failure::Unknown)?;
         self.health = Health::Sound;
         self.grow(self.next + entries.len() as u64, place);
@@ -194,7 +194,7 @@ impl Segment {
         let mut bytes = Vec::with_capacity(distance + 512);
         let place = self.encode(distance, entries, &mut bytes)?;
         match self.health {
-            Health::Sealed => return Err(Failure::Refused(DiskError::Io)),
+            Health::ReadOnly => return Err(Failure::Refused(DiskError::Io)),
             Health::Torn => disk.truncate(self.file, self.end).map_err(Failure::Refused)?,
             Health::Sound => {}
         }
@@ -213,7 +213,7 @@ impl Segment {
         if disk.truncate(self.file, self.end).is_err() {
             return Failure::Unknown(error);
         }
-        self.health = Health::Sealed;
+        self.health = Health::ReadOnly;
         if disk.sync(self.file).is_err() {
             return Failure::Unknown(error);
         }
@@ -225,7 +225,7 @@ impl Segment {
     fn encode<T: Serialize>(&self, distance: usize, entries: &[T], out: &mut Vec<u8>) -> Result<Range<u64>, Failure> {
         out.resize(out.len() + distance, 0);
         let (start, before) = (self.end + distance as u64, out.len());
-        let place = self.name.place().wrapping_add(start);
+        let place = self.name.checksum_base().wrapping_add(start);
         let written = codec::write_value_at(place, &(self.next, entries), out);
         written.map_err(|error| match error {
             CodecError::TooLong => Failure::TooLong,
@@ -237,8 +237,8 @@ impl Segment {
     /// Records that a group was written at `place`.
     fn grow(&mut self, next: u64, place: Range<u64>) {
         assert!(place.start >= self.end, "groups lie one behind the other");
-        if self.landmarks.last().is_none_or(|(_, offset)| self.end - offset >= LANDMARK_BYTES) {
-            self.landmarks.push((self.next, self.end));
+        if self.index.last().is_none_or(|(_, offset)| self.end - offset >= INDEX_STEP_BYTES) {
+            self.index.push((self.next, self.end));
         }
         (self.next, self.end) = (next, place.end);
     }
@@ -252,10 +252,10 @@ impl Segment {
         if from >= self.next {
             return Ok(Vec::new());
         }
-        let after = self.landmarks.partition_point(|(number, _)| *number <= from);
-        let (first, start) = self.landmarks[after - 1];
-        let end = self.landmarks.get(after).map_or(self.end, |(_, offset)| *offset);
-        let contents = self.read_stretch((first, from), start..end, disk)?;
+        let after = self.index.partition_point(|(number, _)| *number <= from);
+        let (first, start) = self.index[after - 1];
+        let end = self.index.get(after).map_or(self.end, |(_, offset)| *offset);
+        let contents = self.read_range((first, from), start..end, disk)?;
         Ok(contents.numbered().skip_while(|(number, _)| *number < from).collect())
     }
 
@@ -264,16 +264,16 @@ impl Segment {
     /// # Errors
     /// Same as [`Segment::read`].
     pub fn read_all<T: DeserializeOwned>(&self, disk: &mut Disk<'_>) -> Result<Vec<T>, Failure> {
-        Ok(self.read_stretch((self.name.first, 0), 0..self.end, disk)?.into_entries().collect())
+        Ok(self.read_range((self.name.first, 0), 0..self.end, disk)?.into_entries().collect())
     }
 
-    fn read_stretch<T: DeserializeOwned>(
+    fn read_range<T: DeserializeOwned>(
         &self,
         (first, wanted): (u64, u64),
-        stretch: Range<u64>,
+        range: Range<u64>,
         disk: &mut Disk<'_>,
     ) -> Result<Contents<T>, Failure> {
-        let read = reading::read((self.file, self.name.place()), stretch, (first, wanted), disk);
+        let read = reading::read((self.file, self.name.checksum_base()), range, (first, wanted), disk);
         let contents = read.map_err(Failure::Refused)?;
         match contents.lost {
             None if contents.torn == 0 => Ok(contents),
@@ -287,8 +287,8 @@ impl Segment {
     }
 
     /// Forbids further appends.
-    pub(crate) fn seal_off(&mut self) {
-        self.health = Health::Sealed;
+    pub(crate) fn make_read_only(&mut self) {
+        self.health = Health::ReadOnly;
     }
 
     /// Syncs the file and keeps it as it is. That does not repair an earlier failed sync.
@@ -350,7 +350,7 @@ impl Segment {
             return false;
         }
         let header = disk.read_range(self.file, self.end, codec::RECORD_HEADER).unwrap_or_default();
-        codec::record_size_at(self.name.place().wrapping_add(self.end), &header).is_none_or(|size| size <= torn)
+        codec::record_size_at(self.name.checksum_base().wrapping_add(self.end), &header).is_none_or(|size| size <= torn)
     }
 
     fn copy_tail(&self, disk: &mut Disk<'_>) -> Result<(), DiskError> {
@@ -402,14 +402,14 @@ impl Draft<'_, '_> {
             // Uses a separate write, so that a device that loses one write does not lose both.
             self.flush()?;
         }
-        let place = self.segment.encode(distance, entries, &mut self.gathered)?;
+        let place = self.segment.encode(distance, entries, &mut self.buffer)?;
         self.segment.grow(self.segment.next + entries.len() as u64, place);
-        if self.gathered.len() >= CHUNK { self.flush() } else { Ok(()) }
+        if self.buffer.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
     }
 
     fn flush(&mut self) -> Result<(), Failure> {
-        self.disk.append_all(self.segment.file, &self.gathered).map_err(Failure::Refused)?;
-        self.gathered.clear();
+        self.disk.append_all(self.segment.file, &self.buffer).map_err(Failure::Refused)?;
+        self.buffer.clear();
         Ok(())
     }
 }

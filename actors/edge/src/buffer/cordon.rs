@@ -39,21 +39,21 @@ component::hears! {
 
 /// The buffer as edge nodes run it.
 #[derive(Clone, Debug)]
-pub(crate) struct BufferV2 {
+pub(crate) struct EdgeBuffer {
     config: Arc<NodeConfig>,
     buffer: Buffer,
     cordoned_until: Option<Time>,
     is_provisional: bool,
 }
 
-impl Service for BufferV2 {
+impl Service for EdgeBuffer {
     type Config = NodeConfig;
     type Heard = Input;
     type Timer = Infallible;
 
     fn boot(config: &Arc<NodeConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let buffer = recovery::recover(&config.buffer, config.defects, &mut ctx.lend())?;
-        let mut booted = BufferV2 { config: Arc::clone(config), buffer, cordoned_until: None, is_provisional: false };
+        let mut booted = EdgeBuffer { config: Arc::clone(config), buffer, cordoned_until: None, is_provisional: false };
         // The wall clock cannot be trusted to say how much of the time is left.
         if ctx.disk().exists(MARKER)? {
             booted.begin_cordon(ctx);
@@ -83,7 +83,7 @@ impl Service for BufferV2 {
     }
 }
 
-impl BufferV2 {
+impl EdgeBuffer {
     fn on_cordon(&mut self, cordon: Cordon, ctx: &mut Ctx<'_, Self>) -> Cordoned {
         if !cordon.is_provisional || self.buffer.held() == 0 {
             // A later question must not weaken an earlier promise.

@@ -114,8 +114,8 @@ impl Buffer {
             self.consolidate(volatile, ctx)?;
         }
         let records = self.staging.read_back(&mut ctx.disk())?;
-        for (id, (_, asker)) in std::mem::take(&mut self.volatile) {
-            asker.into_iter().for_each(|asker| self.accept(id, asker, ctx));
+        for (id, (_, call)) in std::mem::take(&mut self.volatile) {
+            call.into_iter().for_each(|call| self.accept(id, call, ctx));
         }
         assert!(self.volatile.is_empty(), "nothing is yielded while anything is volatile");
         Ok(records)
@@ -124,7 +124,7 @@ impl Buffer {
     /// Renames the active log to staging.
     pub(super) fn rotate(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         assert!(self.active.exists(), "there is something to rotate");
-        self.active.rename_to(&mut self.staging, &mut ctx.disk()).map_err(|error| self.unless_undone(error))?;
+        self.active.rename_to(&mut self.staging, &mut ctx.disk()).map_err(|error| self.rename_failure(error))?;
         self.config.places.moved(self.active.place, self.staging.place, ctx);
         ctx.disk().sync_dir(DIRECTORY).map_err(Failure::Unknown)?;
         assert!(!self.active.exists() && self.staging.exists(), "the active log is staging now");
@@ -157,7 +157,7 @@ impl Buffer {
     }
 
     /// After `NoSpace` or `ReadOnly` a rename changed nothing; after any other error it may have taken effect.
-    fn unless_undone(&self, error: DiskError) -> Failure {
+    fn rename_failure(&self, error: DiskError) -> Failure {
         match error {
             DiskError::NoSpace | DiskError::ReadOnly => Failure::Refused(error),
             _ if self.config.planted.has(Defect::TrustsRenameError) => Failure::Refused(error),

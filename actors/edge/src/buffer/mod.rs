@@ -12,7 +12,7 @@ mod recovery;
 mod stranded;
 mod waiting;
 
-pub(crate) use cordon::BufferV2;
+pub(crate) use cordon::EdgeBuffer;
 
 use crate::gate::Gate;
 use crate::message::{
@@ -171,9 +171,9 @@ impl Buffer {
         }
     }
 
-    fn accept(&self, id: u64, asker: Call<Ingest>, ctx: &mut Ctx<'_, Self>) {
+    fn accept(&self, id: u64, call: Call<Ingest>, ctx: &mut Ctx<'_, Self>) {
         self.config.places.accepted(id, "buffer", ctx);
-        asker.answer(Ingested::Accepted, ctx);
+        call.answer(Ingested::Accepted, ctx);
     }
 
     /// The number of records in custody. A record in two places counts twice.
@@ -199,19 +199,19 @@ impl Buffer {
     }
 
     /// Keeps a record that no file took in memory, if there is room.
-    fn keep_in_memory(&mut self, record: Record, asker: Option<Call<Ingest>>, ctx: &mut Ctx<'_, Self>) {
+    fn keep_in_memory(&mut self, record: Record, call: Option<Call<Ingest>>, ctx: &mut Ctx<'_, Self>) {
         let id = record.id;
         assert!(!self.active.holds(id) && !self.quarantine.holds(id), "only what no file took is kept in memory");
         if self.volatile.len() >= self.config.volatile_max && !self.volatile.contains_key(&id) {
             return ctx.mark(mark!("edge.volatile_full"));
         }
         ctx.mark(mark!("edge.volatile", id = id));
-        let (_, waiting) = self.volatile.entry(id).or_insert((record, asker));
-        *waiting = asker.or(*waiting);
+        let (_, waiting) = self.volatile.entry(id).or_insert((record, call));
+        *waiting = call.or(*waiting);
     }
 
     fn locate(&self, question: &Locate) -> Located {
-        // Clients take records in memory as a sign of trouble with the disk, so other waiting records do not count.
+        // Clients take records in memory as a sign of a failing disk, so other waiting records do not count.
         let without_space = if self.reserve.is_full() && !self.is_cordoned { self.waiting.records().len() } else { 0 };
         let places = [
             (Place::Staged, self.staging.ids().len() + self.stranded.records.len()),

@@ -17,10 +17,10 @@ pub(super) fn yield_from_memory(buffer: &mut Buffer, ctx: &mut Ctx<'_, Buffer>) 
         buffer.consolidate(Vec::new(), ctx)?;
     }
     let mut records = buffer.staging.read_back(&mut ctx.disk())?;
-    for (id, (record, asker)) in std::mem::take(&mut buffer.volatile) {
+    for (id, (record, call)) in std::mem::take(&mut buffer.volatile) {
         records.push(record);
-        if let Some(asker) = asker {
-            buffer.accept(id, asker, ctx);
+        if let Some(call) = call {
+            buffer.accept(id, call, ctx);
         }
     }
     Ok(records)

@@ -14,7 +14,7 @@ mod primary;
 mod recovery;
 mod timelines;
 
-pub(crate) use primary::LedgerV2;
+pub(crate) use primary::Primary;
 
 use crate::message::{ENVELOPE_BYTES, Fetch, Locate, Located, Place, ROW_BYTES, Record, Rows, Scan, Submit, Submitted};
 use crate::places::Places;
@@ -144,15 +144,15 @@ impl Ledger {
     /// Writes and syncs the group, then answers.
     fn flush(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         ctx.cancel_timer(());
-        let (records, askers): (Vec<Record>, Vec<Call<Submit>>) = std::mem::take(&mut self.group).into_iter().unzip();
+        let (records, calls): (Vec<Record>, Vec<Call<Submit>>) = std::mem::take(&mut self.group).into_iter().unzip();
         let Some(first_lsn) = self.write(&records, ctx)? else { return Ok(()) };
         self.config.places.stored(PLACE, &records, ctx);
         self.log.guard(&mut ctx.disk());
-        for ((record, asker), lsn) in records.into_iter().zip(askers).zip(first_lsn..) {
+        for ((record, call), lsn) in records.into_iter().zip(calls).zip(first_lsn..) {
             let is_new = self.index.add(lsn, &record);
             assert!(is_new, "a record has one log sequence number");
             ctx.mark(mark!("edge.ledger_applied", id = record.id, lsn = lsn));
-            asker.answer(Submitted::Applied(lsn), ctx);
+            call.answer(Submitted::Applied(lsn), ctx);
         }
         assert!(self.index.next() == self.log.next(), "sequence numbers are dense");
         Ok(())

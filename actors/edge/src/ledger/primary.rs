@@ -50,7 +50,7 @@ component::hears! {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct LedgerV2 {
+pub(crate) struct Primary {
     ledger: Ledger,
     defects: Planted,
     timelines: Timelines,
@@ -58,7 +58,7 @@ pub(crate) struct LedgerV2 {
     needs_timeline: bool,
 }
 
-impl Service for LedgerV2 {
+impl Service for Primary {
     type Config = NodeConfig;
     type Heard = Input;
     type Timer = ();
@@ -67,7 +67,7 @@ impl Service for LedgerV2 {
         let ledger = recovery::recover(&config.ledger, config.skip_damage_at, &mut ctx.lend())?;
         let needs_timeline = config.readers.has_intake;
         let timelines = if needs_timeline { Timelines::read(&mut ctx.disk())? } else { Timelines::default() };
-        Ok(LedgerV2 { ledger, defects: config.defects, timelines, needs_timeline })
+        Ok(Primary { ledger, defects: config.defects, timelines, needs_timeline })
     }
 
     fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -97,7 +97,7 @@ impl Service for LedgerV2 {
     }
 }
 
-impl LedgerV2 {
+impl Primary {
     fn on_follow(&mut self, call: Call<Follow>, follow: Follow, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let trusted = self.defects.has(Defect::TrustsCursor).then_some(follow.cursor);
         let Some(cursor) = trusted.or(self.ledger.index.check(follow.cursor)) else {
@@ -126,13 +126,13 @@ mod tests {
     use contract::{Disk, Wall};
     use kit::FakeDisk;
 
-    fn boot(skip_damage_at: u64, disk: &mut FakeDisk) -> Result<Alone<LedgerV2>, String> {
+    fn boot(skip_damage_at: u64, disk: &mut FakeDisk) -> Result<Alone<Primary>, String> {
         let ledger = Arc::new(crate::testing::crash_points::ledger::config());
         let readers = Readers { has_intake: false };
         Alone::boot(NodeConfig { ledger, readers, skip_damage_at, defects: Planted::default() }, &mut Disk::new(disk))
     }
 
-    fn submit(ledger: &mut Alone<LedgerV2>, id: u8, disk: &mut FakeDisk) -> Option<Submitted> {
+    fn submit(ledger: &mut Alone<Primary>, id: u8, disk: &mut FakeDisk) -> Option<Submitted> {
         let record = Record { id: id.into(), taken_at: Wall(0), payload: vec![id; 8].into() };
         ledger.ask(Submit(record), &mut Disk::new(disk)).unwrap()
     }

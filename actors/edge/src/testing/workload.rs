@@ -82,7 +82,7 @@ impl Service for Client {
             scans: 0,
             read: Vec::new(),
         };
-        client.go_on(ctx);
+        client.advance(ctx);
         Ok(client)
     }
 
@@ -101,7 +101,7 @@ impl Service for Client {
                     Outcome::Failed
                 };
                 ctx.complete(Done { id, outcome, output: Value::from(id) });
-                self.go_on(ctx);
+                self.advance(ctx);
             }
             Heard::Rows(Answer { answer, .. }) => answer.into_iter().for_each(|page| self.on_rows(page, ctx)),
         }
@@ -112,7 +112,7 @@ impl Service for Client {
         if self.has_more() && ctx.open::<Ingest>() < self.config.window {
             self.hand_in(ctx);
         }
-        self.go_on(ctx);
+        self.advance(ctx);
         Ok(())
     }
 }
@@ -123,7 +123,7 @@ impl Client {
     }
 
     /// Sets the timer for the next record, or starts a scan once all records are accepted.
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.has_more() {
             if !ctx.timer_is_set(()) {
                 ctx.set_timer_about((), self.config.rate);
@@ -131,7 +131,7 @@ impl Client {
         } else if ctx.open::<Ingest>() == 0 {
             self.scans += 1;
             ctx.invoke(Op { id: self.scan_id(), action: "scan", input: Value::from(1_u64) });
-            self.read_on(1, ctx);
+            self.read_page(1, ctx);
         }
     }
 
@@ -164,7 +164,7 @@ impl Client {
         (u64::from(self.config.index) << 32) | SCAN_BIT | self.scans
     }
 
-    fn read_on(&self, from: u64, ctx: &mut Ctx<'_, Self>) {
+    fn read_page(&self, from: u64, ctx: &mut Ctx<'_, Self>) {
         ctx.ask(self.config.primary, Scan { from, limit: self.config.scan_page }, self.config.retry());
     }
 
@@ -178,7 +178,7 @@ impl Client {
             self.read.push(record.id);
         }
         if let Some(from) = next {
-            return self.read_on(from, ctx);
+            return self.read_page(from, ctx);
         }
         let read = std::mem::take(&mut self.read);
         let there: BTreeSet<u64> = read.iter().copied().collect();

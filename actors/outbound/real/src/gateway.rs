@@ -36,7 +36,7 @@ const ROOM_BYTES: usize = 512 << 20;
 /// Longer payloads are reduced outside the threads that serve connections.
 const INLINE_BYTES: usize = 256 << 10;
 /// How long a client may take to send its payload.
-const PAYLOAD_PATIENCE: Duration = Duration::from_secs(120);
+const PAYLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// A request on a connection that the destination is just closing has an unknown outcome, so we close idle ones first.
 const IDLE: Duration = Duration::from_secs(4);
 
@@ -121,7 +121,7 @@ impl Gateway {
             }
         }
         let late = Rejection::new(StatusCode::REQUEST_TIMEOUT, "the payload did not arrive in time");
-        let (payload, room) = tokio::time::timeout(PAYLOAD_PATIENCE, self.read(body)).await.map_err(|_| late)??;
+        let (payload, room) = tokio::time::timeout(PAYLOAD_TIMEOUT, self.read(body)).await.map_err(|_| late)??;
         let (examined, replacement) = apply(&policy, &self.vault, &head, &payload)?;
         drop(payload);
         let prepared = &examined.prepared;
@@ -179,7 +179,7 @@ impl Gateway {
         let Replacement { owner, earlier, placeholders, is_structured, .. } = replacement;
         if quote.is_stored() && !placeholders.is_empty() {
             tokio::task::block_in_place(|| self.vault.keep(owner, &placeholders, now()))
-                .map_err(|error| unkept(&error))?;
+                .map_err(|error| vault_write_failed(&error))?;
         } else if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
             tracing::warn!("some values will be restored in this reply only: {error}");
         }
@@ -231,7 +231,7 @@ fn too_long() -> Rejection {
     Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the payload is longer than {} MiB", PAYLOAD_BYTES >> 20))
 }
 
-fn unkept(error: &std::io::Error) -> Rejection {
+fn vault_write_failed(error: &std::io::Error) -> Rejection {
     if error.kind() == std::io::ErrorKind::FileTooLarge {
         let remedy = "send fewer secrets and addresses, or use another sender or API key";
         let why = format!("later replies would lack values, because {error}: {remedy}");
@@ -273,7 +273,7 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
             && let Some(part) = Part::of(&request)
         {
             let trust = policy.destinations[&*examined.prepared.declaration.destination].trust;
-            let others = vault.add_part(owner, &part, request.at).map_err(|error| unkept(&error))?;
+            let others = vault.add_part(owner, &part, request.at).map_err(|error| vault_write_failed(&error))?;
             if let Err(why) = part.check(&others, &mut Reducer::with_naming(trust, naming.clone())) {
                 (examined.prepared.accounts, examined.prepared.payload) = (Err(why), Vec::new());
             }

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
 /// How long a request waits for its permit.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks the boundary for permits.
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(super) struct Permits(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    door: Door,
+    port: Door,
     /// The last transmission; `None` if a session has to begin.
     last: Option<u64>,
     waiting: BTreeMap<u64, oneshot::Sender<Result<Permit, Refusal>>>,
@@ -34,14 +34,14 @@ pub(super) struct Permit {
     pub(super) payload: Blob,
     /// What the boundary is told when this is dropped.
     pub(super) receipt: Receipt,
-    door: Door,
+    port: Door,
     question: u64,
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         // If this is lost, the boundary records the outcome as unknown.
-        self.door.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
+        self.port.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
     }
 }
 
@@ -55,12 +55,12 @@ impl Drop for Waiting<'_> {
 }
 
 impl Permits {
-    /// The door for another start of the boundary.
-    pub(super) fn door(self: &Arc<Self>) -> Door {
+    /// The port for another start of the boundary.
+    pub(super) fn port(self: &Arc<Self>) -> Door {
         let permits = Arc::downgrade(self);
-        let door = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
-        self.lock().door = door.clone();
-        door
+        let port = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
+        self.lock().port = port.clone();
+        port
     }
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
@@ -70,14 +70,14 @@ impl Permits {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
             state.last = Some(id);
-            if state.door.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
+            if state.port.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
                 state.waiting.insert(id, tell);
             } else {
                 return (id, Err(Refusal::Unrecorded));
             }
             Waiting(self, id)
         };
-        let told = tokio::time::timeout(PATIENCE, told).await.ok().and_then(Result::ok);
+        let told = tokio::time::timeout(PERMIT_TIMEOUT, told).await.ok().and_then(Result::ok);
         (waiting.1, told.unwrap_or(Err(Refusal::Unrecorded)))
     }
 
@@ -86,8 +86,8 @@ impl Permits {
         let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
             Ok(asked) => {
                 let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
-                let (receipt, door) = (Outcome::Refused(Refusal::Unsent).into(), state.door.clone());
-                (transmission, Ok(Permit { payload, receipt, door, question }))
+                let (receipt, port) = (Outcome::Refused(Refusal::Unsent).into(), state.port.clone());
+                (transmission, Ok(Permit { payload, receipt, port, question }))
             }
             Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {
                 Ok(Answered { id, answer: Outcome::Refused(why) }) => (id, Err(why)),

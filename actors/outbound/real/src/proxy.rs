@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tower_service::Service;
 
 /// How long a connection to a destination may take.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const HTTPS_PORT: u16 = 443;
 const SOCKS_PORT: u16 = 1_080;
 /// The value is not quoted, because it may hold a password.
@@ -37,7 +37,7 @@ impl Connector {
         let mut direct = HttpConnector::new();
         direct.enforce_http(false);
         direct.set_nodelay(true);
-        direct.set_connect_timeout(Some(CONNECT_PATIENCE));
+        direct.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let proxy = variable("https_proxy").map(|url| Proxy::at(url.trim(), direct.clone()).unwrap_or(Proxy::Unusable));
         if matches!(proxy, Some(Proxy::Unusable)) {
             tracing::warn!("requests that need HTTPS_PROXY will be refused: {UNUSABLE}");
@@ -145,7 +145,7 @@ impl Service<Uri> for Connector {
             let connecting = self.direct.call(destination);
             return Box::pin(async { Ok(Stream::Http(connecting.await?)) });
         };
-        let connecting = tokio::time::timeout(CONNECT_PATIENCE, proxy.connect(destination));
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, proxy.connect(destination));
         Box::pin(async {
             let why = match connecting.await {
                 Ok(Ok(stream)) => return Ok(stream),

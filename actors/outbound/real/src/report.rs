@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// How long nodes other than the primary are asked. The report does not need them.
-const BRIEFLY: Duration = Duration::from_secs(1);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// The columns for people.
 pub(super) const HEADINGS: [&str; 11] = [
     "answered",
@@ -99,7 +99,7 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     let mut gaps = gaps(&cluster).await?;
     let mut transmissions = summary::read(&ledger).await?;
     transmissions.retain(|it| args.since.is_none_or(|since| since <= it.declaration.at));
-    let budgets = Client::new(&cluster.role("purse")?).ask(Balances, within(BRIEFLY)).await;
+    let budgets = Client::new(&cluster.role("purse")?).ask(Balances, within(STATUS_TIMEOUT)).await;
     let budgets = budgets.inspect_err(|_| gaps.push("the purse did not answer, so budgets are missing".to_owned()));
     let records: usize = transmissions.iter().map(|it| it.entries.len()).sum();
     let source = format!("{records} records in {}", ledger.place());
@@ -117,9 +117,9 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
 /// Evidence that is not in the ledger yet. Nodes are asked in the order in which it passes them, so none is missed.
 async fn gaps(cluster: &Cluster) -> Result<Vec<String>, Failure> {
     let boundaries = Client::new(&cluster.role("boundary")?);
-    let mut held = boundaries.each(|node| async move { node.ask(Backlog, within(BRIEFLY)).await }).await;
+    let mut held = boundaries.each(|node| async move { node.ask(Backlog, within(STATUS_TIMEOUT)).await }).await;
     let count = |node: Client| async move {
-        Ok(node.ask(Locate(Vec::new()), within(BRIEFLY)).await?.held.iter().map(|(_, count)| count).sum())
+        Ok(node.ask(Locate(Vec::new()), within(STATUS_TIMEOUT)).await?.held.iter().map(|(_, count)| count).sum())
     };
     held.extend(Client::new(&cluster.role("edge")?).each(count).await);
     let gaps = held.into_iter().filter_map(|(node, held)| match held {

@@ -16,7 +16,7 @@ use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
 use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
-use super::{AGAIN, BATCH, short};
+use super::{BATCH, WRITE_RETRY_DELAY, short};
 use component::{Answer, Ask, Call, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
@@ -218,7 +218,7 @@ impl Service for BoundaryV2 {
                     self.refuse(transmission, Refusal::Unrecorded, ctx);
                 }
                 if !self.unwritten.is_empty() {
-                    ctx.set_timer((), AGAIN);
+                    ctx.set_timer((), WRITE_RETRY_DELAY);
                 }
             }
             Err(failure) => return Err(failure.into()),

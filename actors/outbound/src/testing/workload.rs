@@ -53,14 +53,14 @@ impl Client for Sender {
 
 /// A sender that declares its requests as the gateway does.
 #[derive(Clone, Debug)]
-pub(crate) struct SenderV2(Sender);
+pub(crate) struct DeclaringSender(Sender);
 
-impl Client for SenderV2 {
+impl Client for DeclaringSender {
     type Config = Config;
     type Question = Declare;
 
     fn new(config: &Config) -> Self {
-        SenderV2(Sender::new(config))
+        DeclaringSender(Sender::new(config))
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Declare>, Declare) {

@@ -198,7 +198,7 @@ impl Workspace {
     /// ledger's, and `state-<name>` that of a saved file.
     ///
     /// # Errors
-    /// [`Error::Contention`], naming the holder, if live processes held the lock until the patience ran out.
+    /// [`Error::Contention`], naming the holder, if live processes held the lock until the timeout.
     pub fn lock(&self, domain: &str) -> Result<Lock<'_>, Error> {
         atomic::check_name(domain)?;
         let mut session = self.sessions.take()?;

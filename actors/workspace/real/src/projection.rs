@@ -20,7 +20,7 @@ use std::time::Duration;
 /// About how many bytes of the ledger to read at once.
 const PAGE: usize = 1 << 20;
 /// How long to wait for another process that is updating the projection.
-const PATIENCE: Duration = Duration::from_secs(30);
+const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS events (
@@ -86,7 +86,7 @@ impl Workspace {
     /// Applies the missing events; returns the last event's number, and how many were added.
     fn advance(&self, path: &PathBuf) -> Result<(u64, u64), Unfit> {
         let mut sqlite = Connection::open(path)?;
-        sqlite.busy_timeout(PATIENCE)?;
+        sqlite.busy_timeout(BUSY_TIMEOUT)?;
         sqlite.execute_batch("PRAGMA synchronous = NORMAL;")?;
         sqlite.execute_batch(SCHEMA)?;
         let transaction = sqlite.transaction_with_behavior(TransactionBehavior::Immediate)?;

@@ -39,7 +39,7 @@ fn main() {
     let kills = std::env::var("STORMPROOF_WORKSPACE_KILLS").map_or(KILLS, |kills| kills.parse().unwrap());
     let scratch = Scratch::new();
     drop(Workspace::init(&scratch.workspace()).unwrap());
-    storm(&scratch.0, kills);
+    kill_writers(&scratch.0, kills);
     let found = judge(&scratch.0).unwrap_or_else(|broken| panic!("{broken}"));
     println!("{kills} kills: {found}");
     assert!(found.events > 0 && found.held > 0 && found.saves > 0, "the writers did something");
@@ -49,7 +49,7 @@ fn main() {
 }
 
 /// Starts writers, kills one at a time at random moments, and starts another one in its place.
-fn storm(folder: &Path, kills: u32) {
+fn kill_writers(folder: &Path, kills: u32) {
     let mut random = Random(u64::from(kills) + 1);
     let mut witness = lines(&folder.join("witness"));
     let mut writers: Vec<Writer> = (0..WRITERS).map(|_| Writer::start(folder, random.next())).collect();

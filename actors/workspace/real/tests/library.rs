@@ -17,7 +17,7 @@ use host::disk_fill::SmallDisk;
 use local::{Error, Options, Workspace};
 use std::collections::BTreeSet;
 
-fn impatient() -> Options {
+fn short_timeout() -> Options {
     let mut options = Options::default();
     options.limits.patience = Duration::from_millis(50);
     options
@@ -74,7 +74,7 @@ fn a_torn_tail_is_cut_and_what_was_acknowledged_stays() {
 fn a_lock_that_is_held_is_refused_by_name_and_free_when_it_is_dropped() {
     let scratch = Scratch::new();
     let one = Workspace::init(&scratch.workspace()).unwrap();
-    let two = Workspace::open_with(&scratch.workspace(), impatient()).unwrap();
+    let two = Workspace::open_with(&scratch.workspace(), short_timeout()).unwrap();
     let lock = one.lock("report").unwrap();
     match two.lock("report").err() {
         Some(Error::Contention(_, holder)) => assert_eq!(holder.owner.pid.0, std::process::id()),
@@ -274,7 +274,7 @@ fn the_projection_is_brought_up_to_date_and_made_again_when_it_is_not_of_this_le
 
 /// The kernel itself reports a full disk: nothing is acknowledged that was not written, and nothing is lost.
 #[test]
-fn a_full_disk_refuses_and_relieved_it_goes_on() {
+fn a_full_disk_refuses_until_space_is_freed() {
     let mut disk = match SmallDisk::new(1 << 20) {
         Ok(disk) => disk,
         Err(why) => return skip::because(why),
@@ -314,7 +314,7 @@ fn on_a_full_disk_reads_locks_and_the_removal_of_snapshots_go_on() {
     drop(before);
     disk.fill().unwrap();
 
-    let workspace = Workspace::open_with(&path, impatient()).unwrap();
+    let workspace = Workspace::open_with(&path, short_timeout()).unwrap();
     assert!(workspace.verify().unwrap().iter().all(|checked| checked.found.is_ok()));
     let lock = workspace.lock("report").unwrap();
     assert!(matches!(workspace.lock("report").err(), Some(Error::Contention(..))));
@@ -329,7 +329,7 @@ fn on_a_full_disk_reads_locks_and_the_removal_of_snapshots_go_on() {
 fn the_kernel_says_whether_a_holder_in_another_container_runs() {
     let scratch = Scratch::new();
     drop(Workspace::init(&scratch.workspace()).unwrap());
-    let workspace = Workspace::open_with(&scratch.workspace(), impatient()).unwrap();
+    let workspace = Workspace::open_with(&scratch.workspace(), short_timeout()).unwrap();
     let me = host::identity::identity().unwrap();
     for (host, is_blank) in [(me.host, false), (!me.host, false), (me.host, true)] {
         let token = format!("{host:x}-{:x}-7fffffff-1-0000000000000005", me.boot);

@@ -45,7 +45,7 @@ component::config! {
 }
 
 /// After this many of its longest waits an editor asks another program: the silent one may be gone for good.
-const PATIENCE: u32 = 4;
+const TIMEOUT_FACTOR: u32 = 4;
 
 /// One editor.
 #[derive(Clone, Debug)]
@@ -184,7 +184,7 @@ impl Editor {
         let others: Vec<_> = self.config.programs.iter().filter(|program| !self.silent.contains(program)).collect();
         let to = *others[ctx.random_below(others.len() as u64) as usize];
         let (first, longest) = (self.config.retry_first, self.config.retry_longest.max(self.config.retry_first));
-        ctx.ask_as(call, to, ask, Retry { first, longest, deadline: Some(longest * PATIENCE) });
+        ctx.ask_as(call, to, ask, Retry { first, longest, deadline: Some(longest * TIMEOUT_FACTOR) });
     }
 
     fn on_answer(&mut self, id: u64, ask: &Ask, answer: &Answer, ctx: &mut Ctx<'_, Self>) {

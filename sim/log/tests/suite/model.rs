@@ -15,7 +15,7 @@ enum Step {
     Cut(u64),
     /// Fail the next calls of this kind; the flag says whether they take effect anyway.
     Fail(&'static str, u32, DiskError, bool),
-    Relieve,
+    Heal,
     /// Leave this many bytes free, and recover with `Log::reopen` from now on.
     Fill(u64),
     Guard,
@@ -37,7 +37,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => fail,
         1 => (0..3_000_u64).prop_map(Step::Fill),
         2 => Just(Step::Guard),
-        1 => Just(Step::Relieve),
+        1 => Just(Step::Heal),
         1 => Just(Step::Kill),
         1 => Just(Step::PowerLoss),
     ];
@@ -99,7 +99,7 @@ impl Run {
                 self.log.guard(&mut Disk::new(&mut self.disk));
                 return self.check_reading();
             }
-            Step::Relieve => return self.disk.relieve(),
+            Step::Heal => return self.disk.relieve(),
             Step::Fill(free) => {
                 self.is_filled = true;
                 return self.disk.set_capacity(self.disk.used() + free);

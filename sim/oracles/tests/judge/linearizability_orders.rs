@@ -131,7 +131,7 @@ fn tell(operations: &[Operation], events: &[(usize, bool)], order: &[usize], ver
 
 #[test]
 fn search_and_witness_agree_with_brute_force_on_ten_thousand_small_histories() {
-    let (mut linearizable, mut hopeless, mut witnesses) = (0, 0, 0);
+    let (mut linearizable, mut not_linearizable, mut witnesses) = (0, 0, 0);
     each_case(10_000, 14, |choices, _| {
         let (operations, events) = claim(choices);
         let plain = tell(&operations, &events, &[], &[]);
@@ -150,13 +150,16 @@ fn search_and_witness_agree_with_brute_force_on_ten_thousand_small_histories() {
             fits
         });
         assert_eq!(searched.is_none(), witness.is_some(), "search: {searched:?}\n{}", told(&plain));
-        let Some(facts) = witness else { return hopeless += 1 };
+        let Some(facts) = witness else { return not_linearizable += 1 };
         linearizable += 1;
         let checked = verdict(kind("linearization_points"), &facts).0;
         assert!(checked.is_none(), "{checked:?}\n{}", told(&facts));
         assert!(verdict(kind("linearizability"), &facts).0.is_none());
     });
-    assert!(linearizable > 2_000 && hopeless > 2_000, "{linearizable} have an order and {hopeless} have none");
+    assert!(
+        linearizable > 2_000 && not_linearizable > 2_000,
+        "{linearizable} have an order and {not_linearizable} have none"
+    );
 }
 
 #[test]

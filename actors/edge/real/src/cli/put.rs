@@ -17,19 +17,16 @@ const LINE_MAX: usize = 65_536;
 pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
     let client = connect(&args.common)?;
     let mut records = args.records.read(WINDOW, LINE_MAX, args.common.is_json());
-    let mut on_their_way = VecDeque::new();
+    let mut in_flight = VecDeque::new();
     let (mut number, mut failed) = (0_usize, None);
     loop {
         // After a failure, only what is on its way is waited for.
-        let next = if failed.is_none() && on_their_way.len() < WINDOW {
-            next(&mut records, &on_their_way).await
-        } else {
-            None
-        };
+        let next =
+            if failed.is_none() && in_flight.len() < WINDOW { next(&mut records, &in_flight).await } else { None };
         match next {
             Some(Ok(record)) => {
                 let client = client.clone();
-                on_their_way.push_back(tokio::spawn(async move { client.put(record).await }));
+                in_flight.push_back(tokio::spawn(async move { client.put(record).await }));
                 continue;
             }
             Some(Err(error)) => {
@@ -37,7 +34,7 @@ pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
             }
             None => {}
         }
-        let Some(first) = on_their_way.pop_front() else { break };
+        let Some(first) = in_flight.pop_front() else { break };
         number += 1;
         match first.await {
             Ok(Ok(id)) => {
@@ -55,11 +52,8 @@ pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
 }
 
 /// The next record to hand in. `None` at the end of the input, or if none is there yet and others wait for their answers.
-async fn next<T>(
-    records: &mut Receiver<io::Result<Vec<u8>>>,
-    on_their_way: &VecDeque<T>,
-) -> Option<io::Result<Vec<u8>>> {
-    if on_their_way.is_empty() { records.recv().await } else { records.try_recv().ok() }
+async fn next<T>(records: &mut Receiver<io::Result<Vec<u8>>>, in_flight: &VecDeque<T>) -> Option<io::Result<Vec<u8>>> {
+    if in_flight.is_empty() { records.recv().await } else { records.try_recv().ok() }
 }
 
 fn failure(number: usize, error: &Error) -> Failure {

@@ -26,12 +26,12 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
         Error::Contention(path, holder) if !is_visible(holder.owner) => vec![
             "that process is in another container, or has left processes that keep its lock".to_owned(),
             format!("look on the host:    fuser -v {}", quoted(&shown(dir, path))),
-            format!("wait longer:         {}", patient(&ask_again)),
+            format!("wait longer:         {}", with_longer_timeout(&ask_again)),
             format!("if nothing uses it:  rm {}", quoted(&shown(dir, path))),
         ],
         Error::Contention(_, holder) => vec![
             format!("see who that is:     ps -o pid,lstart,args -p {}", holder.owner.pid.0),
-            format!("wait longer:         {}", patient(&ask_again)),
+            format!("wait longer:         {}", with_longer_timeout(&ask_again)),
             format!("end it:              kill {}", holder.owner.pid.0),
         ],
         Error::LockUnreadable(path) | Error::LockTooDeep(path) => {
@@ -106,8 +106,8 @@ fn format(status: Status, here: &str) -> String {
     }
 }
 
-/// The same command with ten times the default patience.
-fn patient(again: &str) -> String {
+/// The same command with ten times the default timeout.
+fn with_longer_timeout(again: &str) -> String {
     match again.split_once(" -- ") {
         _ if again.contains("--patience") || again.contains("--timeout") => again.to_owned(),
         Some((ours, command)) => format!("{ours} --patience 300 -- {command}"),
