@@ -123,8 +123,8 @@ impl Walk<'_, '_> {
             let end = start + literal.value.len();
             secrets = &secrets[secrets.iter().take_while(|secret| secret.end <= start).count()..];
             let known = secrets.iter().take_while(|secret| secret.start < end && start < end).map(|secret| {
-                let instead = if secret.start < start { "" } else { REMOVED };
-                (secret.start.saturating_sub(start)..secret.end.min(end) - start, instead.to_owned())
+                let replacement = if secret.start < start { "" } else { REMOVED };
+                (secret.start.saturating_sub(start)..secret.end.min(end) - start, replacement.to_owned())
             });
             self.inspect(&literal, field, Class::Text, known.collect());
             start = end + separator.len();

@@ -23,7 +23,7 @@ pub(super) struct Permits(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    port: Door,
+    handle: Door,
     /// The last transmission; `None` if a session has to begin.
     last: Option<u64>,
     waiting: BTreeMap<u64, oneshot::Sender<Result<Permit, Refusal>>>,
@@ -34,14 +34,14 @@ pub(super) struct Permit {
     pub(super) payload: Blob,
     /// What the boundary is told when this is dropped.
     pub(super) receipt: Receipt,
-    port: Door,
+    handle: Door,
     question: u64,
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         // If this is lost, the boundary records the outcome as unknown.
-        self.port.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
+        self.handle.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
     }
 }
 
@@ -55,12 +55,12 @@ impl Drop for Waiting<'_> {
 }
 
 impl Permits {
-    /// The port for another start of the boundary.
-    pub(super) fn port(self: &Arc<Self>) -> Door {
+    /// The handle for another start of the boundary.
+    pub(super) fn handle(self: &Arc<Self>) -> Door {
         let permits = Arc::downgrade(self);
-        let port = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
-        self.lock().port = port.clone();
-        port
+        let handle = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
+        self.lock().handle = handle.clone();
+        handle
     }
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
@@ -70,7 +70,7 @@ impl Permits {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
             state.last = Some(id);
-            if state.port.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
+            if state.handle.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
                 state.waiting.insert(id, tell);
             } else {
                 return (id, Err(Refusal::Unrecorded));
@@ -86,8 +86,8 @@ impl Permits {
         let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
             Ok(asked) => {
                 let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
-                let (receipt, port) = (Outcome::Refused(Refusal::Unsent).into(), state.port.clone());
-                (transmission, Ok(Permit { payload, receipt, port, question }))
+                let (receipt, handle) = (Outcome::Refused(Refusal::Unsent).into(), state.handle.clone());
+                (transmission, Ok(Permit { payload, receipt, handle, question }))
             }
             Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {
                 Ok(Answered { id, answer: Outcome::Refused(why) }) => (id, Err(why)),

@@ -110,7 +110,7 @@ fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result
             "choose one, as in --nodes boundary-0,edge-0, or name a new file with --cluster",
         ));
     };
-    cluster.attach(boundary, move || permits.port());
+    cluster.attach(boundary, move || permits.handle());
     let names = nodes.iter().map(|node| cluster.nodes[*node].name.clone()).collect();
     Ok((cluster, names))
 }

@@ -8,7 +8,7 @@
 //!   Waiting --------------> leads ------------------------------------> told
 //!      |                                              ^
 //!      +-- another leads: its batch has my job -------+
-//!      +-- another leads, and sessions the lead to me ---> leads
+//!      +-- another leads, and hands the lead to me ---> leads
 //! ```
 
 use std::collections::VecDeque;
@@ -98,7 +98,7 @@ impl<J, R> Waiting<J, R> {
     }
 }
 
-/// Sessions the lead to the next waiting thread, even if the leader panics.
+/// Hands the lead to the next waiting thread, even if the leader panics.
 struct Next<'g, J, R>(&'g Group<J, R>);
 
 impl<J, R> Drop for Next<'_, J, R> {
