@@ -1,7 +1,7 @@
 //! Opens the layers of a payload (form, file, JSON, base64) until it reaches text to inspect or opaque content.
 
 use super::cursor::Cursor;
-use super::edit::{Edit, apply};
+use super::edit::{Edit, apply, shifted};
 use super::multipart::{self, Part};
 use super::opaque::{Opaque, is_binary};
 use super::patterns::{Seen, is_secret_field};
@@ -208,8 +208,4 @@ fn data_start(value: &str) -> Option<usize> {
     let comma =
         value.strip_prefix("data:").and_then(|_| value.bytes().take(MEDIA_TYPE_BYTES).position(|it| it == b','))?;
     value[..comma].ends_with(";base64").then_some(comma + 1)
-}
-
-pub fn shifted(edits: Vec<Edit>, by: usize) -> impl Iterator<Item = Edit> {
-    edits.into_iter().map(move |(range, replacement)| (range.start + by..range.end + by, replacement))
 }

@@ -19,3 +19,8 @@ pub fn apply(text: &[u8], mut edits: Vec<(Range<usize>, impl AsRef<[u8]>)>) -> V
     edited.extend_from_slice(&text[end..]);
     edited
 }
+
+/// Turns the edits of a part into edits of the text in which that part begins at offset `by`.
+pub fn shifted(edits: Vec<Edit>, by: usize) -> impl Iterator<Item = Edit> {
+    edits.into_iter().map(move |(range, replacement)| (range.start + by..range.end + by, replacement))
+}

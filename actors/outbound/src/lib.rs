@@ -44,6 +44,7 @@ pub mod request;
 mod restorer;
 mod roles;
 mod schema;
+mod tariff;
 pub mod testing;
 pub mod upload;
 mod walk;

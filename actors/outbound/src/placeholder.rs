@@ -3,7 +3,6 @@
 //! A placeholder is a keyed hash of its value. It is the same in every request, which keeps prompt caches valid, and
 //! it reveals nothing without the key. Its characters need no escaping in JSON, URLs or shells.
 
-use super::reduction::PLACEHOLDER as PERSON;
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use memchr::memmem::Finder;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,6 +10,8 @@ use std::fmt;
 use std::ops::{Bound, Range};
 use std::sync::{Arc, LazyLock};
 
+/// How the placeholder of an address begins.
+pub(super) const PERSON: &str = "person-";
 /// How the placeholder of a secret begins. Streams wait at a possible beginning, and few tokens end in `R`.
 const SECRET: &str = "REDACTED_";
 /// Hexadecimal digits of the hash. Among a million values, two collide with a probability below 1e-12.

@@ -2,9 +2,9 @@
 //!
 //! A destination that the file does not name gets nothing.
 
-use super::billing::Tariff;
 use super::cost::{Account, Amount, MONEY_UNIT, Price};
 use super::opaque::Opaque;
+use super::tariff::Tariff;
 use contract::Wall;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -168,6 +168,11 @@ impl std::borrow::Borrow<str> for Name {
 pub fn is_name(text: &str) -> bool {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
     is_plain && text.len() <= NAME_BYTES && text.starts_with(|first: char| first.is_ascii_alphanumeric())
+}
+
+/// A client's name for something, shortened to [`NAME_BYTES`] and without control characters.
+pub(super) fn bounded_name(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES)].replace(char::is_control, "")
 }
 
 fn is_url(text: &str) -> bool {

@@ -1,8 +1,8 @@
 //! Takes out of a payload what must not leave: secrets, named fields, and addresses of people. The rest keeps its bytes.
 
-use super::content::{Opened, shifted};
+use super::content::Opened;
 use super::cursor::Cursor;
-use super::edit::{Edit, apply};
+use super::edit::{Edit, apply, shifted};
 use super::opaque::Uninspected;
 use super::patterns::Seen;
 use super::placeholder::{self, Naming};
@@ -16,7 +16,7 @@ use std::marker::PhantomData;
 /// What is left of a secret that gets no placeholder.
 pub(super) const REMOVED: &str = "[removed]";
 /// How the placeholder of an address begins.
-pub const PLACEHOLDER: &str = "person-";
+pub const PLACEHOLDER: &str = placeholder::PERSON;
 
 /// How many things a reduction took out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

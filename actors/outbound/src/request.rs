@@ -9,7 +9,7 @@ use super::evidence::{Declaration, Details};
 use super::message::{Declare, Release, Transmit};
 use super::opaque::Uninspected;
 use super::placeholder::Naming;
-use super::policy::{Destination, NAME_BYTES, Policy};
+use super::policy::{Destination, Policy, bounded_name};
 use super::reduction::Reducer;
 use super::upload::check_part;
 use component::To;
@@ -75,10 +75,10 @@ pub fn prepare(policy: &Policy, request: &Request<'_>, planted: Planted) -> Prep
 pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: Planted) -> Examined {
     let declaration = Box::new(Declaration {
         at: request.at,
-        sender: cut(request.sender),
-        purpose: cut(request.purpose),
-        destination: cut(request.destination),
-        method: cut(request.method),
+        sender: bounded_name(request.sender),
+        purpose: bounded_name(request.purpose),
+        destination: bounded_name(request.destination),
+        method: bounded_name(request.method),
         policy: policy.version,
         wanted: request.payload.len() as u64,
         ..Declaration::default()
@@ -93,10 +93,6 @@ pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: 
     let mut examined = Examined { prepared, uninspected: Uninspected::default(), quote: Quote::default() };
     examined.prepared.accounts = examined.admit(policy, request, naming, planted);
     examined
-}
-
-pub(super) fn cut(name: &str) -> String {
-    name[..name.floor_char_boundary(NAME_BYTES)].replace(char::is_control, "")
 }
 
 impl Prepared {

@@ -3,7 +3,7 @@
 //! A client cuts its file anywhere, and may send the parts in any order. The ends of each part are therefore inspected
 //! together with those of every earlier one.
 
-use super::content::shifted;
+use super::edit::shifted;
 use super::multipart;
 use super::opaque::is_binary;
 use super::reduction::Reducer;

@@ -3,12 +3,12 @@
 //! A token of streamed text has at least one byte. Reasoning is not streamed, so only the time limits it.
 
 use super::Quote;
-use super::tariff::{Charge, Counts};
 use crate::cursor::Cursor;
 use crate::evidence::Details;
 use crate::layout::STREAMED;
 use crate::message::{Outcome, Receipt};
 use crate::planted::Defect;
+use crate::tariff::{Charge, Counts};
 use contract::Duration;
 
 /// The allowance for output that the stream does not show, in tokens per second and choice.

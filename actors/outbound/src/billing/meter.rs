@@ -2,13 +2,13 @@
 
 use super::endpoint::Endpoint;
 use super::estimate::{Progress, text_bytes};
-use super::tariff::Charge;
 use super::usage::{INPUT, OUTPUT, Reading, Reported, text};
 use super::{Quote, contains};
 use crate::evidence::{Details, Job};
 use crate::message::{Outcome, Receipt};
 use crate::planted::Defect;
 use crate::short;
+use crate::tariff::Charge;
 use contract::Duration;
 use memchr::{memchr, memmem};
 use serde_json::value::RawValue;

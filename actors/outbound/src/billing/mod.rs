@@ -8,12 +8,10 @@ mod estimate;
 mod fields;
 mod meter;
 mod quote;
-mod tariff;
 mod usage;
 
 pub(super) use meter::Meter;
 pub use quote::Quote;
-pub(super) use tariff::Tariff;
 
 fn contains(bytes: &[u8], wanted: &str) -> bool {
     memchr::memmem::find(bytes, wanted.as_bytes()).is_some()

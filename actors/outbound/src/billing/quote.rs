@@ -4,12 +4,11 @@ use super::contains;
 use super::endpoint::Endpoint;
 use super::estimate::Bound;
 use super::fields::Fields;
-use super::tariff::{AUDIO_TOKENS, Charge, Counts, Rates, TRANSCRIPT_TOKENS, Tariff};
 use crate::cost::Account;
 use crate::evidence::Declaration;
 use crate::planted::Planted;
-use crate::policy::Destination;
-use crate::request::cut;
+use crate::policy::{Destination, bounded_name};
+use crate::tariff::{AUDIO_TOKENS, Charge, Counts, Rates, TRANSCRIPT_TOKENS, Tariff};
 use serde::de::IgnoredAny;
 
 /// Output tokens that are reserved if neither the request nor the policy has a limit.
@@ -69,7 +68,8 @@ impl Quote {
             endpoint == Endpoint::Completions && fields.stream == Some(true) && (price.is_some() || budget.is_some());
         let changed = needs_usage.then(|| fields.asking_for_usage(payload)).flatten();
         let sent = changed.as_ref().unwrap_or(payload);
-        (declared.model, declared.price) = (cut(model.as_deref().unwrap_or_default()), price.unwrap_or_default());
+        (declared.model, declared.price) =
+            (bounded_name(model.as_deref().unwrap_or_default()), price.unwrap_or_default());
         declared.most.bytes = sent.len() as u64;
         let needs_price = accounts.iter().any(|account| account.limit.money < u64::MAX);
         let estimator = Estimator { endpoint: &endpoint, rules, destination: &declared.destination, needs_price };
@@ -176,7 +176,7 @@ impl Estimator<'_> {
         let Some(model) = model else { return Ok(allowance.filter(|_| !(self.needs_price && prices.is_empty()))) };
         let (rates, unpriced) = (prices.rates(&model), Rates::default());
         if rates.is_none() && self.needs_price {
-            let (model, destination) = (cut(&model), self.destination);
+            let (model, destination) = (bounded_name(&model), self.destination);
             return Err(format!("the model `{model}` has no price: add one to [destinations.{destination}.prices]"));
         }
         let rates = rates.unwrap_or(&unpriced);

@@ -1,7 +1,7 @@
 //! The vendors' usage fields.
 
 use super::fields::Lazy;
-use super::tariff::{Charge, Counts, Tariff};
+use crate::tariff::{Charge, Counts, Tariff};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::collections::BTreeMap;
