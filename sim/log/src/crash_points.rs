@@ -1,4 +1,4 @@
-//! The log as a file protocol for `stormproof exhaust`, which tries every crash of every short sequence of operations.
+//! The log as a file protocol for `stormproof crash-points`, which tries every crash of every short sequence of operations.
 
 use crate::{Failure, Log};
 use contract::file_protocol::Event;
@@ -66,10 +66,6 @@ impl Found {
     }
 }
 
-fn entry(id: u8, len: usize) -> Vec<u8> {
-    vec![id; len]
-}
-
 impl FileProtocol for LogFiles {
     type Op = Op;
     type Ack = Result<(), Failure>;
@@ -121,13 +117,13 @@ impl FileProtocol for LogFiles {
         let last = log.next().saturating_sub(1).max(log.start());
         Ok(match *op {
             Op::Append(id, len) => {
-                let appended = log.append_all(&[entry(id, len)], disk);
+                let appended = log.append_all(&[vec![id; len]], disk);
                 if matches!(self, LogFiles::Guarded) {
                     log.guard(disk);
                 }
                 appended.map(drop)
             }
-            Op::Replace(id) => log.replace_from(last, &[entry(id, 8)], disk),
+            Op::Replace(id) => log.replace_from(last, &[vec![id; 8]], disk),
             Op::Cut => log.cut_before(last, disk),
         })
     }

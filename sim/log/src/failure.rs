@@ -22,12 +22,17 @@ pub enum Failure {
     },
 }
 
+impl Failure {
+    /// The text of [`Failure::TooLong`]. A [`Halt`] carries only text, so this identifies the failure in its reason.
+    pub const TOO_LONG: &str = "an entry is too long for the log";
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Refused(error) => write!(f, "the disk refused: {error}"),
             Failure::Unknown(error) => write!(f, "what is durable is unknown: {error}"),
-            Failure::TooLong => f.write_str("an entry is too long for the log"),
+            Failure::TooLong => f.write_str(Failure::TOO_LONG),
             Failure::Damaged { file, entry } => write!(f, "{file} is damaged at entry {entry}: restore it"),
         }
     }

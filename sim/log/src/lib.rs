@@ -11,12 +11,26 @@
 //! # Ok(()) }
 //! ```
 //!
-//! **Recovery.** A log is a sequence of files; [`name`] explains which of them count.
+//! # Terms
+//!
+//! | term | meaning |
+//! |---|---|
+//! | entry | a value of the caller; entries are numbered from 1 |
+//! | record, [`Group`] | the entries of one append with their checksum, on disk and decoded |
+//! | seal | a record without entries; it shows that the record before it was complete |
+//! | [`Segment`] | one file of records; a [`Log`] is a chain of them, which their [`name`]s describe |
+//! | [`Draft`] | a segment that is still being written, under a temporary name |
+//! | torn append | the part of a record that a crash or a failed write has left |
+//!
+//! Read the source in this order: `segment.rs`, `name.rs`, `log.rs`, `log/recovery.rs`, `reading.rs`. Stores that need
+//! more than a log build on [`Segment`] and [`Names`]. [`crash_points`] is test equipment.
+//!
+//! # Recovery
 //!
 //! | found at boot | meaning | action |
 //! |---|---|---|
 //! | no file | the log is new | starts at entry 1 |
-//! | a draft | a file that was never finished | ignored; the next draft replaces it |
+//! | a draft | a crash interrupted the creation of a file | ignored; the next draft replaces it |
 //! | a file that newer ones replace | its removal was not durable | removed |
 //! | complete records up to the end of the newest file | everything was written | all entries are kept |
 //! | bytes after the last complete record | a torn append, never acknowledged | cut off |
@@ -32,20 +46,23 @@
 //! files are durable, because the log starts a new file only after all earlier entries are durable. Recovery changes
 //! nothing until it has read everything, and never removes a damaged file.
 //!
-//! **Known limit.** Bit rot in the last record looks like a torn append if no record follows. Recovery therefore ends
-//! the new file with a seal, which is an empty record. [`Log::guard`] and [`Segment::append_apart`] write one at any
+//! # Known limit
+//!
+//! Bit rot in the last record looks like a torn append if no record follows. Recovery therefore ends
+//! the new file with a seal. [`Log::guard`] and [`Segment::append_apart`] write one at any
 //! time. A store with replicas can treat such a tail as unknown: see [`Log::reopen_replica`].
 //!
-//! **Full disks.** A [`Reserve`] refuses writes while there is still room to free space. [`Log::reopen`] recovers a
+//! # Full disks
+//!
+//! A [`Reserve`] refuses writes while there is still room to free space. [`Log::reopen`] recovers a
 //! log whose newest file does not fit twice.
 //!
-//! **Layout.** Records have the format of [`contract::codec::write_record_at`]. Each holds the entries of one append
+//! # Layout
+//!
+//! Records have the format of [`contract::codec::write_record_at`]. Each holds the entries of one append
 //! and the number of the first. The checksums cover the file's identity and the record's offset. Bytes written for
 //! another place or for a deleted file are therefore never taken for a record, and a client's payload cannot imitate
 //! one.
-//!
-//! **Parts.** Components that need more than a log build on [`Segment`] (one file) and [`Names`]. [`crash_points`] is test
-//! equipment.
 
 pub mod crash_points;
 mod failure;

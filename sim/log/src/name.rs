@@ -7,10 +7,11 @@
 //! Directory entries change atomically, so a name is either complete or absent. Recovery therefore knows which files
 //! belong to the log before it reads any of them (`live`).
 
+use crate::failure::Failure;
 use contract::{Disk, DiskError};
 use std::fmt::{self, Write};
 
-const TAIL: &str = "-cut";
+const TAIL_SUFFIX: &str = "-cut";
 
 /// The name of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,10 +46,16 @@ impl Name {
 
     fn parse(log: &'static str, path: &str) -> Option<Name> {
         let mut parts = path.strip_prefix(log)?.strip_prefix('-')?.split('-');
-        let mut next = || parts.next()?.parse().ok();
-        let (number, previous, start, first) = (next()?, next()?, next()?, next()?);
-        let salt = u64::from_str_radix(parts.next()?, 16).ok()?;
-        let name = Name { log, number, previous, start, first, salt };
+        let mut field = |radix| u64::from_str_radix(parts.next()?, radix).ok();
+        let name = Name {
+            log,
+            number: field(10)?,
+            previous: field(10)?,
+            start: field(10)?,
+            first: field(10)?,
+            salt: field(16)?,
+        };
+        // The file will be opened by this name, so no other spelling of it counts.
         (name.path() == path).then_some(name)
     }
 
@@ -77,43 +84,54 @@ impl Name {
 
     /// Where [`crate::Segment::keep_tail`] copies the file's torn tail.
     pub(crate) fn tail(&self) -> String {
-        format!("{self}{TAIL}")
+        format!("{self}{TAIL_SUFFIX}")
     }
 
     /// The files of this log whose tails were kept, oldest first.
     pub(crate) fn with_kept_tails(&self, disk: &mut Disk<'_>) -> Result<Vec<Name>, DiskError> {
-        let (folder, base) = split(self.log);
-        let mut names = Vec::new();
-        for path in disk.list(folder)? {
-            if let Some(name) = path.strip_suffix(TAIL).and_then(|path| Name::parse(base, path)) {
-                names.push(Name { log: self.log, ..name });
-            }
-        }
-        names.sort_by_key(|name| name.number);
-        Ok(names)
+        list(self.log, TAIL_SUFFIX, disk)
+    }
+
+    /// The error for a loss in this file that starts at `entry`.
+    pub(crate) fn damaged_at(&self, entry: u64) -> Failure {
+        Failure::Damaged { file: self.path(), entry }
     }
 
     /// The directory of the file.
     pub(crate) fn folder(&self) -> &'static str {
-        split(self.log).0
+        folder_and_base(self.log).0
     }
 }
 
-fn split(log: &'static str) -> (&'static str, &'static str) {
+/// The names of `log` that its directory has with `suffix` behind them, oldest first.
+fn list(log: &'static str, suffix: &str, disk: &mut Disk<'_>) -> Result<Vec<Name>, DiskError> {
+    let (folder, base) = folder_and_base(log);
+    let mut names = Vec::new();
+    for path in disk.list(folder)? {
+        if let Some(name) = path.strip_suffix(suffix).and_then(|path| Name::parse(base, path)) {
+            names.push(Name { log, ..name });
+        }
+    }
+    names.sort_by_key(|name| name.number);
+    Ok(names)
+}
+
+fn folder_and_base(log: &'static str) -> (&'static str, &'static str) {
     log.rsplit_once('/').unwrap_or((".", log))
 }
 
 /// Finds the files of a log and generates unique names for new ones.
 #[derive(Clone, Copy, Debug)]
 pub struct Names {
-    last: u64,
+    /// The highest file number that was found or given out.
+    highest: u64,
     salt: u64,
 }
 
 impl Names {
     /// `random` distinguishes files of this process start from those of others.
     pub fn new(random: u64) -> Self {
-        Names { last: 0, salt: random >> 32 }
+        Names { highest: 0, salt: random >> 32 }
     }
 
     /// The files of a log, oldest first.
@@ -121,35 +139,33 @@ impl Names {
     /// # Errors
     /// Those of the disk.
     pub fn find(&mut self, log: &'static str, disk: &mut Disk<'_>) -> Result<Vec<Name>, DiskError> {
-        let (folder, base) = split(log);
-        let paths = disk.list(folder)?;
-        let names = paths.iter().filter_map(|path| Name::parse(base, path));
-        let mut names: Vec<Name> = names.map(|name| Name { log, ..name }).collect();
-        names.sort_by_key(|name| name.number);
-        self.last = names.last().map_or(self.last, |name| name.number.max(self.last));
+        let names = list(log, "", disk)?;
+        if let Some(newest) = names.last() {
+            self.highest = self.highest.max(newest.number);
+        }
         Ok(names)
     }
 
     /// Names a new file that has no predecessor. Call [`Names::find`] for the log first.
     pub fn next(&mut self, log: &'static str) -> Name {
-        self.following(log, 0, (1, 1))
+        self.following(log, 0, 1, 1)
     }
 
     /// Gives a file the next number. Its salt changes with it, so that the checksums of its records stay valid.
     pub(crate) fn renumber(&mut self, old: Name) -> Name {
-        assert!(old.number <= self.last, "the file was found before");
-        self.last += 1;
-        let name = Name { number: self.last, salt: old.salt ^ old.number ^ self.last, ..old };
+        assert!(old.number <= self.highest, "the file was found before");
+        self.highest += 1;
+        let name = Name { number: self.highest, salt: old.salt ^ old.number ^ self.highest, ..old };
         assert!(name.checksum_base() == old.checksum_base(), "the records stay valid");
         name
     }
 
     /// Names a new file with the entries from `first` on, in a log that begins at `start`.
-    pub(crate) fn following(&mut self, log: &'static str, previous: u64, (start, first): (u64, u64)) -> Name {
+    pub(crate) fn following(&mut self, log: &'static str, previous: u64, start: u64, first: u64) -> Name {
         assert!(start <= first, "a file holds no entry that is not needed");
-        assert!(previous <= self.last, "a file follows one that is there");
-        self.last += 1;
-        Name { log, number: self.last, previous, start, first, salt: self.salt }
+        assert!(previous <= self.highest, "a file follows one that is there");
+        self.highest += 1;
+        Name { log, number: self.highest, previous, start, first, salt: self.salt }
     }
 }
 
@@ -159,10 +175,13 @@ impl Names {
 /// # Errors
 /// The file whose predecessor is missing.
 pub(crate) fn live(found: &[Name]) -> Result<Vec<Name>, Name> {
-    let mut live: Vec<Name> = found.last().copied().into_iter().collect();
-    while let Some(oldest) = live.last().filter(|oldest| oldest.first > live[0].start) {
+    let Some(newest) = found.last() else { return Ok(Vec::new()) };
+    let mut live = vec![*newest];
+    let mut oldest = newest;
+    while oldest.first > newest.start {
         let previous = found.iter().find(|name| name.number == oldest.previous && name.first < oldest.first);
-        live.push(*previous.ok_or(*oldest)?);
+        oldest = previous.ok_or(*oldest)?;
+        live.push(*oldest);
     }
     live.reverse();
     Ok(live)

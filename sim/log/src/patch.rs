@@ -19,7 +19,7 @@ pub fn patch<T: Serialize + DeserializeOwned>(
     disk: &mut Disk<'_>,
 ) -> Result<(), Failure> {
     let found = Names::new(0).find(log, disk).map_err(Failure::Refused)?;
-    let live = name::live(&found).map_err(|name| Failure::Damaged { file: name.to_string(), entry: name.first - 1 })?;
+    let live = name::live(&found).map_err(|orphan| orphan.damaged_at(orphan.first - 1))?;
     for (index, name) in live.iter().enumerate() {
         let (file, contents) = Segment::open::<T>(*name, disk).map_err(Failure::Refused)?;
         let readable_to = file.next();
@@ -40,6 +40,7 @@ fn rewrite<T: Serialize>(
     filler: &T,
     disk: &mut Disk<'_>,
 ) -> Result<(), Failure> {
+    // The link to the damaged bytes is durable before the new file takes their name.
     name.set_aside(disk).and_then(|()| disk.sync_dir(name.folder())).map_err(Failure::Refused)?;
     let file = Segment::create(name, disk, |draft| {
         let mut next = name.first;
@@ -49,7 +50,7 @@ fn rewrite<T: Serialize>(
             next = group.next();
         }
         fill(draft, next..end, filler)?;
-        draft.add::<T>(&[])
+        draft.add_seal()
     })?;
     file.close(disk);
     Ok(())

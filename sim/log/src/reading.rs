@@ -19,17 +19,17 @@ const SECTOR: u64 = 512;
 /// Entries that were written together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group<T> {
-    /// The number of the first one.
+    /// The number of the first entry.
     pub first: u64,
     /// In order; empty in a seal, and if none of them was wanted.
     pub entries: Vec<T>,
-    /// How many there are.
+    /// The number of entries in the record, decoded or not.
     count: u64,
     /// The byte range of its record in the file.
     pub place: Range<u64>,
 }
 
-/// What a file holds.
+/// The readable entries of a file, and its damage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contents<T> {
     /// All groups that can be read, in order.
@@ -73,69 +73,85 @@ impl<T> Contents<T> {
 
 /// Opens an existing file and retries after an I/O error.
 pub(crate) fn open(path: &str, disk: &mut Disk<'_>) -> Result<File, DiskError> {
-    let mut opened = disk.open(path, Open::Read);
     for _ in 1..READ_ATTEMPTS {
+        let opened = disk.open(path, Open::Read);
         if opened != Err(DiskError::Io) {
-            break;
+            return opened;
         }
-        opened = disk.open(path, Open::Read);
     }
-    opened
+    disk.open(path, Open::Read)
 }
 
-/// Reads a byte range of a file. Its first entry is number `first`; `place` is `Name::place` of the file. Groups that end
-/// before entry `wanted` are checked, but not decoded.
-pub(crate) fn read<T: DeserializeOwned>(
-    (file, place): (File, u64),
-    range: Range<u64>,
-    (first, wanted): (u64, u64),
-    disk: &mut Disk<'_>,
-) -> Result<Contents<T>, DiskError> {
-    let mut found = Vec::new();
-    let (mut from, mut opaque_to) = (range.start, u64::MAX);
-    let (mut last, mut refused) = (None, Ok(()));
-    for _ in 0..READ_ATTEMPTS {
-        match Image::read(file, from..range.end, disk) {
-            // Identical bytes show nothing new.
-            Ok(image) if last.as_ref() == Some(&image) => continue,
-            Ok(image) => {
-                opaque_to = opaque_to.min(image.find_records(place, wanted, &mut found));
-                last = Some(image);
+/// A point between two records of a file.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Position {
+    /// The number of the entry that follows.
+    pub entry: u64,
+    pub offset: u64,
+}
+
+/// A part of a file to read.
+pub(crate) struct Scan {
+    pub file: File,
+    /// See `Name::checksum_base`.
+    pub checksum_base: u64,
+    pub start: Position,
+    /// The offset at which the scan ends.
+    pub end: u64,
+    /// Groups that end before this entry are checked, but not decoded.
+    pub wanted: u64,
+}
+
+impl Scan {
+    /// Fails only if no attempt could read a single byte.
+    pub fn read<T: DeserializeOwned>(&self, disk: &mut Disk<'_>) -> Result<Contents<T>, DiskError> {
+        let mut groups = Vec::new();
+        let mut from = self.start.offset;
+        // Damage counts only as far as every attempt shows it.
+        let mut damaged_to = u64::MAX;
+        let mut last_image = None;
+        let mut last_error = DiskError::Io;
+        for _ in 0..READ_ATTEMPTS {
+            match Image::read(self.file, from..self.end, disk) {
+                // Identical bytes show nothing new.
+                Ok(image) if last_image.as_ref() == Some(&image) => continue,
+                Ok(image) => {
+                    damaged_to = damaged_to.min(image.find_records(self, &mut groups));
+                    last_image = Some(image);
+                }
+                Err(error) => last_error = error,
             }
-            Err(error) => refused = Err(error),
+            from = self.first_gap(&groups).offset;
+            if from == self.end {
+                return Ok(self.contents(groups, 0));
+            }
         }
-        from = whole(&found, first, range.start).1;
-        if from == range.end {
-            return Ok(Contents::of(found, first, &range, 0));
+        if last_image.is_none() {
+            return Err(last_error);
         }
+        Ok(self.contents(groups, damaged_to))
     }
-    if opaque_to == u64::MAX {
-        refused?;
-    }
-    Ok(Contents::of(found, first, &range, opaque_to))
-}
 
-/// The entry number and the offset up to which no entry is missing.
-fn whole<T>(found: &[Group<T>], first: u64, start: u64) -> (u64, u64) {
-    let mut to = (first, start);
-    for group in found {
-        if group.first != to.0 {
-            break;
+    /// The position up to which no entry is missing.
+    fn first_gap<T>(&self, groups: &[Group<T>]) -> Position {
+        let mut position = self.start;
+        for group in groups {
+            if group.first != position.entry {
+                break;
+            }
+            position = Position { entry: group.next(), offset: group.place.end };
         }
-        to = (group.next(), group.place.end);
+        position
     }
-    to
-}
 
-impl<T> Contents<T> {
-    /// Data after the last group counts as lost up to `opaque_to`, and as a torn append otherwise.
-    fn of(groups: Vec<Group<T>>, first: u64, range: &Range<u64>, opaque_to: u64) -> Self {
-        let (next, whole_to) = whole(&groups, first, range.start);
-        let end = groups.last().map_or(range.start, |group| group.place.end);
-        assert!(whole_to <= end && end <= range.end, "records lie inside their file");
-        let end_is_lost = opaque_to > end;
-        let lost = (end_is_lost || whole_to < end).then_some(next);
-        Contents { groups, lost, end_is_lost, torn: range.end - end }
+    /// Bytes behind the last group are lost entries if the damage reaches into them, and otherwise a torn append.
+    fn contents<T>(&self, groups: Vec<Group<T>>, damaged_to: u64) -> Contents<T> {
+        let gap = self.first_gap(&groups);
+        let records_end = groups.last().map_or(self.start.offset, |group| group.place.end);
+        assert!(gap.offset <= records_end && records_end <= self.end, "records lie inside their file");
+        let end_is_lost = damaged_to > records_end;
+        let lost = (end_is_lost || gap.offset < records_end).then_some(gap.entry);
+        Contents { groups, lost, end_is_lost, torn: self.end - records_end }
     }
 }
 
@@ -146,8 +162,9 @@ struct Image {
     bytes: Vec<u8>,
     /// The offset after the last unreadable sector. Unreadable bytes are zero in `bytes`.
     unreadable_to: u64,
+    /// Whether any sector could be read.
     readable: bool,
-    refused: DiskError,
+    last_error: DiskError,
 }
 
 impl Image {
@@ -156,10 +173,10 @@ impl Image {
     fn read(file: File, range: Range<u64>, disk: &mut Disk<'_>) -> Result<Image, DiskError> {
         let start = range.start;
         let mut image =
-            Image { start, bytes: Vec::new(), unreadable_to: 0, readable: range.is_empty(), refused: DiskError::Io };
+            Image { start, bytes: Vec::new(), unreadable_to: 0, readable: range.is_empty(), last_error: DiskError::Io };
         image.extend(file, range.end, READ_BYTES, disk);
         assert!(image.end() == range.end, "an image is as long as its stretch");
-        if image.readable { Ok(image) } else { Err(image.refused) }
+        if image.readable { Ok(image) } else { Err(image.last_error) }
     }
 
     fn end(&self) -> u64 {
@@ -185,7 +202,7 @@ impl Image {
                 refused => {
                     self.bytes.resize(self.bytes.len() + len as usize, 0);
                     self.unreadable_to = at + len;
-                    self.refused = refused.err().unwrap_or(DiskError::Io);
+                    self.last_error = refused.err().unwrap_or(DiskError::Io);
                 }
             }
         }
@@ -193,24 +210,26 @@ impl Image {
 
     /// Merges all valid records into `found`, ordered by offset. Returns the end of the last data that is neither a
     /// record of this type nor a torn append: a bad sector, or a valid record of another version.
-    fn find_records<T: DeserializeOwned>(&self, place: u64, wanted: u64, found: &mut Vec<Group<T>>) -> u64 {
-        let mut opaque_to = self.unreadable_to;
+    fn find_records<T: DeserializeOwned>(&self, scan: &Scan, found: &mut Vec<Group<T>>) -> u64 {
+        let mut damaged_to = self.unreadable_to;
         let mut at = 0;
         loop {
-            match codec::read_record_at(place.wrapping_add(self.start), &self.bytes, at) {
+            match codec::read_record_at(scan.checksum_base.wrapping_add(self.start), &self.bytes, at) {
                 RecordAt::Record(body, next) => {
                     assert!(next > at, "reading goes forward");
                     let place = self.start + at as u64..self.start + next as u64;
-                    let group = Group::decode(body, wanted, place.clone());
-                    match (group, found.binary_search_by_key(&place.start, |group| group.place.start)) {
-                        (Ok(group), Err(at)) => found.insert(at, group),
-                        (Ok(_), Ok(_)) => {}
-                        (Err(_), _) => opaque_to = opaque_to.max(place.end),
+                    if let Ok(group) = Group::decode(body, scan.wanted, place.clone()) {
+                        // An earlier attempt may have found this record already.
+                        if let Err(index) = found.binary_search_by_key(&place.start, |known| known.place.start) {
+                            found.insert(index, group);
+                        }
+                    } else {
+                        damaged_to = damaged_to.max(place.end);
                     }
                     at = next;
                 }
                 RecordAt::Damaged { resumes_at: Some(next) } => at = next,
-                RecordAt::Damaged { resumes_at: None } | RecordAt::End => return opaque_to,
+                RecordAt::Damaged { resumes_at: None } | RecordAt::End => return damaged_to,
             }
         }
     }

@@ -14,7 +14,7 @@
 
 use crate::failure::Failure;
 use crate::name::{Name, Names};
-use crate::reading::{self, Contents};
+use crate::reading::{self, Contents, Position, Scan};
 use contract::codec::{self, CodecError};
 use contract::{Disk, DiskError, File, Open};
 use serde::{Serialize, de::DeserializeOwned};
@@ -43,20 +43,22 @@ enum Health {
 #[derive(Clone, Debug)]
 pub struct Segment {
     name: Name,
+    /// The name as a text.
     path: String,
     file: File,
-    /// The end of what is durable.
+    /// The offset behind the last complete record.
     end: u64,
     /// The number of the next entry.
     next: u64,
     health: Health,
-    /// Entry numbers and offsets of some groups, as a sparse index.
-    index: Vec<(u64, u64)>,
+    /// A sparse index: where some groups begin, in order.
+    index: Vec<Position>,
 }
 
 /// A file that is being created.
 pub struct Draft<'d, 's> {
     segment: Segment,
+    /// Records that are not written yet.
     buffer: Vec<u8>,
     disk: &'d mut Disk<'s>,
 }
@@ -73,16 +75,18 @@ impl Segment {
     ) -> Result<Segment, Failure> {
         let path = name.draft();
         let file = create_new(&path, disk).map_err(Failure::Refused)?;
-        let segment = Segment::at(name, file, Health::Sound);
+        let segment = Segment::empty(name, file, Health::Sound);
         let mut draft = Draft { segment, buffer: Vec::new(), disk };
         let filled = fill(&mut draft).and_then(|()| draft.flush());
         let Draft { segment, disk, .. } = draft;
-        let made = filled.and_then(|()| {
+        let published = filled.and_then(|()| {
+            // The content is durable before the name, so that recovery never finds half a file. A rename that reports
+            // an error may have happened, so from there on the outcome is unknown.
             disk.sync(file).map_err(Failure::Refused)?;
             disk.rename(&path, &segment.path).map_err(Failure::Unknown)?;
             disk.sync_dir(name.folder()).map_err(Failure::Unknown)
         });
-        if let Err(failure) = made {
+        if let Err(failure) = published {
             disk.close(file);
             // A leftover draft is replaced by the next one.
             let _ = disk.unlink(&path);
@@ -97,26 +101,20 @@ impl Segment {
     /// When the disk refuses to open the file, or no part of it can be read.
     pub fn open<T: DeserializeOwned>(name: Name, disk: &mut Disk<'_>) -> Result<(Segment, Contents<T>), DiskError> {
         let file = reading::open(&name.to_string(), disk)?;
-        let len = disk.len(file);
-        let read = len.and_then(|len| reading::read((file, name.checksum_base()), 0..len, (name.first, 0), disk));
-        match read {
-            Ok(contents) => {
-                let mut segment = Segment::at(name, file, Health::ReadOnly);
-                contents.groups.iter().for_each(|group| segment.grow(group.next(), group.place.clone()));
-                Ok((segment, contents))
-            }
-            Err(error) => {
-                disk.close(file);
-                Err(error)
-            }
+        let mut segment = Segment::empty(name, file, Health::ReadOnly);
+        let read = disk.len(file).and_then(|len| segment.scan_to(len).read(disk));
+        let contents = read.inspect_err(|_| disk.close(file))?;
+        for group in &contents.groups {
+            segment.advance(group.next(), group.place.clone());
         }
+        Ok((segment, contents))
     }
 
-    fn at(name: Name, file: File, health: Health) -> Segment {
+    fn empty(name: Name, file: File, health: Health) -> Segment {
         Segment { name, path: name.path(), file, end: 0, next: name.first, health, index: Vec::new() }
     }
 
-    /// Its name.
+    /// The name of the file.
     pub fn name(&self) -> &Name {
         &self.name
     }
@@ -167,10 +165,8 @@ impl Segment {
         disk: &mut Disk<'_>,
     ) -> Result<(), Failure> {
         let place = self.write(distance, entries, disk)?;
-        self.health = Health::ReadOnly;
-        disk.sync(self.file).map_err(Failure::Unknown)?;
-        self.health = Health::Sound;
-        self.grow(self.next + entries.len() as u64, place);
+        self.sync(disk).map_err(Failure::Unknown)?;
+        self.advance(self.next + entries.len() as u64, place);
         Ok(())
     }
 
@@ -179,11 +175,12 @@ impl Segment {
     pub fn guard(&mut self, disk: &mut Disk<'_>) {
         if let Ok(place) = self.write::<u8>(0, &[], disk) {
             self.health = Health::Sound;
-            self.grow(self.next, place);
+            self.advance(self.next, place);
         }
     }
 
-    /// Writes a group without a sync, and returns the byte range of its record.
+    /// Writes a group without a sync, and returns the byte range of its record. The file stays [`Health::Torn`] until
+    /// the caller accepts that record.
     fn write<T: Serialize>(
         &mut self,
         distance: usize,
@@ -203,6 +200,13 @@ impl Segment {
         Ok(place)
     }
 
+    /// A failure makes the file read-only, since no later sync could be trusted.
+    fn sync(&mut self, disk: &mut Disk<'_>) -> Result<(), DiskError> {
+        let synced = disk.sync(self.file);
+        self.health = if synced.is_ok() { Health::Sound } else { Health::ReadOnly };
+        synced
+    }
+
     /// Ensures that a failed append is never recovered. Only the errors for a full or read-only disk prove that the
     /// record is incomplete.
     fn undo(&mut self, error: DiskError, disk: &mut Disk<'_>) -> Failure {
@@ -210,14 +214,9 @@ impl Segment {
         if matches!(error, DiskError::NoSpace | DiskError::ReadOnly) {
             return Failure::Refused(error);
         }
-        if disk.truncate(self.file, self.end).is_err() {
+        if disk.truncate(self.file, self.end).is_err() || self.sync(disk).is_err() {
             return Failure::Unknown(error);
         }
-        self.health = Health::ReadOnly;
-        if disk.sync(self.file).is_err() {
-            return Failure::Unknown(error);
-        }
-        self.health = Health::Sound;
         Failure::Refused(error)
     }
 
@@ -225,8 +224,8 @@ impl Segment {
     fn encode<T: Serialize>(&self, distance: usize, entries: &[T], out: &mut Vec<u8>) -> Result<Range<u64>, Failure> {
         out.resize(out.len() + distance, 0);
         let (start, before) = (self.end + distance as u64, out.len());
-        let place = self.name.checksum_base().wrapping_add(start);
-        let written = codec::write_value_at(place, &(self.next, entries), out);
+        let checksum_seed = self.name.checksum_base().wrapping_add(start);
+        let written = codec::write_value_at(checksum_seed, &(self.next, entries), out);
         written.map_err(|error| match error {
             CodecError::TooLong => Failure::TooLong,
             _ => Failure::Refused(DiskError::Invalid),
@@ -235,10 +234,10 @@ impl Segment {
     }
 
     /// Records that a group was written at `place`.
-    fn grow(&mut self, next: u64, place: Range<u64>) {
+    fn advance(&mut self, next: u64, place: Range<u64>) {
         assert!(place.start >= self.end, "groups lie one behind the other");
-        if self.index.last().is_none_or(|(_, offset)| self.end - offset >= INDEX_STEP_BYTES) {
-            self.index.push((self.next, self.end));
+        if self.index.last().is_none_or(|last| self.end - last.offset >= INDEX_STEP_BYTES) {
+            self.index.push(Position { entry: self.next, offset: self.end });
         }
         (self.next, self.end) = (next, place.end);
     }
@@ -252,10 +251,10 @@ impl Segment {
         if from >= self.next {
             return Ok(Vec::new());
         }
-        let after = self.index.partition_point(|(number, _)| *number <= from);
-        let (first, start) = self.index[after - 1];
-        let end = self.index.get(after).map_or(self.end, |(_, offset)| *offset);
-        let contents = self.read_range((first, from), start..end, disk)?;
+        let after = self.index.partition_point(|position| position.entry <= from);
+        let end = self.index.get(after).map_or(self.end, |position| position.offset);
+        let scan = Scan { start: self.index[after - 1], wanted: from, ..self.scan_to(end) };
+        let contents = self.read_intact(&scan, disk)?;
         Ok(contents.numbered().skip_while(|(number, _)| *number < from).collect())
     }
 
@@ -264,26 +263,22 @@ impl Segment {
     /// # Errors
     /// Same as [`Segment::read`].
     pub fn read_all<T: DeserializeOwned>(&self, disk: &mut Disk<'_>) -> Result<Vec<T>, Failure> {
-        Ok(self.read_range((self.name.first, 0), 0..self.end, disk)?.into_entries().collect())
+        Ok(self.read_intact(&self.scan_to(self.end), disk)?.into_entries().collect())
     }
 
-    fn read_range<T: DeserializeOwned>(
-        &self,
-        (first, wanted): (u64, u64),
-        range: Range<u64>,
-        disk: &mut Disk<'_>,
-    ) -> Result<Contents<T>, Failure> {
-        let read = reading::read((self.file, self.name.checksum_base()), range, (first, wanted), disk);
-        let contents = read.map_err(Failure::Refused)?;
-        match contents.lost {
-            None if contents.torn == 0 => Ok(contents),
-            lost => Err(self.damaged(lost.unwrap_or(first))),
+    /// A scan of all entries up to offset `end`.
+    fn scan_to(&self, end: u64) -> Scan {
+        let start = Position { entry: self.name.first, offset: 0 };
+        Scan { file: self.file, checksum_base: self.name.checksum_base(), start, end, wanted: 0 }
+    }
+
+    /// Reads records that were complete before, so even a torn end is damage.
+    fn read_intact<T: DeserializeOwned>(&self, scan: &Scan, disk: &mut Disk<'_>) -> Result<Contents<T>, Failure> {
+        let contents = scan.read(disk).map_err(Failure::Refused)?;
+        if contents.lost.is_some() || contents.torn > 0 {
+            return Err(self.name.damaged_at(contents.lost.unwrap_or(scan.start.entry)));
         }
-    }
-
-    /// The error for a loss that starts at `entry`.
-    pub(crate) fn damaged(&self, entry: u64) -> Failure {
-        Failure::Damaged { file: self.path.clone(), entry }
+        Ok(contents)
     }
 
     /// Forbids further appends.
@@ -291,23 +286,18 @@ impl Segment {
         self.health = Health::ReadOnly;
     }
 
-    /// Syncs the file and keeps it as it is. That does not repair an earlier failed sync.
-    pub(crate) fn synced(mut self, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
-        disk.close(self.file);
-        self.file = disk.open(&self.name.to_string(), Open::Write).map_err(Failure::Refused)?;
-        let cut = disk.truncate(self.file, self.end).and_then(|()| disk.sync(self.file));
-        cut.and_then(|()| disk.sync_dir(self.name.folder())).map_err(Failure::Refused)?;
-        self.health = Health::Sound;
-        Ok(self)
-    }
-
     /// Cuts the torn tail off an opened file, and allows appends to it. Its last append may not be durable, so the caller
     /// must append that again, and its recovery must accept damage before the copy.
     ///
     /// # Errors
     /// When the disk refuses.
-    pub fn resume(self, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
-        self.synced(disk)
+    pub fn resume(mut self, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
+        disk.close(self.file);
+        self.file = disk.open(&self.path, Open::Write).map_err(Failure::Refused)?;
+        disk.truncate(self.file, self.end).map_err(Failure::Refused)?;
+        self.sync(disk).map_err(Failure::Refused)?;
+        disk.sync_dir(self.name.folder()).map_err(Failure::Refused)?;
+        Ok(self)
     }
 
     /// Moves the file to another log. The new name is durable only after a sync of the directory.
@@ -317,7 +307,11 @@ impl Segment {
     pub fn rename(&mut self, log: &'static str, disk: &mut Disk<'_>) -> Result<(), DiskError> {
         let mut name = self.name;
         name.log = log;
-        let path = name.to_string();
+        self.rename_to(name, disk)
+    }
+
+    fn rename_to(&mut self, name: Name, disk: &mut Disk<'_>) -> Result<(), DiskError> {
+        let path = name.path();
         disk.rename(&self.path, &path)?;
         (self.name, self.path) = (name, path);
         Ok(())
@@ -329,11 +323,8 @@ impl Segment {
     /// # Errors
     /// After [`Failure::Unknown`] the next recovery may find either name.
     pub fn confirm_name(&mut self, names: &mut Names, disk: &mut Disk<'_>) -> Result<(), Failure> {
-        let name = names.renumber(self.name);
-        let path = name.path();
-        disk.rename(&self.path, &path).map_err(Failure::Unknown)?;
-        (self.name, self.path) = (name, path);
-        disk.sync_dir(name.folder()).map_err(Failure::Unknown)
+        self.rename_to(names.renumber(self.name), disk).map_err(Failure::Unknown)?;
+        disk.sync_dir(self.name.folder()).map_err(Failure::Unknown)
     }
 
     /// Copies the bytes after the last record of an opened file to `<file>-cut`, in case they are a damaged append and
@@ -346,9 +337,11 @@ impl Segment {
 
     /// Whether the `torn` bytes after the last record may be a complete append that was damaged later.
     pub(crate) fn may_end_in_damage(&self, torn: u64, disk: &mut Disk<'_>) -> bool {
+        // A tail that is no longer than a seal cannot have held an entry.
         if self.encode::<u8>(0, &[], &mut Vec::new()).is_ok_and(|seal| torn <= seal.end - seal.start) {
             return false;
         }
+        // Only an intact header that announces more bytes than there are proves a torn append.
         let header = disk.read_range(self.file, self.end, codec::RECORD_HEADER).unwrap_or_default();
         codec::record_size_at(self.name.checksum_base().wrapping_add(self.end), &header).is_none_or(|size| size <= torn)
     }
@@ -369,7 +362,7 @@ impl Segment {
         written
     }
 
-    /// Closes and removes it.
+    /// Closes and removes the file.
     ///
     /// # Errors
     /// Those of the disk. The file then stays until the next recovery.
@@ -378,7 +371,7 @@ impl Segment {
         disk.unlink(&self.path)
     }
 
-    /// Closes it.
+    /// Closes the file.
     pub fn close(self, disk: &mut Disk<'_>) {
         disk.close(self.file);
     }
@@ -403,8 +396,13 @@ impl Draft<'_, '_> {
             self.flush()?;
         }
         let place = self.segment.encode(distance, entries, &mut self.buffer)?;
-        self.segment.grow(self.segment.next + entries.len() as u64, place);
+        self.segment.advance(self.segment.next + entries.len() as u64, place);
         if self.buffer.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    /// Adds a record without entries, so that damage to the one before it does not look like a torn append.
+    pub(crate) fn add_seal(&mut self) -> Result<(), Failure> {
+        self.add::<u8>(&[])
     }
 
     fn flush(&mut self) -> Result<(), Failure> {
