@@ -4,9 +4,7 @@
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
-
-/// What `journal::Failure::TooLong` says.
-const ENTRY_TOO_LONG: &str = "an entry is too long for the log";
+use journal::Failure;
 
 component::facts! {
     /// What hosts report.
@@ -36,8 +34,8 @@ impl Judge for Limits {
                 let facts = format!("a message from process {process} to process {to} was dropped: {why}");
                 Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
             }
-            Fact::Exit {} => match seen.mark.text("why").filter(|why| why.contains(ENTRY_TOO_LONG)) {
-                Some(why) => Err(Self::broken("SIZE", ENTRY_TOO_LONG, format!("process {process} halted: {why}"))),
+            Fact::Exit {} => match seen.mark.text("why").filter(|why| why.contains(Failure::TOO_LONG)) {
+                Some(why) => Err(Self::broken("SIZE", Failure::TOO_LONG, format!("process {process} halted: {why}"))),
                 None => Ok(()),
             },
         }
