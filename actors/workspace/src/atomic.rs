@@ -117,7 +117,7 @@ fn under<T>(turn: &mut Turn<'_>, locker: &Locker, name: &str, work: impl FnOnce(
     let held = lock::acquire(turn, locker, &domain(name))?;
     if held.recovered {
         // The previous holder may have died before the file's name was durable.
-        insist(turn, locker).tried()?.map_err(Error::Unsafe)?;
+        retry_directory_sync(turn, locker).tried()?.map_err(Error::Unsafe)?;
     }
     let done = work(turn).tried()?;
     if !matches!(done, Err(Error::Unsafe(_))) {
@@ -127,7 +127,7 @@ fn under<T>(turn: &mut Turn<'_>, locker: &Locker, name: &str, work: impl FnOnce(
 }
 
 /// Makes the names of saved files durable, retrying until the lock timeout.
-fn insist(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
+fn retry_directory_sync(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
     let states = &locker.paths.states;
     lock::persist(turn, &locker.limits, |turn| {
         if turn.planted.has(Defect::TrustsRepeatedSync) {
@@ -168,7 +168,7 @@ fn save_next(turn: &mut Turn<'_>, locker: &Locker, name: &str, data: &Value) -> 
         let _ = turn.unlink(&draft).tried()?;
     }
     let (version, digest) = replaced?;
-    let durability = name_safe(turn, locker).tried()?.map_err(Error::Unsafe)?;
+    let durability = make_name_durable(turn, locker).tried()?.map_err(Error::Unsafe)?;
     let weak = durability == Durability::NameWeak;
     turn.mark(mark!("file.saved", file = path.as_str(), version = version, digest = digest, weak = weak))?;
     Ok(Saved { version, durability })
@@ -196,14 +196,14 @@ fn replace(turn: &mut Turn<'_>, path: &str, draft: &str, data: &Value) -> Step<(
 }
 
 /// Makes the file's new name durable.
-fn name_safe(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
+fn make_name_durable(turn: &mut Turn<'_>, locker: &Locker) -> shared::Step<Durability> {
     if turn.planted.has(Defect::NoDirectorySync) {
         return Ok(Durability::Full);
     }
     match turn.sync_names(&locker.paths.states).tried()? {
         Ok(durability) => Ok(durability),
         Err(_) if turn.planted.has(Defect::IgnoresSyncError) => Ok(Durability::Full),
-        Err(_) => insist(turn, locker),
+        Err(_) => retry_directory_sync(turn, locker),
     }
 }
 

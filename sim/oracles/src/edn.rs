@@ -70,7 +70,7 @@ impl Export<'_> {
                 let process = self.free.pop_first().unwrap_or(self.processes);
                 self.processes = self.processes.max(process + 1);
                 let asked = Asked { process, action, input };
-                self.line("invoke", &asked, &question(&asked), seen.at)?;
+                self.line("invoke", &asked, &invocation_value(&asked), seen.at)?;
                 Ok(self.operations.invoke("edn", id, asked, seen)?)
             }
             Some(History::Complete { id, outcome, output }) => {
@@ -84,12 +84,12 @@ impl Export<'_> {
     fn complete(&mut self, asked: &Asked, outcome: Outcome, output: &Value, at: Time) -> Result<(), EdnError> {
         let unswapped = asked.action == "cas" && *output == Value::Flag(false);
         let kind = match outcome {
-            Outcome::Unknown => return Ok(self.line("info", asked, &question(asked), at)?),
+            Outcome::Unknown => return Ok(self.line("info", asked, &invocation_value(asked), at)?),
             Outcome::Failed => "fail",
             Outcome::Ok if unswapped => "fail",
             Outcome::Ok => "ok",
         };
-        let value = if kind == "ok" { answer(asked, output) } else { question(asked) };
+        let value = if kind == "ok" { completion_value(asked, output) } else { invocation_value(asked) };
         self.free.insert(asked.process);
         Ok(self.line(kind, asked, &value, at)?)
     }
@@ -98,7 +98,7 @@ impl Export<'_> {
     fn leave_open(&mut self, at: Time, whose: impl Fn(&Operation<Asked>) -> bool) -> Result<(), EdnError> {
         let open = self.operations.open().filter(|(_, operation)| whose(operation));
         let open: Vec<Asked> = open.map(|(_, operation)| operation.note.clone()).collect();
-        open.iter().try_for_each(|asked| Ok(self.line("info", asked, &question(asked), at)?))
+        open.iter().try_for_each(|asked| Ok(self.line("info", asked, &invocation_value(asked), at)?))
     }
 
     fn line(&mut self, kind: &str, asked: &Asked, value: &str, at: Time) -> io::Result<()> {
@@ -114,7 +114,7 @@ impl Export<'_> {
 }
 
 /// The value of an invocation.
-fn question(asked: &Asked) -> String {
+fn invocation_value(asked: &Asked) -> String {
     match (&*asked.action, &asked.input) {
         ("read", key) => format!("[{} nil]", edn(key)),
         ("txn", micros) => transaction(micros, false),
@@ -124,7 +124,7 @@ fn question(asked: &Asked) -> String {
 }
 
 /// The value of a successful completion.
-fn answer(asked: &Asked, output: &Value) -> String {
+fn completion_value(asked: &Asked, output: &Value) -> String {
     match (&*asked.action, &asked.input) {
         ("read", key) => format!("[{} {}]", edn(key), or_nil(output)),
         ("txn", _) => transaction(output, true),

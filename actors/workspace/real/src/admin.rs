@@ -155,7 +155,7 @@ impl Workspace {
     /// When the name is invalid or taken, a lock is held, or the disk refuses; then there is no snapshot.
     pub fn snapshot(&self, name: Option<&str>) -> Result<(String, Manifest), Error> {
         let ready = self.format()? == Status::Ready;
-        self.alone(|turn, locker| {
+        self.under_all_locks(|turn, locker| {
             let paths = &locker.paths;
             let id = match name {
                 Some(name) => name.to_owned(),
@@ -207,7 +207,7 @@ impl Workspace {
     /// If the snapshot is missing or damaged, nothing was changed. If the disk refuses half-way, the next opening
     /// finishes the restore, and nothing can be changed before that.
     pub fn restore(&self, id: &str) -> Result<Manifest, Error> {
-        self.alone(|turn, locker| {
+        self.under_all_locks(|turn, locker| {
             let manifest = restore::restore(turn, &locker.paths, id)?;
             self.drop_projection();
             Ok(manifest)

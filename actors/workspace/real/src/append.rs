@@ -3,8 +3,8 @@
 //! A leader keeps the lock `events` for the next leader while calls are waiting. After [`Pace::keep`] of more or less
 //! constant use, the program leaves the lock alone for [`Pace::rest`], so that other processes get their turn.
 
-use crate::group::{Group, held};
-use crate::session::{Session, Sessions};
+use crate::group::{Group, locked};
+use crate::session::{Hands, Session, Sessions};
 use ::workspace::Error;
 use ::workspace::ledger::line::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{self, NewEvent, Tail, Unfit, batch};
@@ -65,7 +65,7 @@ impl Appender {
     ///
     /// # Errors
     /// When they are not acknowledged. The error says whether they may be in the ledger all the same.
-    pub fn append(&self, sessions: &Sessions, events: &[NewEvent]) -> Result<Range<u64>, Error> {
+    pub fn append(&self, sessions: &Hands, events: &[NewEvent]) -> Result<Range<u64>, Error> {
         let call = Call { events: events.to_vec(), bytes: measure(events)? };
         let first = self.calls.join(call, || self.lead(sessions)).unwrap_or(Err(Error::Abandoned))?;
         Ok(first..first + events.len() as u64)
@@ -79,20 +79,20 @@ impl Appender {
             events <= BATCH_EVENTS_MAX && bytes <= BATCH_BYTES_MAX
         });
         let events: Vec<&NewEvent> = batch.iter().flat_map(|call| &call.job.events).collect();
-        let mut next = held(&self.writer).commit(sessions, &events);
+        let mut next = locked(&self.writer).commit(sessions, &events);
         for call in batch {
             let (first, count) = (next.clone(), call.job.events.len() as u64);
             next = next.map(|next| next + count);
             call.end(first);
         }
         let more = !self.calls.is_empty();
-        held(&self.writer).pause(more);
+        locked(&self.writer).pause(more);
     }
 
     /// Releases the lock and closes the files.
-    pub fn close(&self, sessions: &Sessions) {
-        let mut writer = held(&self.writer);
-        writer.let_go();
+    pub fn close(&self, sessions: &Hands) {
+        let mut writer = locked(&self.writer);
+        writer.release_lock();
         let tail = writer.tail.take();
         if let Some(mut session) = writer.session.take() {
             if let Some(tail) = tail {
@@ -119,7 +119,7 @@ impl Writer {
                 Ok(appended.first)
             }
             Err(error) => {
-                self.let_go();
+                self.release_lock();
                 Err(error)
             }
         }
@@ -139,13 +139,13 @@ impl Writer {
         self.held = Some(held);
         self.busy_since.get_or_insert_with(Instant::now);
         if usable.is_err() {
-            self.let_go();
+            self.release_lock();
         }
         usable
     }
 
     /// Releases the lock. If that fails, it becomes free when this process ends.
-    fn let_go(&mut self) {
+    fn release_lock(&mut self) {
         if let (Some(session), Some(held)) = (&mut self.session, self.held.take()) {
             let _ = session.run(|turn, locker| lock::release(turn, locker, &held));
             self.left = Some(Instant::now());
@@ -159,7 +159,7 @@ impl Writer {
     fn pause(&mut self, more: bool) {
         let enough = self.busy_since.is_some_and(|since| since.elapsed() >= self.pace.keep);
         if !more || enough {
-            self.let_go();
+            self.release_lock();
         }
     }
 

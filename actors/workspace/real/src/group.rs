@@ -48,7 +48,7 @@ impl<J, R> Group<J, R> {
     pub fn join(&self, job: J, lead: impl Fn()) -> Option<R> {
         // A thread is told one thing at a time, so senders never block.
         let (thread, news) = sync_channel(1);
-        let mut queue = held(&self.0);
+        let mut queue = locked(&self.0);
         let job = Waiting { job, thread };
         if !std::mem::replace(&mut queue.led, true) {
             job.tell(News::Leads);
@@ -68,7 +68,7 @@ impl<J, R> Group<J, R> {
 
     /// For the leader: takes the next jobs in order, the first one always and others as long as they fit.
     pub fn take(&self, mut fits: impl FnMut(&J) -> bool) -> Vec<Waiting<J, R>> {
-        let mut queue = held(&self.0);
+        let mut queue = locked(&self.0);
         let mut batch = Vec::new();
         while let Some(next) = queue.waiting.front() {
             if !fits(&next.job) && !batch.is_empty() {
@@ -82,7 +82,7 @@ impl<J, R> Group<J, R> {
 
     /// Whether no job is waiting.
     pub fn is_empty(&self) -> bool {
-        held(&self.0).waiting.is_empty()
+        locked(&self.0).waiting.is_empty()
     }
 }
 
@@ -103,7 +103,7 @@ struct Next<'g, J, R>(&'g Group<J, R>);
 
 impl<J, R> Drop for Next<'_, J, R> {
     fn drop(&mut self) {
-        let mut queue = held(&self.0.0);
+        let mut queue = locked(&self.0.0);
         match queue.waiting.front() {
             Some(next) => next.tell(News::Leads),
             None => queue.led = false,
@@ -112,6 +112,6 @@ impl<J, R> Drop for Next<'_, J, R> {
 }
 
 /// Locks a mutex whose content stays consistent even if a holder panics.
-pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

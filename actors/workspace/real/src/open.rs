@@ -224,11 +224,14 @@ impl Workspace {
         if !self.sessions.look(restore::is_unfinished)? {
             return Ok(None);
         }
-        self.alone(|turn, locker| restore::finish(turn, &locker.paths))
+        self.under_all_locks(|turn, locker| restore::finish(turn, &locker.paths))
     }
 
     /// Runs an operation while holding every lock that a change to the workspace could need.
-    pub(crate) fn alone<T>(&self, operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>) -> Result<T, Error> {
+    pub(crate) fn under_all_locks<T>(
+        &self,
+        operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>,
+    ) -> Result<T, Error> {
         self.under_events(|turn, locker| {
             // Listed under the first lock: nobody takes several of them without it.
             let domains = snapshot::domains(turn, &locker.paths)?;

@@ -2,7 +2,7 @@
 //!
 //! A ticket costs a sync, so idle sessions are kept for reuse. Their tickets are removed at the end.
 
-use crate::group::held;
+use crate::group::locked;
 use ::workspace::lock::{self, Limits, Locker};
 use ::workspace::paths::Paths;
 use ::workspace::{Error, Step, Turn};
@@ -37,8 +37,10 @@ impl Session {
     }
 }
 
-/// The idle sessions of one workspace.
-pub struct Sessions {
+pub use Hands as Sessions;
+
+/// The idle sessions of one workspace. Released signatures of `Appender` have this name for [`Sessions`].
+pub struct Hands {
     /// The directory that contains the workspace's directory.
     parent: PathBuf,
     /// The paths of the workspace.
@@ -49,16 +51,10 @@ pub struct Sessions {
     is_prepared: AtomicBool,
 }
 
-impl Sessions {
+impl Hands {
     /// Starts without any sessions.
-    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Sessions {
-        Sessions {
-            parent: parent.to_owned(),
-            paths,
-            limits,
-            idle: Mutex::default(),
-            is_prepared: AtomicBool::new(false),
-        }
+    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Hands {
+        Hands { parent: parent.to_owned(), paths, limits, idle: Mutex::default(), is_prepared: AtomicBool::new(false) }
     }
 
     fn open(&self) -> Result<Local, Error> {
@@ -82,7 +78,7 @@ impl Sessions {
 
     /// Takes an idle session, or creates one.
     pub fn take(&self) -> Result<Session, Error> {
-        let idle = held(&self.idle).pop();
+        let idle = locked(&self.idle).pop();
         if let Some(session) = idle {
             return Ok(session);
         }
@@ -96,7 +92,7 @@ impl Sessions {
     /// Keeps a session for reuse.
     pub fn give_back(&self, session: Session) {
         if !session.is_blank {
-            held(&self.idle).push(session);
+            locked(&self.idle).push(session);
         }
     }
 

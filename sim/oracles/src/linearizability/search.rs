@@ -69,11 +69,11 @@ struct Configuration {
 }
 
 /// The operations of a configuration, grouped to compare it with others.
-struct Worth {
+struct Rank {
     /// Optional operations that have taken effect: the fewer the better.
     optional: Vec<u64>,
     /// Operations that changed nothing and are done: the more the better.
-    sights: Vec<u64>,
+    observations: Vec<u64>,
 }
 
 impl Default for Search {
@@ -139,7 +139,7 @@ impl Search {
 
     /// All configurations in which the operation has just returned; `None` at the limit.
     fn explain(&self, serial: u64, steps_max: u64) -> Option<BTreeSet<Configuration>> {
-        let sights: Vec<(u64, Step)> = self
+        let observations: Vec<(u64, Step)> = self
             .open
             .iter()
             .filter(|(_, open)| !open.step.changes())
@@ -159,7 +159,7 @@ impl Search {
                 explained.insert(Configuration { unseen: false, ..configuration });
                 continue;
             }
-            for next in self.open.iter().filter_map(|(&other, open)| configuration.with(other, *open, &sights)) {
+            for next in self.open.iter().filter_map(|(&other, open)| configuration.with(other, *open, &observations)) {
                 if known.insert(next.clone()) {
                     queue.push(next);
                 }
@@ -173,25 +173,25 @@ impl Search {
         if self.configurations.len() < 2 || !self.open.values().any(|open| open.optional || !open.step.changes()) {
             return;
         }
-        let mut groups: BTreeMap<(u32, Vec<u64>), Vec<Worth>> = BTreeMap::new();
+        let mut groups: BTreeMap<(u32, Vec<u64>), Vec<Rank>> = BTreeMap::new();
         for Configuration { state, happened, .. } in std::mem::take(&mut self.configurations) {
-            let sight = |serial: &u64| self.open.get(serial).is_some_and(|open| !open.step.changes());
+            let observes = |serial: &u64| self.open.get(serial).is_some_and(|open| !open.step.changes());
             let optional = |serial: &u64| self.open.get(serial).is_some_and(|open| open.optional);
-            let (sights, effects): (Vec<u64>, Vec<u64>) = happened.into_iter().partition(sight);
+            let (observations, effects): (Vec<u64>, Vec<u64>) = happened.into_iter().partition(observes);
             let (optional, owed): (Vec<u64>, Vec<u64>) = effects.into_iter().partition(optional);
-            groups.entry((state, owed)).or_default().push(Worth { optional, sights });
+            groups.entry((state, owed)).or_default().push(Rank { optional, observations });
         }
         for ((state, owed), mut group) in groups {
             // After this sort, only an earlier entry can make a later one redundant.
-            group.sort_by_key(|worth| (worth.optional.len(), usize::MAX - worth.sights.len()));
-            let mut best: Vec<Worth> = Vec::new();
-            for worth in group {
-                if !best.iter().any(|better| better.serves(&worth)) {
-                    best.push(worth);
+            group.sort_by_key(|rank| (rank.optional.len(), usize::MAX - rank.observations.len()));
+            let mut best: Vec<Rank> = Vec::new();
+            for rank in group {
+                if !best.iter().any(|better| better.dominates(&rank)) {
+                    best.push(rank);
                 }
             }
-            for Worth { optional, sights } in best {
-                let mut happened: Vec<u64> = [&owed[..], &optional, &sights].concat();
+            for Rank { optional, observations } in best {
+                let mut happened: Vec<u64> = [&owed[..], &optional, &observations].concat();
                 happened.sort_unstable();
                 self.configurations.insert(Configuration { state, happened, unseen: false });
             }
@@ -216,7 +216,7 @@ impl Step {
 
 impl Configuration {
     /// The configuration after an open operation takes effect; `None` if it cannot, or if that is not worth a try.
-    fn with(&self, serial: u64, open: Open, sights: &[(u64, Step)]) -> Option<Self> {
+    fn with(&self, serial: u64, open: Open, observations: &[(u64, Step)]) -> Option<Self> {
         let state = match open.step {
             Step::Write(new) if !self.unseen => new,
             Step::Swap { expected, new } if self.state == expected => new,
@@ -225,14 +225,14 @@ impl Configuration {
         let at = self.happened.binary_search(&serial).err()?;
         let mut next = Configuration { state, ..self.clone() };
         next.happened.insert(at, serial);
-        let (next, seen) = next.seen(sights);
+        let (next, seen) = next.seen(observations);
         Some(Configuration { unseen: open.optional && !seen, ..next })
     }
 
     /// Completes all open operations that only observe and fit the current value. Returns whether there were any.
-    fn seen(mut self, sights: &[(u64, Step)]) -> (Self, bool) {
+    fn seen(mut self, observations: &[(u64, Step)]) -> (Self, bool) {
         let before = self.happened.len();
-        for (serial, _) in sights.iter().filter(|(_, step)| step.fits(self.state)) {
+        for (serial, _) in observations.iter().filter(|(_, step)| step.fits(self.state)) {
             if let Err(at) = self.happened.binary_search(serial) {
                 self.happened.insert(at, *serial);
             }
@@ -242,10 +242,10 @@ impl Configuration {
     }
 }
 
-impl Worth {
+impl Rank {
     /// Whether this can do all that `other` can.
-    fn serves(&self, other: &Self) -> bool {
+    fn dominates(&self, other: &Self) -> bool {
         self.optional.iter().all(|serial| other.optional.binary_search(serial).is_ok())
-            && other.sights.iter().all(|serial| self.sights.binary_search(serial).is_ok())
+            && other.observations.iter().all(|serial| self.observations.binary_search(serial).is_ok())
     }
 }

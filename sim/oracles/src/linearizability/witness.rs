@@ -174,7 +174,7 @@ impl Versions {
                 }
                 new
             }
-            Action::Read | Action::Cas { .. } => return self.sight(asked, version, seen),
+            Action::Read | Action::Cas { .. } => return self.check_observation(asked, version, seen),
         };
         if version <= newest {
             return Err(self.misfit(asked, newest, "effect not after the newest version", seen));
@@ -184,7 +184,7 @@ impl Versions {
     }
 
     /// Checks an operation that saw this version and changed nothing.
-    fn sight(&self, asked: &Asked, version: u64, seen: &Observed) -> Result<(), Violation> {
+    fn check_observation(&self, asked: &Asked, version: u64, seen: &Observed) -> Result<(), Violation> {
         let Some(made) = self.0.get(&version) else {
             return Err(self.misfit(asked, self.newest(), "sight of a version that was not made", seen));
         };
