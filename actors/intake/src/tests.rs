@@ -5,7 +5,7 @@ use crate::feeder::{Feeder, NodeConfig};
 use crate::{Config, Intake};
 use component::{Answered, Asked, Question, Serving};
 use contract::calls::Retry;
-use contract::cell::{Cell, blueprint};
+use contract::cell::{Cell, Stop, blueprint};
 use contract::plan::Directory;
 use contract::{Disk, Duration, Open, ProcessId, Wall};
 use edge::cursor::{Cursor, Follow, Followed};
@@ -68,10 +68,10 @@ impl Rig {
     }
 
     /// Answers the last question. Returns it, or why the intake has halted.
-    fn answer<Q: Question>(&mut self, answer: Q::Answer) -> Result<Q, String> {
+    fn answer<Q: Question>(&mut self, answer: Q::Answer) -> Result<Q, Stop> {
         let (_, Asked { id, question, .. }) = self.host.take::<Asked<Q>>().pop().expect("it has asked");
         let handled = self.cell.deliver(PEER, Box::new(Answered::<Q> { id, answer }), &mut self.host);
-        handled.map(|()| question).map_err(|stop| format!("{stop:?}"))
+        handled.map(|()| question)
     }
 }
 
@@ -79,7 +79,8 @@ impl Rig {
 fn the_deprecated_type_halts_at_an_unknown_outcome_until_the_operator_settles_it() {
     let mut rig = Rig::sending();
     for _ in 0..2 {
-        assert!(rig.answer::<Request>(Reply::TooLate(99)).unwrap_err().contains("`settled-2`"));
+        let stop = rig.answer::<Request>(Reply::TooLate(99)).unwrap_err();
+        assert!(matches!(stop, Stop::Halt(halt) if halt.reason.contains("`settled-2`")));
         rig = Rig::released(rig.host);
     }
     let mut disk = Disk::new(&mut rig.host.disk);

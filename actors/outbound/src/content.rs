@@ -1,6 +1,7 @@
 //! Opens the layers of a payload (form, file, JSON, base64) until it reaches text to inspect or opaque content.
 
 use super::cursor::Cursor;
+use super::denial::Denial;
 use super::edit::{Edit, apply, shifted};
 use super::multipart::{self, Part};
 use super::opaque::{Opaque, is_binary};
@@ -35,13 +36,13 @@ pub struct Opened {
 
 impl Reducer<'_> {
     /// Reduces the body of a request, or says why it may not leave.
-    pub(super) fn payload(&mut self, payload: &[u8], rules: &Destination) -> Result<Vec<u8>, String> {
+    pub(super) fn payload(&mut self, payload: &[u8], rules: &Destination) -> Result<Vec<u8>, Denial> {
         self.opened.has_list = rules.uninspected.is_some();
         let reduced = match self.json(payload, &rules.drop) {
             Some(reduced) => reduced,
             // The destination's parser may be more lenient than ours, and find the fields.
             None if !rules.drop.is_empty() && !payload.is_empty() => {
-                return Err("the policy drops JSON fields for this destination, and the payload is not JSON".to_owned());
+                return Err(Denial::NotJson);
             }
             None => match multipart::parts(payload) {
                 Some(parts) => apply(payload, self.form(payload, parts)),
@@ -52,7 +53,7 @@ impl Reducer<'_> {
             Some(listed) => listed.contains(kind),
             None => kind.passes_by_default(rules.trust),
         };
-        self.opened.kinds.iter().find(|kind| !passes(kind)).map_or(Ok(reduced), |kind| Err(kind.refusal()))
+        self.opened.kinds.iter().find(|kind| !passes(kind)).map_or(Ok(reduced), |kind| Err(kind.denial()))
     }
 
     fn form(&mut self, body: &[u8], parts: Vec<Part<'_>>) -> Vec<Edit> {

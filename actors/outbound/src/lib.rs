@@ -24,6 +24,7 @@ mod compat;
 mod content;
 pub mod cost;
 mod cursor;
+mod denial;
 mod edit;
 pub mod evidence;
 pub mod facts;
@@ -53,6 +54,7 @@ mod wide;
 #[doc(hidden)]
 #[expect(deprecated, reason = "released programs use these paths")]
 pub use compat::{judge, workload, world};
+pub use denial::Denial;
 pub use metrics::METRICS;
 pub use roles::roles;
 pub use testing::oracles::oracles;

@@ -1,5 +1,6 @@
 //! Content that cannot be inspected or must not be changed. It leaves byte for byte, or the request is refused.
 
+use super::denial::Denial;
 use super::policy::Trust;
 use serde::{Deserialize, Serialize};
 
@@ -34,14 +35,14 @@ impl Opaque {
     }
 
     /// The reason for refusing it, with the remedy.
-    pub fn refusal(self) -> String {
-        let (what, name) = match self {
+    pub fn denial(self) -> Denial {
+        let (problem, kind) = match self {
             Opaque::Signed => ("signed or encrypted content cannot be redacted", "signed"),
             Opaque::Encoded => ("a binary file in base64 cannot be inspected", "encoded"),
             Opaque::Binary => ("a binary payload cannot be inspected", "binary"),
             Opaque::Credentials => ("the request has credentials for a tool", "credentials"),
         };
-        format!("{what}: to allow it, list \"{name}\" in the destination's `uninspected`")
+        Denial::Opaque { problem, kind }
     }
 }
 

@@ -8,7 +8,6 @@ use super::tariff::Tariff;
 use contract::Wall;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fmt;
 use toml::Spanned;
 
 /// The longest name of a destination, sender, purpose, budget or model, in bytes.
@@ -182,7 +181,8 @@ fn is_url(text: &str) -> bool {
 }
 
 /// What is wrong with a policy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {message}")]
 pub struct PolicyError {
     /// The line, from 1.
     pub line: usize,
@@ -190,13 +190,18 @@ pub struct PolicyError {
     pub message: String,
 }
 
-impl fmt::Display for PolicyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.message)
-    }
+/// Why a budget can never apply. The text completes that sentence.
+#[derive(Debug, thiserror::Error)]
+enum Inapplicable<'p> {
+    #[error("with an empty list: add names, or remove the list to cover all")]
+    EmptyList,
+    #[error("to the sender `{0}`: correct the name, or add [senders.{0}]")]
+    UnknownSender(&'p str),
+    #[error("to the sender `{name}`, which has the key of `{first}`: give each its own key")]
+    SharedKey { name: &'p str, first: &'p str },
+    #[error("to the {kind} `{name}`: correct the name, or allow it at one of the budget's destinations")]
+    NotAllowed { kind: &'static str, name: &'p str },
 }
-
-impl std::error::Error for PolicyError {}
 
 impl Policy {
     /// Reads a policy.
@@ -230,17 +235,17 @@ impl Policy {
     }
 
     /// Checks that each name in a budget can occur in a request that is charged to it.
-    fn check_reach(&self, budget: &Budget) -> Result<(), String> {
+    fn check_reach<'p>(&'p self, budget: &'p Budget) -> Result<(), Inapplicable<'p>> {
         if [&budget.destinations, &budget.senders, &budget.purposes].into_iter().any(is_empty) {
-            return Err("with an empty list: add names, or remove the list to cover all".to_owned());
+            return Err(Inapplicable::EmptyList);
         }
         for Name(name) in listed(&budget.senders).filter(|_| !self.senders.is_empty()) {
             let Some(sender) = self.senders.get(name.as_str()) else {
-                return Err(format!("to the sender `{name}`: correct the name, or add [senders.{name}]"));
+                return Err(Inapplicable::UnknownSender(name));
             };
             let first = self.senders.iter().find(|(_, other)| other.key_sha256 == sender.key_sha256);
             if let Some((Name(first), _)) = first.filter(|(first, _)| !has(&budget.senders, &first.0)) {
-                return Err(format!("to the sender `{name}`, which has the key of `{first}`: give each its own key"));
+                return Err(Inapplicable::SharedKey { name, first });
             }
         }
         let mut covered = Vec::new();
@@ -252,15 +257,14 @@ impl Policy {
         // An operator who closes a destination with an empty list must not have that change refused.
         let allows = |only: &Only, name: &str| is_empty(only) || has(only, name);
         let shares = |only: &Only, own: &Only| own.is_none() || listed(own).any(|name| allows(only, &name.0));
-        let remedy = "correct the name, or allow it at one of the budget's destinations";
         for Name(name) in listed(&budget.senders) {
             if !covered.iter().any(|rules| allows(&rules.senders, name)) {
-                return Err(format!("to the sender `{name}`: {remedy}"));
+                return Err(Inapplicable::NotAllowed { kind: "sender", name });
             }
         }
         for Name(name) in listed(&budget.purposes) {
             if !covered.iter().any(|rules| allows(&rules.purposes, name) && shares(&rules.senders, &budget.senders)) {
-                return Err(format!("to the purpose `{name}`: {remedy}"));
+                return Err(Inapplicable::NotAllowed { kind: "purpose", name });
             }
         }
         Ok(())

@@ -5,6 +5,7 @@
 use super::billing::Quote;
 use super::chunks::Sample;
 use super::cost::Account;
+use super::denial::Denial;
 use super::evidence::{Declaration, Details};
 use super::message::{Declare, Release, Transmit};
 use super::opaque::Uninspected;
@@ -91,7 +92,7 @@ pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: 
         adds_usage: false,
     };
     let mut examined = Examined { prepared, uninspected: Uninspected::default(), quote: Quote::default() };
-    examined.prepared.accounts = examined.admit(policy, request, naming, planted);
+    examined.prepared.accounts = examined.admit(policy, request, naming, planted).map_err(|denial| denial.to_string());
     examined
 }
 
@@ -115,14 +116,16 @@ impl Examined {
         request: &Request<'_>,
         naming: Naming,
         planted: Planted,
-    ) -> Result<Vec<Account>, String> {
+    ) -> Result<Vec<Account>, Denial> {
         let declared = &mut *self.prepared.declaration;
-        let rules = policy.rules(&declared.destination, &declared.sender, &declared.purpose)?;
-        let accounts = policy.accounts(&declared.destination, &declared.sender, &declared.purpose, request.at)?;
+        let Declaration { destination, sender, purpose, .. } = &*declared;
+        let rules = policy.rules(destination, sender, purpose).map_err(Denial::Rule)?;
+        let accounts = policy.accounts(destination, sender, purpose, request.at).map_err(Denial::Rule)?;
         let mut reducer = Reducer::with_naming(rules.trust, naming);
         let mut payload = reducer.payload(request.payload, rules)?;
         declared.url = url(rules, request.path, &mut reducer)?;
         check_part(request, &payload)?;
+        // The quote may change the payload, so the hash follows it. Its error waits, so that a refusal has the hash too.
         let quote = Quote::new(declared, rules, request.path, &mut payload, &accounts);
         let evident = if planted.has(Defect::HashesUnreduced) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();
@@ -137,14 +140,14 @@ impl Examined {
     }
 }
 
-fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<String, String> {
+fn url(rules: &Destination, path: &str, reducer: &mut Reducer<'_>) -> Result<String, Denial> {
     let folders = path.split('?').next().unwrap_or_default().to_ascii_lowercase().replace("%2e", ".");
     if folders.contains("..") || !(folders.is_empty() || folders.starts_with('/')) {
-        return Err("the path leads out of the destination's address".to_owned());
+        return Err(Denial::PathEscapes);
     }
     let url = format!("{}{}", rules.url.0, String::from_utf8_lossy(&reducer.text(path.as_bytes())));
     if url.len() > URL_BYTES {
-        return Err(format!("the address is longer than {URL_BYTES} bytes: send the data in the body"));
+        return Err(Denial::UrlTooLong { limit: URL_BYTES });
     }
     Ok(url)
 }

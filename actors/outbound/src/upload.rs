@@ -3,6 +3,7 @@
 //! A client cuts its file anywhere, and may send the parts in any order. The ends of each part are therefore inspected
 //! together with those of every earlier one.
 
+use super::denial::Denial;
 use super::edit::shifted;
 use super::multipart;
 use super::opaque::is_binary;
@@ -14,7 +15,6 @@ use super::wide::Wide;
 const END_BYTES: usize = 512;
 /// Bounds the comparisons for one part.
 const PARTS_MAX: usize = 10_000;
-const REMEDY: &str = "upload the file in one request to /v1/files, or remove its secrets and addresses first";
 
 /// A part that contains text.
 #[derive(Clone, Debug)]
@@ -47,9 +47,9 @@ impl<'r> Part<'r> {
     ///
     /// # Errors
     /// Why it may not leave.
-    pub fn check(&self, earlier: &[Vec<u8>], reducer: &mut Reducer<'_>) -> Result<(), String> {
+    pub fn check(&self, earlier: &[Vec<u8>], reducer: &mut Reducer<'_>) -> Result<(), Denial> {
         if earlier.len() >= PARTS_MAX {
-            return Err(format!("an upload of text can have {PARTS_MAX} parts: send larger ones"));
+            return Err(Denial::TooManyParts { limit: PARTS_MAX });
         }
         // Very short parts can spread a secret over more than two.
         let mut is_found = completes(&earlier.concat(), &self.ends, reducer);
@@ -57,7 +57,7 @@ impl<'r> Part<'r> {
             is_found = is_found || completes(other, &self.ends, reducer) || completes(&self.ends, other, reducer);
         }
         if is_found {
-            return Err(format!("this part and an earlier one together contain a secret or an address: {REMEDY}"));
+            return Err(Denial::SecretAcrossParts);
         }
         Ok(())
     }
@@ -83,12 +83,12 @@ fn upload(path: &str) -> Option<&str> {
 }
 
 /// Refuses a part that redaction has changed. The service would reject its upload at the end.
-pub(super) fn check_part(request: &Request<'_>, reduced: &[u8]) -> Result<(), String> {
+pub(super) fn check_part(request: &Request<'_>, reduced: &[u8]) -> Result<(), Denial> {
     fn contents(form: &[u8]) -> Vec<&[u8]> {
         multipart::parts(form).into_iter().flatten().map(|part| &form[part.content]).collect()
     }
     if upload(request.path).is_some() && contents(request.payload) != contents(reduced) {
-        return Err(format!("redacting this part would change the length that its upload has declared: {REMEDY}"));
+        return Err(Denial::PartRedacted);
     }
     Ok(())
 }

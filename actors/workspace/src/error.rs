@@ -6,6 +6,9 @@ use crate::ledger::line::LINE_BYTES_MAX;
 use crate::lock::token::Token;
 use shared::{Failed, Failure};
 
+/// Begins the text of an error about a damaged ledger. Marks carry only that text.
+pub(crate) const LEDGER_DAMAGED: &str = "LEDGER_DAMAGED";
+
 /// Why an operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -26,7 +29,7 @@ pub enum Error {
     #[error("here is a workspace already")]
     AlreadyThere,
     /// A line of an old ledger is unreadable or out of order: its number, counted from 1, and its byte offset.
-    #[error("LEDGER_DAMAGED: line {0} at byte {1} is unreadable or out of order")]
+    #[error("{LEDGER_DAMAGED}: line {0} at byte {1} is unreadable or out of order")]
     OldLine(u64, u64),
     /// The event of that number is too long for the new format.
     #[error("event {0} takes more than {LINE_BYTES_MAX} bytes")]
@@ -64,7 +67,7 @@ pub enum Error {
     Unsettled(Box<Error>),
     /// Durable bytes of that ledger are missing or have changed, from that offset on.
     /// Nothing was cut: salvage it, or restore a snapshot.
-    #[error("LEDGER_DAMAGED: {0} is damaged at byte {1}")]
+    #[error("{LEDGER_DAMAGED}: {0} is damaged at byte {1}")]
     LedgerDamaged(String, u64),
     /// That ledger was replaced after the reader started; start again from the beginning.
     #[error("{0} was replaced while it was read")]

@@ -1,7 +1,7 @@
 //! Where records are on their way from an edge to the primary.
 
 use crate::{Client, Place, ROLE};
-use client::Node;
+use client::{AskError, Node};
 use contract::Duration;
 use contract::calls::Retry;
 use edge::message::{Locate, Located};
@@ -49,20 +49,21 @@ impl Client {
                         *record = Some((node.name.clone(), place));
                     }
                 }
-                status.nodes.push(Holder { node, held: located.map(|located| located.held) });
+                let held = located.map(|located| located.held).map_err(|error| error.of_one_node());
+                status.nodes.push(Holder { node, held });
             }
         }
         status
     }
 }
 
-async fn locate(node: client::Client, ids: Vec<u64>) -> Result<Located, String> {
+async fn locate(node: client::Client, ids: Vec<u64>) -> Result<Located, AskError> {
     let retry = Retry { first: DEADLINE / 2, longest: DEADLINE / 2, deadline: Some(DEADLINE) };
     let mut all = Located { held: Vec::new(), records: Vec::new() };
     // Without ids, one question still brings the sizes.
     let (first, rest) = ids.split_at(ids.len().min(IDS_MAX));
     for page in std::iter::once(first).chain(rest.chunks(IDS_MAX)) {
-        let answer = node.ask(Locate(page.to_vec()), retry).await.map_err(|error| error.of_one_node())?;
+        let answer = node.ask(Locate(page.to_vec()), retry).await?;
         all.held = answer.held;
         all.records.extend(answer.records);
     }

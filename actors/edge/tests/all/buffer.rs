@@ -395,7 +395,7 @@ fn names_that_cannot_be_synced_after_a_rename_halt_the_buffer() {
     let mut rig = rig();
     rig.ingest(1);
     rig.world.disk.fail("sync_dir", "", 1, DiskError::Io);
-    let halt = rig.send(A, Asked { id: 1, reply_to: addr(A), question: Drain::Open }).unwrap_err();
+    let halt = rig.send(A, Asked { id: 1, reply_to: addr(A), question: Drain::Open }).unwrap_err().reason;
     assert!(halt.contains("what is durable is unknown"), "{halt}");
     rig.boot().unwrap();
     assert_eq!(rig.staging(), [1]);

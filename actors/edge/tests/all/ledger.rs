@@ -155,7 +155,7 @@ fn rot_in_the_middle_stops_the_ledger_until_it_is_restored() {
     let flip = |rig: &mut Rig| rig.world.disk.change(&file, |bytes| bytes[middle] ^= 1);
     flip(&mut rig);
     rig.kill();
-    assert!(rig.boot().unwrap_err().contains("lsn 2"));
+    assert!(rig.boot().unwrap_err().reason.contains("lsn 2"));
     assert_eq!(rig.count("edge.ledger_rot"), 1);
     flip(&mut rig);
     rig.boot().unwrap();

@@ -1,5 +1,6 @@
 //! Reads a file of forms, and fills them with generated secrets. `forms.txt` describes the format.
 
+use anyhow::{Context, Result, bail};
 use data_encoding::BASE64;
 use std::ops::Range;
 
@@ -29,13 +30,13 @@ pub fn read(file: &str) -> impl Iterator<Item = Form<'_>> {
 
 impl Form<'_> {
     /// The result depends only on the template and the seed.
-    pub fn fill(&self, seed: usize) -> Result<Sample, String> {
+    pub fn fill(&self, seed: usize) -> Result<Sample> {
         let mut random =
             Random(blake3::Hasher::new().update(format!("{seed} {}", self.template).as_bytes()).finalize_xof());
         let template = self.template.replace('⏎', "\n").replace('⇥', "\t").replace('␛', "\x1b").replace('␍', "\r");
         let (mut sample, mut rest) = (Sample::default(), &template[..]);
         while let Some((before, after)) = rest.split_once('«') {
-            let (slot, after) = after.split_once('»').ok_or("close the slot with »")?;
+            let (slot, after) = after.split_once('»').context("close the slot with »")?;
             sample.text += before;
             if let Some(layout) = slot.strip_prefix("pem:") {
                 sample.private_key(layout, &mut random)?;
@@ -57,8 +58,8 @@ impl Sample {
         self.text += secret;
     }
 
-    fn private_key(&mut self, layout: &str, random: &mut Random) -> Result<(), String> {
-        let (prefix, suffix) = layout.split_once("{line}").ok_or("write {line} in the layout of the key")?;
+    fn private_key(&mut self, layout: &str, random: &mut Random) -> Result<()> {
+        let (prefix, suffix) = layout.split_once("{line}").context("write {line} in the layout of the key")?;
         let kind = ["", "RSA ", "EC ", "OPENSSH ", "ENCRYPTED "][random.below(5)];
         let length = 100 + random.below(1_200);
         let body = random.base64(length);
@@ -98,9 +99,9 @@ impl Random {
         (0..length).map(|_| char::from(alphabet.as_bytes()[self.below(alphabet.len())])).collect()
     }
 
-    fn value(&mut self, slot: &str) -> Result<String, String> {
+    fn value(&mut self, slot: &str) -> Result<String> {
         let (kind, length) = match slot.split_once(':') {
-            Some((kind, length)) => (kind, length.parse().map_err(|_| format!("write a number, not `{length}`"))?),
+            Some((kind, length)) => (kind, length.parse().with_context(|| format!("write a number, not `{length}`"))?),
             None if slot == "password" => (slot, 12 + self.below(13)),
             None => (slot, 24 + self.below(41)),
         };
@@ -120,7 +121,7 @@ impl Random {
                 let (first, rest) = WORDS[self.below(WORDS.len())].split_at(1);
                 format!("{}{rest}{}{}", first.to_uppercase(), 10 + self.below(2_020), ["", "!", "#"][self.below(3)])
             }
-            _ => return Err(format!("`{kind}` is no kind of secret; choose one from the top of forms.txt")),
+            _ => bail!("`{kind}` is no kind of secret; choose one from the top of forms.txt"),
         })
     }
 }

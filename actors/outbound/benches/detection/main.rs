@@ -51,7 +51,7 @@ fn recall(path: &str) -> Result<(), Failure> {
     for form in forms::read(&std::fs::read_to_string(path)?) {
         let mut wrong = Vec::new();
         for seed in 0..SAMPLES {
-            let sample = form.fill(seed).map_err(|error| format!("line {}: {error}", form.line))?;
+            let sample = form.fill(seed).map_err(|error| format!("line {}: {error:#}", form.line))?;
             let found = patterns::Seen::read(sample.text.as_bytes()).secrets();
             let is_right = if sample.secrets.is_empty() {
                 harmless += 1;

@@ -275,7 +275,7 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
             let trust = policy.destinations[&*examined.prepared.declaration.destination].trust;
             let others = vault.add_part(owner, &part, request.at).map_err(|error| vault_write_failed(&error))?;
             if let Err(why) = part.check(&others, &mut Reducer::with_naming(trust, naming.clone())) {
-                (examined.prepared.accounts, examined.prepared.payload) = (Err(why), Vec::new());
+                (examined.prepared.accounts, examined.prepared.payload) = (Err(why.to_string()), Vec::new());
             }
         }
         let placeholders = std::mem::take(&mut examined.prepared.placeholders);

@@ -70,20 +70,16 @@ pub(super) fn credentials(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     KEYS.iter().flat_map(|name| headers.get_all(*name)).map(HeaderValue::as_bytes)
 }
 
-/// The gateway's own key for a destination, if the policy names one.
-pub(super) fn own_key(rules: &Destination) -> Result<Option<String>, String> {
-    let read = |name: &String| {
-        let key = std::env::var(name).ok().filter(|key| !key.is_empty() && HeaderValue::try_from(key).is_ok());
-        key.ok_or_else(|| format!("the environment variable {name} has no key: set it, or remove `key_env`"))
-    };
-    rules.key_env.as_ref().map(read).transpose()
+/// The gateway's own key for a destination; `None` unless this environment variable holds a usable one.
+pub(super) fn own_key(variable: &str) -> Option<String> {
+    std::env::var(variable).ok().filter(|key| !key.is_empty() && HeaderValue::try_from(key).is_ok())
 }
 
 /// The headers that leave.
 pub(super) fn outgoing(naming: Naming, rules: &Destination, given: &HeaderMap) -> HeaderMap {
     let (mut headers, mut reducer) = (HeaderMap::new(), Reducer::with_naming(rules.trust, naming));
     // The key was checked when the policy was loaded.
-    let key = own_key(rules).unwrap_or_default();
+    let key = rules.key_env.as_deref().and_then(own_key);
     for (name, value) in given {
         let is_listed = |listed: &String| name.as_str().eq_ignore_ascii_case(listed);
         let value = match (KEYS.contains(&name.as_str()), &key) {

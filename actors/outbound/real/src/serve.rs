@@ -85,7 +85,12 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
 fn load(path: &Path) -> Result<Policy, Failure> {
     let policy = read_policy(path)?;
     for rules in policy.destinations.values() {
-        headers::own_key(rules).map_err(|why| failure(USAGE, format!("{}: {why}", path.display()), ""))?;
+        if let Some(name) = &rules.key_env
+            && headers::own_key(name).is_none()
+        {
+            let why = format!("the environment variable {name} has no key: set it, or remove `key_env`");
+            return Err(failure(USAGE, format!("{}: {why}", path.display()), ""));
+        }
     }
     Ok(policy)
 }
@@ -128,7 +133,7 @@ async fn serve(
         tracing::info!("http://{address}/{} leads to {}", name.0, rules.url.0);
     }
     // Each connection has a receiver.
-    let (stop, mut ticks, mut complaint) = (watch::Sender::new(()), interval(RELOAD_EVERY), None);
+    let (stop, mut ticks, mut last_error) = (watch::Sender::new(()), interval(RELOAD_EVERY), None);
     while !nodes.has_ended() {
         tokio::select! {
             accepted = listener.accept() => match accepted {
@@ -140,10 +145,11 @@ async fn serve(
             },
             _ = ticks.tick() => {
                 gateway.vault.expire(now());
-                let before = std::mem::replace(&mut complaint, reload(&args.policy, policy).err());
-                if let Some(why) = complaint.as_ref().filter(|_| complaint != before) {
+                let error = reload(&args.policy, policy).err().map(|failure| failure.error);
+                if let Some(why) = &error && error != last_error {
                     tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);
                 }
+                last_error = error;
             }
             _ = terminate.recv() => break,
             _ = interrupt.recv() => break,
@@ -161,18 +167,18 @@ async fn serve(
 }
 
 /// Evidence names a policy by its version, so a change counts only if the version has risen.
-fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>) -> Result<(), String> {
+fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>) -> Result<(), Failure> {
     // A file that is still being written may lack its budgets.
     let age = path.metadata().and_then(|file| file.modified()).ok().and_then(|modified| modified.elapsed().ok());
     if age.is_some_and(|age| age < RELOAD_EVERY) {
         return Ok(());
     }
-    let (read, current) = (load(path).map_err(|failure| failure.error)?, Arc::clone(&policy.borrow()));
+    let (read, current) = (load(path)?, Arc::clone(&policy.borrow()));
     if read.version > current.version {
         tracing::info!("version {} of the policy is in force", read.version);
         policy.send_replace(Arc::new(read));
     } else if read != *current {
-        return Err(format!("{} has changed: raise its version", path.display()));
+        return Err(failure(USAGE, format!("{} has changed: raise its version", path.display()), ""));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use super::endpoint::Endpoint;
 use super::estimate::Bound;
 use super::fields::Fields;
 use crate::cost::Account;
+use crate::denial::Denial;
 use crate::evidence::Declaration;
 use crate::planted::Planted;
 use crate::policy::{Destination, bounded_name};
@@ -58,7 +59,7 @@ impl Quote {
         path: &str,
         payload: &mut Vec<u8>,
         accounts: &[Account],
-    ) -> Result<Quote, String> {
+    ) -> Result<Quote, Denial> {
         let (endpoint, read) = (Endpoint::of(&declared.method, path), Fields::read(payload));
         let (is_readable, fields) = (read.is_some(), read.unwrap_or_default());
         let model = fields.model().or_else(|| Fields::read(fields.batch().next()?)?.model());
@@ -85,9 +86,7 @@ impl Quote {
             } else {
                 "send JSON or a form, with each field once"
             };
-            return Err(format!(
-                "the budget `{name}` counts tokens or money, and the payload has no `model` with readable limits: {remedy}"
-            ));
+            return Err(Denial::UnboundedCost { budget: name.clone(), remedy });
         }
         let Most { charge, is_fixed, bound } =
             most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
@@ -157,7 +156,7 @@ struct Estimator<'e> {
 }
 
 impl Estimator<'_> {
-    fn batch(&self, batch: &Fields<'_>) -> Result<Option<Most>, String> {
+    fn batch(&self, batch: &Fields<'_>) -> Result<Option<Most>, Denial> {
         let mut sum = None;
         for body in batch.batch() {
             let Some(fields) = Fields::read(body) else { return Ok(None) };
@@ -167,7 +166,7 @@ impl Estimator<'_> {
         Ok(sum.map(Most::up_to))
     }
 
-    fn request(&self, fields: &Fields<'_>, payload: &[u8]) -> Result<Option<Most>, String> {
+    fn request(&self, fields: &Fields<'_>, payload: &[u8]) -> Result<Option<Most>, Denial> {
         let has_default = matches!(self.endpoint, Endpoint::Images);
         let (model, prices) = (fields.model().or(has_default.then(String::new)), &self.rules.prices);
         let allowance = self.rules.job_tokens.map(|output| {
@@ -176,8 +175,7 @@ impl Estimator<'_> {
         let Some(model) = model else { return Ok(allowance.filter(|_| !(self.needs_price && prices.is_empty()))) };
         let (rates, unpriced) = (prices.rates(&model), Rates::default());
         if rates.is_none() && self.needs_price {
-            let (model, destination) = (bounded_name(&model), self.destination);
-            return Err(format!("the model `{model}` has no price: add one to [destinations.{destination}.prices]"));
+            return Err(Denial::NoPrice { model: bounded_name(&model), destination: self.destination.to_owned() });
         }
         let rates = rates.unwrap_or(&unpriced);
         Ok(match self.endpoint {

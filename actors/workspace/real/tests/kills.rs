@@ -17,6 +17,7 @@
 
 mod common;
 
+use anyhow::{Result, bail, ensure};
 use common::{Scratch, all, event};
 use local::Workspace;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,12 +41,12 @@ fn main() {
     let scratch = Scratch::new();
     drop(Workspace::init(&scratch.workspace()).unwrap());
     kill_writers(&scratch.0, kills);
-    let found = judge(&scratch.0).unwrap_or_else(|broken| panic!("{broken}"));
+    let found = check(&scratch.0).unwrap_or_else(|broken| panic!("{broken:#}"));
     println!("{kills} kills: {found}");
     assert!(found.events > 0 && found.held > 0 && found.saves > 0, "the writers did something");
     assert!(found.takeovers > 0, "some writer was killed while it held a lock");
     let broken = broken_witnesses();
-    assert!(broken.is_empty(), "the judge of the witness file accepts {broken:?}");
+    assert!(broken.is_empty(), "the check of the witness file accepts {broken:?}");
 }
 
 /// Starts writers, kills one at a time at random moments, and starts another one in its place.
@@ -133,48 +134,46 @@ impl std::fmt::Display for Found {
     }
 }
 
-fn judge(folder: &Path) -> Result<Found, String> {
+fn check(folder: &Path) -> Result<Found> {
     let (mut acked, mut saves) = (BTreeMap::new(), BTreeSet::new());
     for line in told(folder) {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["appended", id, key] => drop(acked.insert(id.parse::<u64>().unwrap(), key.to_owned())),
             ["saved", version, _] => {
                 let fresh = saves.insert(version.parse::<u64>().unwrap());
-                fresh.then_some(()).ok_or(format!("A3: version {version} was acknowledged twice"))?;
+                ensure!(fresh, "A3: version {version} was acknowledged twice");
             }
-            _ => return Err(format!("a writer wrote {line:?}")),
+            _ => bail!("a writer wrote {line:?}"),
         }
     }
     let witness = std::fs::read_to_string(folder.join("witness")).unwrap();
     let held = one_holder_at_a_time(&witness)?;
 
-    let workspace = Workspace::open(&folder.join("w")).map_err(|error| error.to_string())?;
+    let workspace = Workspace::open(&folder.join("w"))?;
     let telemetry = std::fs::read_to_string(folder.join("w/telemetry.jsonl")).unwrap_or_default();
     let events = all(&workspace);
     if let Some((event, id)) = events.iter().zip(1..).find(|(event, id)| event.id != *id) {
-        return Err(format!("G2: event {} where {id} belongs", event.id));
+        bail!("G2: event {} where {id} belongs", event.id);
     }
     for (id, key) in &acked {
         match events.get(*id as usize - 1) {
             Some(event) if event.key == *key => {}
-            other => return Err(format!("G1: event {id} was acknowledged as {key}, and there is {other:?}")),
+            other => bail!("G1: event {id} was acknowledged as {key}, and there is {other:?}"),
         }
     }
     let keys: BTreeSet<&str> = events.iter().map(|event| &*event.key).collect();
-    if keys.len() != events.len() {
-        return Err(format!("G2: {} events, {} keys", events.len(), keys.len()));
-    }
-    let version = workspace.load("totals").map_err(|error| error.to_string())?.map_or(0, |loaded| loaded.version);
+    ensure!(keys.len() == events.len(), "G2: {} events, {} keys", events.len(), keys.len());
+    let version = workspace.load("totals")?.map_or(0, |loaded| loaded.version);
     if saves.last().is_some_and(|last| *last > version) {
-        return Err(format!("A2: version {saves:?} was acknowledged, and {version} is there"));
+        bail!("A2: version {saves:?} was acknowledged, and {version} is there");
     }
-    workspace.repair().map_err(|error| error.to_string())?;
+    workspace.repair()?;
     drop(workspace);
     for place in ["tmp", "locks"] {
         let left: Vec<_> = std::fs::read_dir(folder.join("w").join(place)).unwrap().flatten().collect();
         // A dead holder's lock stays until somebody wants it; nothing else may be left.
         if let Some(residue) = left.iter().find(|entry| !entry.file_name().to_string_lossy().ends_with(".lock")) {
-            return Err(format!("A4: {} is left", residue.path().display()));
+            bail!("A4: {} is left", residue.path().display());
         }
     }
     Ok(Found {
@@ -188,20 +187,20 @@ fn judge(folder: &Path) -> Result<Found, String> {
 }
 
 /// Counts the critical sections; fails if two of them overlap.
-fn one_holder_at_a_time(witness: &str) -> Result<usize, String> {
+fn one_holder_at_a_time(witness: &str) -> Result<usize> {
     let (mut holder, mut killed, mut count): (Option<&str>, BTreeSet<&str>, usize) = (None, BTreeSet::new(), 0);
     for line in witness.lines() {
         match line.split_once(' ') {
             Some(("begin", who)) => {
                 if let Some(other) = holder.filter(|other| !killed.contains(other)) {
-                    return Err(format!("L1: writer {who} holds the lock that writer {other} holds"));
+                    bail!("L1: writer {who} holds the lock that writer {other} holds");
                 }
                 (holder, count) = (Some(who), count + 1);
             }
             Some(("end", who)) if holder == Some(who) => holder = None,
-            Some(("end", who)) => return Err(format!("L2: the lock of writer {who} was broken while it ran")),
+            Some(("end", who)) => bail!("L2: the lock of writer {who} was broken while it ran"),
             Some(("kill", who)) => drop(killed.insert(who)),
-            _ => return Err(format!("the witness file has the line {line:?}")),
+            _ => bail!("the witness file has the line {line:?}"),
         }
     }
     Ok(count)

@@ -3,6 +3,7 @@
 //! Tests feed it every mark, and it reports at once which invariant a mark breaks. The oracles check the same
 //! invariants under crashes and lost marks; this model is the specification in one page.
 
+use anyhow::{Result, bail, ensure};
 use contract::Mark;
 use std::collections::BTreeMap;
 
@@ -22,20 +23,20 @@ impl Model {
     ///
     /// # Errors
     /// The id of the invariant that the mark breaks, and how.
-    pub fn observe(&mut self, mark: &Mark) -> Result<(), String> {
+    pub fn observe(&mut self, mark: &Mark) -> Result<()> {
         let text = |name: &str| mark.text(name).unwrap_or_default().to_owned();
         let number = |name: &str| mark.number(name).unwrap_or_default();
         match &*mark.kind {
             "lock.taken" => self.taken(text("lock"), text("token")),
             "lock.left" => self.left(&text("lock"), &text("token")),
-            "lock.broken" => Err(format!("L2: {} was broken, and nobody has died", text("lock"))),
+            "lock.broken" => bail!("L2: {} was broken, and nobody has died", text("lock")),
             "file.writing" => self.writing(text("file"), number("version"), number("digest")),
             "file.saved" => {
                 self.saves += 1;
                 self.shown(&text("file"), number("version"), number("digest"))
             }
             // `file.read` is not checked: a slow reader may return what was true when it opened the file.
-            "file.damaged" => Err(format!("A1: {} was damaged, and nothing has failed", text("file"))),
+            "file.damaged" => bail!("A1: {} was damaged, and nothing has failed", text("file")),
             _ => Ok(()),
         }
     }
@@ -49,16 +50,16 @@ impl Model {
     ///
     /// # Errors
     /// The id of the invariant that is broken, and how.
-    pub fn at_rest(&self) -> Result<(), String> {
+    pub fn at_rest(&self) -> Result<()> {
         match self.holders.iter().next() {
-            Some((lock, holder)) => Err(format!("L3: {holder} still holds {lock}")),
+            Some((lock, holder)) => bail!("L3: {holder} still holds {lock}"),
             None => Ok(()),
         }
     }
 
-    fn taken(&mut self, lock: String, token: String) -> Result<(), String> {
+    fn taken(&mut self, lock: String, token: String) -> Result<()> {
         match self.holders.get(&lock) {
-            Some(holder) => Err(format!("L1: {token} took {lock}, which {holder} holds")),
+            Some(holder) => bail!("L1: {token} took {lock}, which {holder} holds"),
             None => {
                 self.holders.insert(lock, token);
                 Ok(())
@@ -66,27 +67,25 @@ impl Model {
         }
     }
 
-    fn left(&mut self, lock: &str, token: &str) -> Result<(), String> {
+    fn left(&mut self, lock: &str, token: &str) -> Result<()> {
         match self.holders.remove(lock) {
             Some(holder) if holder == token => Ok(()),
-            other => Err(format!("L1: {token} gave {lock} back, which {other:?} holds")),
+            other => bail!("L1: {token} gave {lock} back, which {other:?} holds"),
         }
     }
 
     /// Versions are consecutive, since the file's lock orders its writers.
-    fn writing(&mut self, file: String, version: u64, digest: u64) -> Result<(), String> {
+    fn writing(&mut self, file: String, version: u64, digest: u64) -> Result<()> {
         let before = self.files.get(&file).map_or(0, |(version, _)| *version);
-        if version != before + 1 {
-            return Err(format!("A3: version {version} of {file} is written after version {before}"));
-        }
+        ensure!(version == before + 1, "A3: version {version} of {file} is written after version {before}");
         self.files.insert(file, (version, digest));
         Ok(())
     }
 
-    fn shown(&self, file: &str, version: u64, digest: u64) -> Result<(), String> {
+    fn shown(&self, file: &str, version: u64, digest: u64) -> Result<()> {
         match self.files.get(file) {
             Some(known) if *known == (version, digest) => Ok(()),
-            known => Err(format!("A2: version {version} of {file} was saved, and {known:?} is there")),
+            known => bail!("A2: version {version} of {file} was saved, and {known:?} is there"),
         }
     }
 }

@@ -52,8 +52,8 @@ struct StatusArgs {
     common: Common,
 }
 
-fn id(text: &str) -> Result<u64, String> {
-    u64::from_str_radix(text, 16).map_err(|_| "an id has up to 16 digits of 0-9 and a-f".to_owned())
+fn id(text: &str) -> Result<u64, &'static str> {
+    u64::from_str_radix(text, 16).map_err(|_| "an id has up to 16 digits of 0-9 and a-f")
 }
 
 /// Runs `stormproof edge ...`; `args` begins with the program's name and `edge`.

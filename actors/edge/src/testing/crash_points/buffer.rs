@@ -130,7 +130,17 @@ impl FileProtocol for BufferFiles {
         match event {
             Event::Acknowledged(op, ack) => model.told(op, ack),
             Event::Cut(op) => model.asked(op),
-            Event::Found(found) => model.found(found)?,
+            Event::Found(found) => {
+                if let Some(id) = model.owed.difference(found).next() {
+                    return Err(format!("E1: record {id} was accepted, the primary does not have it, and it is gone"));
+                }
+                if let Some(id) = found.difference(&model.known).next() {
+                    return Err(format!("E2: record {id} was never handed in"));
+                }
+                // Everything that a boot reports is durable.
+                model.owed.clone_from(found);
+                model.pass.clear();
+            }
         }
         Ok(())
     }
@@ -155,18 +165,5 @@ impl Model {
             Op::Drain if !ids.is_empty() => self.pass = ids.to_vec(),
             _ => {}
         }
-    }
-
-    fn found(&mut self, found: &BTreeSet<u64>) -> Result<(), String> {
-        if let Some(id) = self.owed.difference(found).next() {
-            return Err(format!("E1: record {id} was accepted, the primary does not have it, and it is gone"));
-        }
-        if let Some(id) = found.difference(&self.known).next() {
-            return Err(format!("E2: record {id} was never handed in"));
-        }
-        // Everything that a boot reports is durable.
-        self.owed.clone_from(found);
-        self.pass.clear();
-        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 //! Tests feed it every mark, and it reports at once which invariant a mark breaks. The oracles check the same
 //! invariants under crashes and lost marks; this model is the specification in one page.
 
+use anyhow::{Result, bail};
 use contract::Mark;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ impl Custody {
     ///
     /// # Errors
     /// The id of the invariant that the mark breaks, and how.
-    pub fn observe(&mut self, mark: &Mark) -> Result<(), String> {
+    pub fn observe(&mut self, mark: &Mark) -> Result<()> {
         let place = || mark.text("place").unwrap_or_default().to_owned();
         match &*mark.kind {
             "custody.stored" => self.places.entry(place()).or_default().extend(mark.numbers("ids")),
@@ -55,14 +56,14 @@ impl Custody {
     ///
     /// # Errors
     /// The id of the invariant that is broken, and how.
-    pub fn at_rest(&self) -> Result<(), String> {
+    pub fn at_rest(&self) -> Result<()> {
         for id in &self.accepted {
             if !self.applied.contains_key(id) && !self.in_ledger(*id) {
-                return Err(format!("E2: record {id} was accepted and is not in the ledger"));
+                bail!("E2: record {id} was accepted and is not in the ledger");
             }
         }
         match self.places.iter().find(|(place, ids)| !place.ends_with("/ledger") && !ids.is_empty()) {
-            Some((place, ids)) => Err(format!("E2: {ids:?} still in {place}")),
+            Some((place, ids)) => bail!("E2: {ids:?} still in {place}"),
             None => Ok(()),
         }
     }
@@ -75,31 +76,31 @@ impl Custody {
         self.places.values().any(|ids| ids.contains(&id))
     }
 
-    fn everything_somewhere(&self, when: &str) -> Result<(), String> {
+    fn everything_somewhere(&self, when: &str) -> Result<()> {
         match self.accepted.iter().find(|id| !self.is_somewhere(**id)) {
-            Some(id) => Err(format!("E1: record {id} is in no place {when}")),
+            Some(id) => bail!("E1: record {id} is in no place {when}"),
             None => Ok(()),
         }
     }
 
-    fn moved(&mut self, from: &str, to: &str) -> Result<(), String> {
+    fn moved(&mut self, from: &str, to: &str) -> Result<()> {
         let content = self.places.remove(from).unwrap_or_default();
         self.places.insert(to.to_owned(), content);
         self.everything_somewhere(&format!("after {from} was renamed over {to}"))
     }
 
-    fn removed(&mut self, place: &str) -> Result<(), String> {
+    fn removed(&mut self, place: &str) -> Result<()> {
         let gone = self.places.remove(place).unwrap_or_default();
         match gone.iter().find(|id| !self.is_somewhere(**id)) {
-            Some(id) => Err(format!("E3: record {id} was only in {place} when that was removed")),
+            Some(id) => bail!("E3: record {id} was only in {place} when that was removed"),
             None => Ok(()),
         }
     }
 
-    fn applied(&mut self, id: u64, lsn: u64) -> Result<(), String> {
+    fn applied(&mut self, id: u64, lsn: u64) -> Result<()> {
         match self.applied.insert(id, lsn) {
             None => Ok(()),
-            Some(before) => Err(format!("E2: record {id} was applied at lsn {before} and {lsn}")),
+            Some(before) => bail!("E2: record {id} was applied at lsn {before} and {lsn}"),
         }
     }
 }

@@ -5,7 +5,7 @@ pub mod custody;
 use component::{Answered, Asked, Question};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::plan::Directory;
-use contract::{Addr, Duration, Message, ProcessId};
+use contract::{Addr, Duration, Halt, Message, ProcessId};
 use custody::Custody;
 use kit::{FakeDisk, FakeHost};
 use std::sync::Arc;
@@ -37,35 +37,33 @@ impl Rig {
     }
 
     /// Boots it; if it halts, fails with the reason.
-    pub fn boot(&mut self) -> Result<(), String> {
-        self.cell = None;
-        self.world.disk.process_crash();
+    pub fn boot(&mut self) -> Result<(), Halt> {
+        self.kill();
         self.start()
     }
 
     /// Boots it, and cuts it off after `fuel` effects.
-    pub fn boot_with_fuel(&mut self, fuel: u32) -> Result<(), String> {
-        self.cell = None;
-        self.world.disk.process_crash();
+    pub fn boot_with_fuel(&mut self, fuel: u32) -> Result<(), Halt> {
+        self.kill();
         self.world.disk.fuel = Some(fuel);
         self.start()
     }
 
-    fn start(&mut self) -> Result<(), String> {
+    fn start(&mut self) -> Result<(), Halt> {
         self.world.alarms.clear();
-        let cell = self.blueprint.boot(&mut self.world).map_err(|halt| halt.reason)?;
+        let cell = self.blueprint.boot(&mut self.world)?;
         self.cell = Some(cell);
         Ok(())
     }
 
     /// Delivers a message. If the process halts, it ends, and this fails with the reason.
-    pub fn send<M: Message>(&mut self, from: u32, message: M) -> Result<(), String> {
+    pub fn send<M: Message>(&mut self, from: u32, message: M) -> Result<(), Halt> {
         let cell = self.cell.as_mut().expect("the process runs");
         match cell.deliver(ProcessId(from), Box::new(message), &mut self.world) {
             Ok(()) => Ok(()),
             Err(Stop::Halt(halt)) => {
                 self.cell = None;
-                Err(halt.reason)
+                Err(halt)
             }
             Err(Stop::Refused(why)) => panic!("refused: {why:?}"),
         }
@@ -96,13 +94,13 @@ impl Rig {
     }
 
     /// Advances the clock and fires the timers that are due.
-    pub fn wait(&mut self, span: Duration) -> Result<(), String> {
+    pub fn wait(&mut self, span: Duration) -> Result<(), Stop> {
         let end = self.world.now + span;
         while let Some(alarm) = self.world.next_alarm(end) {
             let cell = self.cell.as_mut().expect("the process runs");
             if let Err(stop) = cell.fire(alarm, &mut self.world) {
                 self.cell = None;
-                return Err(format!("{stop:?}"));
+                return Err(stop);
             }
         }
         Ok(())
@@ -128,6 +126,6 @@ impl Rig {
     /// The first invariant that its marks break.
     pub fn broken(&self) -> Option<String> {
         let mut custody = Custody::default();
-        self.world.marks.iter().find_map(|mark| custody.observe(mark).err())
+        self.world.marks.iter().find_map(|mark| custody.observe(mark).err()).map(|error| error.to_string())
     }
 }

@@ -1,11 +1,9 @@
 //! Reports of damage (G4): a writer that refuses to append to a damaged ledger has said where the damage is.
 
+use crate::error::LEDGER_DAMAGED;
 use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
-
-/// How [`Error::LedgerDamaged`](crate::Error::LedgerDamaged) begins for a user.
-const CODE: &str = "LEDGER_DAMAGED";
 
 component::facts! {
     /// Facts about damage.
@@ -32,7 +30,7 @@ impl Judge for Damage {
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Damaged {} => self.is_reported = true,
-            Fact::Refused { why } if why.starts_with(CODE) && !self.is_reported => {
+            Fact::Refused { why } if why.starts_with(LEDGER_DAMAGED) && !self.is_reported => {
                 return Err(Self::broken("G4", "damage goes unreported", why));
             }
             Fact::Refused { .. } => {}
