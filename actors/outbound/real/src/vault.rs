@@ -276,27 +276,13 @@ fn lines_after(path: &Path, offset: u64) -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
     use outbound::reply::Reply;
+    use tempfile::TempDir;
 
-    /// A data folder, deleted when it is dropped.
-    struct Data(PathBuf);
-
-    impl Data {
-        fn new(test: &str) -> Data {
-            Data(std::env::temp_dir().join(format!("vault-{test}-{}", std::process::id())))
-        }
-
-        /// What a new gateway makes of two placeholders.
-        fn restored(&self, period: i64) -> String {
-            let values = Vault::open(&self.0).unwrap().recall(OWNER, Wall(period * PERIOD_NANOS)).unwrap();
-            let mut reply = Reply::new(200, "text/plain", BTreeMap::new()).remembering(values);
-            String::from_utf8([reply.push(b"REDACTED_a REDACTED_b"), reply.finish()].concat()).unwrap()
-        }
-    }
-
-    impl Drop for Data {
-        fn drop(&mut self) {
-            let _ = fs::remove_dir_all(&self.0);
-        }
+    /// Two placeholders, as a new gateway on this folder restores them.
+    fn restored(data: &TempDir, period: i64) -> String {
+        let values = Vault::open(data.path()).unwrap().recall(OWNER, Wall(period * PERIOD_NANOS)).unwrap();
+        let mut reply = Reply::new(200, "text/plain", BTreeMap::new()).remembering(values);
+        String::from_utf8([reply.push(b"REDACTED_a REDACTED_b"), reply.finish()].concat()).unwrap()
     }
 
     const OWNER: Owner = Owner([1; 32]);
@@ -308,49 +294,49 @@ mod tests {
 
     #[test]
     fn a_value_expires_unless_it_is_sent_again() {
-        let data = Data::new("expiry");
-        let vault = Vault::open(&data.0).unwrap();
+        let data = TempDir::new().unwrap();
+        let vault = Vault::open(data.path()).unwrap();
         for (value, period) in [("a", 5), ("b", 5), ("b", 6), ("b", 6)] {
             send(&vault, value, period).unwrap();
         }
         assert_eq!(fs::read_to_string(vault.path(OWNER, 6)).unwrap().trim().lines().count(), 1);
-        assert_eq!([6, 7, 8].map(|period| data.restored(period)), ["a b", "REDACTED_a b", "REDACTED_a REDACTED_b"]);
+        assert_eq!([6, 7, 8].map(|period| restored(&data, period)), ["a b", "REDACTED_a b", "REDACTED_a REDACTED_b"]);
         assert_eq!(fs::read_dir(&vault.folder).unwrap().count(), 1, "only the key is left");
     }
 
     #[test]
     fn a_line_that_is_torn_or_damaged_at_any_byte_loses_only_its_value() {
-        let (data, line) = (Data::new("damage"), OWNER.encrypt("a", "REDACTED_a").unwrap().into_bytes());
+        let (data, line) = (TempDir::new().unwrap(), OWNER.encrypt("a", "REDACTED_a").unwrap().into_bytes());
         for at in 0..line.len() - 1 {
             for damaged in [line[..at].to_vec(), [&line[..at], &[line[at] ^ 1], &line[at + 1..]].concat()] {
-                let vault = Vault::open(&data.0).unwrap();
+                let vault = Vault::open(data.path()).unwrap();
                 fs::write(vault.path(OWNER, 5), damaged).unwrap();
                 send(&vault, "b", 5).unwrap();
-                assert_eq!(data.restored(5), "REDACTED_a b");
+                assert_eq!(restored(&data, 5), "REDACTED_a b");
             }
         }
     }
 
     #[test]
     fn the_values_of_a_stored_request_are_kept_whole_or_not_at_all() {
-        let data = Data::new("stored");
-        let vault = Vault::open(&data.0).unwrap();
+        let data = TempDir::new().unwrap();
+        let vault = Vault::open(data.path()).unwrap();
         let keep = |bytes: usize| {
             let values = [("a".repeat(bytes), "REDACTED_a".to_owned()), ("b".to_owned(), "REDACTED_b".to_owned())];
             vault.keep(OWNER, &values.into(), Wall(0))
         };
         assert_eq!(keep(FILE_BYTES as usize).unwrap_err().kind(), ErrorKind::FileTooLarge);
-        assert_eq!(data.restored(0), "REDACTED_a REDACTED_b");
+        assert_eq!(restored(&data, 0), "REDACTED_a REDACTED_b");
         keep(REQUEST_BYTES).unwrap();
-        assert!(data.restored(0).ends_with("aa b"));
+        assert!(restored(&data, 0).ends_with("aa b"));
     }
 
     #[test]
     fn an_oversized_value_and_a_damaged_key_are_reported() {
-        let data = Data::new("errors");
-        let vault = Vault::open(&data.0).unwrap();
+        let data = TempDir::new().unwrap();
+        let vault = Vault::open(data.path()).unwrap();
         assert!(send(&vault, &"a".repeat(REQUEST_BYTES), 5).unwrap_err().to_string().contains("quota"));
         fs::write(vault.folder.join("key"), "short").unwrap();
-        assert!(Vault::open(&data.0).is_err_and(|error| error.to_string().contains("delete the folder")));
+        assert!(Vault::open(data.path()).is_err_and(|error| error.to_string().contains("delete the folder")));
     }
 }

@@ -41,17 +41,16 @@ const PAYLOAD: &str = r#"{"from":"alice","to":"bob","sum":12345,"memo":"one hund
 
 fn main() {
     let parent = std::env::var_os("STORMPROOF_BENCH_DIR").map_or_else(std::env::temp_dir, PathBuf::from);
-    let folder = parent.join(format!("stormproof-bench-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    std::fs::create_dir_all(&parent).unwrap();
+    let folder = tempfile::tempdir_in(parent).unwrap();
     println!("events of {} bytes, rounds of {SPAN:?}, medians of {ROUNDS}; acknowledged events a second", line().len());
     println!("ratios of the workspace to the others: median over rounds (and quartiles)");
     let heads = ["fsync", "workspace", "sqlite", "batches"].map(|head| format!("{head:>9}")).join("  ");
     let ratios = ["to fsync", "to sqlite", "to sqlite, batches"].map(|head| format!("{head:>24}")).join("  ");
     println!("threads  {heads}  {ratios}");
     for threads in THREADS {
-        compare(&folder, threads);
+        compare(folder.path(), threads);
     }
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 fn compare(folder: &Path, threads: usize) {

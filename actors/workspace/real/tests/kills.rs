@@ -40,8 +40,8 @@ fn main() {
     let kills = std::env::var("STORMPROOF_WORKSPACE_KILLS").map_or(KILLS, |kills| kills.parse().unwrap());
     let scratch = Scratch::new();
     drop(Workspace::init(&scratch.workspace()).unwrap());
-    kill_writers(&scratch.0, kills);
-    let found = check(&scratch.0).unwrap_or_else(|broken| panic!("{broken:#}"));
+    kill_writers(scratch.0.path(), kills);
+    let found = check(scratch.0.path()).unwrap_or_else(|broken| panic!("{broken:#}"));
     println!("{kills} kills: {found}");
     assert!(found.events > 0 && found.held > 0 && found.saves > 0, "the writers did something");
     assert!(found.takeovers > 0, "some writer was killed while it held a lock");

@@ -126,12 +126,7 @@ fn disk(error: DiskError, here: &str, again: &str) -> Vec<String> {
     vec![look, format!("ask again:           {again}")]
 }
 
-/// Quotes a word for the shell.
+/// Quotes a word for the shell. That fails only for a zero byte, which no argument or path has.
 fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+    shlex::try_quote(word).unwrap_or_default().into_owned()
 }

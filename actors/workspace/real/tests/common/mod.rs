@@ -4,29 +4,19 @@
 
 use local::{Cursor, Event, NewEvent, Workspace};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
+use tempfile::TempDir;
 
 /// A directory that is removed at the end of the test.
-pub struct Scratch(pub PathBuf);
+pub struct Scratch(pub TempDir);
 
 impl Scratch {
     pub fn new() -> Scratch {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("stormproof-local-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir_all(&path).unwrap();
-        Scratch(path)
+        Scratch(TempDir::new().unwrap())
     }
 
     /// The path of the test's workspace.
     pub fn workspace(&self) -> PathBuf {
-        self.0.join("w")
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        self.0.path().join("w")
     }
 }
 
