@@ -223,7 +223,8 @@ impl Segment {
     /// Encodes a group into `out` and returns the byte range of its record.
     fn encode<T: Serialize>(&self, distance: usize, entries: &[T], out: &mut Vec<u8>) -> Result<Range<u64>, Failure> {
         out.resize(out.len() + distance, 0);
-        let (start, before) = (self.end + distance as u64, out.len());
+        let start = self.end + distance as u64;
+        let before = out.len();
         let checksum_seed = self.name.checksum_base().wrapping_add(start);
         let written = codec::write_value_at(checksum_seed, &(self.next, entries), out);
         written.map_err(|error| match error {
@@ -239,7 +240,8 @@ impl Segment {
         if self.index.last().is_none_or(|last| self.end - last.offset >= INDEX_STEP_BYTES) {
             self.index.push(Position { entry: self.next, offset: self.end });
         }
-        (self.next, self.end) = (next, place.end);
+        self.next = next;
+        self.end = place.end;
     }
 
     /// Returns some entries from number `from` on: at least one, if there is one.
@@ -313,7 +315,8 @@ impl Segment {
     fn rename_to(&mut self, name: Name, disk: &mut Disk<'_>) -> Result<(), DiskError> {
         let path = name.path();
         disk.rename(&self.path, &path)?;
-        (self.name, self.path) = (name, path);
+        self.name = name;
+        self.path = path;
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What a replica reports.
+    /// The facts that a replica reports.
     pub enum Fact {
         /// It knows that the entry at `index` is committed. `entry` describes it for people.
         Committed { log: String, index: u64, digest: Value, entry: Option<String> } = "log.committed",

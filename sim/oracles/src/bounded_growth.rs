@@ -15,7 +15,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What is reported about a quantity.
+    /// Facts about a quantity.
     pub enum Fact {
         /// By any process, usually at boot: the limit now holds in every process.
         Limited { name: String, limit: u64, rest: Option<u64> } = "gauge.limit",
@@ -28,8 +28,8 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct BoundedGrowth {
     limits: BTreeMap<String, Limit>,
-    /// The newest value by name and process, and its event.
-    gauges: BTreeMap<String, BTreeMap<ProcessId, (u64, u64)>>,
+    /// The newest value by name and process.
+    gauges: BTreeMap<String, BTreeMap<ProcessId, Gauge>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -39,22 +39,31 @@ struct Limit {
     event: u64,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Gauge {
+    value: u64,
+    event: u64,
+}
+
+/// A gauge that is above a bound.
+struct Excess {
+    description: String,
+    bound: u64,
+    events: [u64; 2],
+}
+
 impl BoundedGrowth {
-    /// The first process whose gauge is above the maximum that `most` takes from the limit: the
-    /// process, its value, the maximum and the events.
-    fn above(&self, name: &str, most: fn(&Limit) -> Option<u64>) -> Option<(u32, u64, u64, [u64; 2])> {
+    /// The first gauge of this name that is above the bound which `select` takes from its limit.
+    fn excess(&self, name: &str, select: fn(&Limit) -> Option<u64>) -> Option<Excess> {
         let limit = self.limits.get(name)?;
-        let most = most(limit)?;
-        let (process, (value, event)) = self.gauges.get(name)?.iter().find(|(_, (value, _))| *value > most)?;
-        Some((process.0, *value, most, [limit.event, *event]))
+        let bound = select(limit)?;
+        let (process, gauge) = self.gauges.get(name)?.iter().find(|(_, gauge)| gauge.value > bound)?;
+        let description = format!("{name} is {} in process {}", gauge.value, process.0);
+        Some(Excess { description, bound, events: [limit.event, gauge.event] })
     }
 
-    /// The first gauge that is above its limit at rest: a description, that limit and the events.
-    fn restless(&self) -> Option<(String, u64, [u64; 2])> {
-        self.limits.keys().find_map(|name| {
-            let (process, value, rest, events) = self.above(name, |limit| limit.rest)?;
-            Some((format!("{name} is {value} in process {process}"), rest, events))
-        })
+    fn excess_at_rest(&self) -> Option<Excess> {
+        self.limits.keys().find_map(|name| self.excess(name, |limit| limit.rest))
     }
 }
 
@@ -74,13 +83,13 @@ impl Judge for BoundedGrowth {
                 name
             }
             Fact::Measured { name, value } => {
-                self.gauges.entry(name.clone()).or_default().insert(seen.process, (value, seen.event));
+                self.gauges.entry(name.clone()).or_default().insert(seen.process, Gauge { value, event: seen.event });
                 name
             }
         };
-        let Some((process, value, most, events)) = self.above(&name, |limit| Some(limit.most)) else { return Ok(()) };
-        let facts = format!("{name} is {value} in process {process}, and its limit is {most}");
-        Err(Self::broken("BOUND", "gauge above its limit", facts).seen_in(&events))
+        let Some(excess) = self.excess(&name, |limit| Some(limit.most)) else { return Ok(()) };
+        let facts = format!("{}, and its limit is {}", excess.description, excess.bound);
+        Err(Self::broken("BOUND", "gauge above its limit", facts).seen_in(&excess.events))
     }
 
     fn counts(&self, fact: &Fact) -> bool {
@@ -88,16 +97,18 @@ impl Judge for BoundedGrowth {
     }
 
     fn ended(&mut self, process: ProcessId) {
-        self.gauges.values_mut().for_each(|gauges| gauges.retain(|of, _| *of != process));
+        for gauges in self.gauges.values_mut() {
+            gauges.remove(&process);
+        }
     }
 
     fn at_rest(&mut self) -> Result<(), Violation> {
-        let Some((told, rest, events)) = self.restless() else { return Ok(()) };
-        let facts = format!("{told} at the end, and at rest {rest} is the most");
-        Err(Self::broken("BOUND", "gauge above its value at rest", facts).seen_in(&events))
+        let Some(excess) = self.excess_at_rest() else { return Ok(()) };
+        let facts = format!("{} at the end, and at rest {} is the most", excess.description, excess.bound);
+        Err(Self::broken("BOUND", "gauge above its value at rest", facts).seen_in(&excess.events))
     }
 
     fn waits_for(&self) -> Option<String> {
-        self.restless().map(|(told, rest, _)| format!("{told} and has to go down to {rest}"))
+        self.excess_at_rest().map(|excess| format!("{} and has to go down to {}", excess.description, excess.bound))
     }
 }

@@ -71,8 +71,8 @@ impl Judge for Convergence {
                 self.clients.entry(seen.process).or_insert(false);
                 self.operations.invoke(Self::NAME, id, (action, input), seen)?;
             }
-            History::Complete { id, .. } => drop(self.operations.complete(Self::NAME, id, seen)?),
-            History::Done {} => drop(self.clients.insert(seen.process, true)),
+            History::Complete { id, .. } => _ = self.operations.complete(Self::NAME, id, seen)?,
+            History::Done {} => _ = self.clients.insert(seen.process, true),
         }
         Ok(())
     }

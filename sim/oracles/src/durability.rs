@@ -10,9 +10,10 @@ use component::Judge;
 use component::oracle::Violation;
 use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 component::facts! {
-    /// What is reported about a log.
+    /// Facts about a log.
     pub enum Fact {
         /// The entry is about to be acknowledged by whoever promises to keep it.
         Acked { log: String, index: u64, digest: Value } = "log.acked",
@@ -59,15 +60,16 @@ impl Log {
         Err(broken("index acknowledged for two entries", facts).seen_in(&[first.event]))
     }
 
-    /// Compares what was read from `from` on with the acknowledged entries below `until`.
+    /// Compares the entries that a read returned with the acknowledged ones in the range that it `asked` for.
     fn read(
         &self,
         name: &str,
-        (from, until): (u64, u64),
+        asked: Range<u64>,
         since: Option<Time>,
         digests: &[Value],
         seen: &Observed,
     ) -> Result<(), Violation> {
+        let Range { start: from, end: until } = asked;
         for (&index, acked) in self.acked.range(from.max(self.trimmed)..until.max(self.trimmed)) {
             let got = usize::try_from(index - from).ok().and_then(|at| digests.get(at));
             let violation = match got {
@@ -116,7 +118,7 @@ impl Judge for Durability {
                 Err(Self::senseless(seen, "`until` is below `from`"))
             }
             Fact::Read { log, from, until, since, digests } => {
-                let asked = (from, until.unwrap_or(u64::MAX));
+                let asked = from..until.unwrap_or(u64::MAX);
                 self.logs.get(&log).map_or(Ok(()), |known| known.read(&log, asked, since, &digests, seen))
             }
             Fact::Trimmed { log, until } => {

@@ -103,7 +103,8 @@ impl Export<'_> {
 
     fn line(&mut self, kind: &str, asked: &Asked, value: &str, at: Time) -> io::Result<()> {
         let Asked { process, action, .. } = asked;
-        let (index, time) = (self.index, at.0);
+        let index = self.index;
+        let time = at.0;
         self.index += 1;
         let f = keyword(action);
         writeln!(

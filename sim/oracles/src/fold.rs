@@ -14,7 +14,7 @@ use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What a replica of a machine reports.
+    /// The facts that a replica of a machine reports.
     pub enum Fact {
         /// It loaded a state, from a snapshot or from another replica.
         Loaded { machine: String, lsn: u64, digest: Value } = "fold.loaded",
@@ -27,8 +27,14 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Fold {
     states: BTreeMap<(String, u64), State>,
-    /// The last LSN of each replica, and its event.
-    replicas: BTreeMap<(String, ProcessId), (u64, u64)>,
+    /// The last report of each replica.
+    replicas: BTreeMap<(String, ProcessId), Position>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    lsn: u64,
+    event: u64,
 }
 
 /// The first report of a state.
@@ -49,8 +55,11 @@ impl Judge for Fold {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let loaded = matches!(fact, Fact::Loaded { .. });
         let (Fact::Loaded { machine, lsn, digest } | Fact::Applied { machine, lsn, digest }) = fact;
-        let before = self.replicas.insert((machine.clone(), seen.process), (lsn, seen.event));
-        if let Some((before, event)) = before.filter(|(before, _)| *before > lsn && !loaded) {
+        let before = self.replicas.insert((machine.clone(), seen.process), Position { lsn, event: seen.event });
+        if let Some(Position { lsn: before, event }) = before
+            && before > lsn
+            && !loaded
+        {
             let facts = format!(
                 "process {} had applied LSN {before} to {machine} and stated LSN {lsn} at {} without loading a state",
                 seen.process.0, seen.at

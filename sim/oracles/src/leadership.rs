@@ -12,7 +12,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What a new leader reports.
+    /// The facts that a new leader reports.
     pub enum Fact {
         /// It has won the election of `epoch`, and has not acted as leader yet.
         Elected { group: String, epoch: u64 } = "leader.elected",

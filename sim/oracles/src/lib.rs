@@ -1,5 +1,6 @@
 //! Oracles that check a run from its marks and client histories, never from an actor's fields. These are general:
-//! they check any system that reports their facts. What only one component promises is checked in its own `judges`.
+//! they check any system that reports their facts. Each component's own oracles are in its `testing::oracles`.
+//! A mark counts only under the exact name that an oracle's facts give it.
 //!
 //! Each oracle is incremental, can be cloned together with the world, and works just as well on
 //! the logs of a real cluster. Its tests contain model-written bad histories that it must reject.

@@ -7,7 +7,7 @@ use contract::Observed;
 use journal::Failure;
 
 component::facts! {
-    /// What hosts report.
+    /// The facts that hosts report.
     pub enum Fact {
         /// A message was too large to send. `why` begins with its protocol.
         Unsendable { to: u32, why: String } = "system.unsendable",

@@ -15,7 +15,7 @@ pub const LINE_MAX: u64 = 32 << 20;
 pub struct LogError {
     /// The line, from 1.
     pub line: usize,
-    /// What is wrong with it.
+    /// The problem in that line.
     pub reason: LogReason,
 }
 

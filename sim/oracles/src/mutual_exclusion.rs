@@ -15,7 +15,7 @@ use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What is reported about locks with fencing tokens.
+    /// Facts about locks with fencing tokens.
     pub enum Fact {
         /// By the holder, before its first write and on renewal: from now on it believes that it holds the lock.
         Acquired { lock: String, holder: String, token: u64, hard: bool } = "lock.acquired",
@@ -30,14 +30,14 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct MutualExclusion {
     locks: BTreeMap<String, Lock>,
-    /// The last token that each resource accepted, and the event.
-    resources: BTreeMap<String, (u64, u64)>,
+    /// The last write that each resource accepted.
+    resources: BTreeMap<String, Write>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Lock {
-    /// The holder and the event of every grant, by token.
-    grants: BTreeMap<u64, (String, u64)>,
+    /// Every grant, by token.
+    grants: BTreeMap<u64, Grant>,
     /// The grants whose holders believe that they still hold the lock, by token.
     held: BTreeMap<u64, Holding>,
 }
@@ -49,10 +49,22 @@ struct Holding {
     event: u64,
 }
 
+#[derive(Clone, Debug)]
+struct Grant {
+    holder: String,
+    event: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Write {
+    token: u64,
+    event: u64,
+}
+
 impl Lock {
     fn acquired(&mut self, name: &str, holder: String, new: Holding, token: u64) -> Result<(), Violation> {
         let held = self.held.get(&token).filter(|held| held.process == new.process);
-        if let Some((known, event)) = self.grants.get(&token) {
+        if let Some(Grant { holder: known, event }) = self.grants.get(&token) {
             if held.is_some() && *known == holder {
                 return Ok(());
             }
@@ -60,14 +72,14 @@ impl Lock {
             return Err(MutualExclusion::broken("C2", "fencing token granted twice", facts).seen_in(&[*event]));
         }
         if let Some((other, held)) = self.held.iter().find(|(_, held)| held.hard || new.hard) {
-            let facts = format!("{name} was acquired by {holder} while {} held it", self.grants[other].0);
+            let facts = format!("{name} was acquired by {holder} while {} held it", self.grants[other].holder);
             return Err(MutualExclusion::broken("L1", "two holders of a hard lock", facts).seen_in(&[held.event]));
         }
-        if let Some((newer, (_, event))) = self.grants.range(token..).next_back().filter(|_| new.hard) {
+        if let Some((newer, Grant { event, .. })) = self.grants.range(token..).next_back().filter(|_| new.hard) {
             let facts = format!("{holder} holds {name} by token {token}, after token {newer}");
             return Err(MutualExclusion::broken("L1", "older grant of a hard lock acted on", facts).seen_in(&[*event]));
         }
-        self.grants.insert(token, (holder, new.event));
+        self.grants.insert(token, Grant { holder, event: new.event });
         self.held.insert(token, new);
         Ok(())
     }
@@ -80,7 +92,8 @@ impl MutualExclusion {
             let facts = format!("{name} took a write with token {token} of {lock}, which nobody acquired");
             return Err(Self::broken("C2", "write with a token that nobody was granted", facts));
         }
-        let (highest, event) = self.resources.insert(name.to_owned(), (token, seen.event)).unwrap_or_default();
+        let Write { token: highest, event } =
+            self.resources.insert(name.to_owned(), Write { token, event: seen.event }).unwrap_or_default();
         if highest <= token {
             return Ok(());
         }
@@ -103,7 +116,7 @@ impl Judge for MutualExclusion {
             }
             Fact::Released { lock, holder, token } => {
                 let lock = self.locks.get_mut(&lock);
-                let own = lock.filter(|lock| lock.grants.get(&token).is_some_and(|(known, _)| *known == holder));
+                let own = lock.filter(|lock| lock.grants.get(&token).is_some_and(|grant| grant.holder == holder));
                 let never = || Self::senseless(seen, "this holder never acquired it by this token");
                 own.ok_or_else(never)?.held.remove(&token);
                 Ok(())
@@ -113,6 +126,8 @@ impl Judge for MutualExclusion {
     }
 
     fn ended(&mut self, process: ProcessId) {
-        self.locks.values_mut().for_each(|lock| lock.held.retain(|_, held| held.process != process));
+        for lock in self.locks.values_mut() {
+            lock.held.retain(|_, held| held.process != process);
+        }
     }
 }

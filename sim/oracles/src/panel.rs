@@ -90,7 +90,9 @@ impl Panel {
 
     /// Tells all oracles that the process stays broken for good: see [`Oracle::excuse`].
     pub fn excuse(&mut self, process: ProcessId) {
-        self.oracles.iter_mut().for_each(|oracle| oracle.excuse(process));
+        for oracle in &mut self.oracles {
+            oracle.excuse(process);
+        }
     }
 
     /// The names of the oracles, in their order.

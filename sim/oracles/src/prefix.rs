@@ -13,7 +13,7 @@ use contract::{Observed, Value};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What is reported about a stream.
+    /// Facts about a stream.
     pub enum Fact {
         /// By the source: the entry may be delivered from now on.
         Published { stream: String, lsn: u64, digest: Option<Value> } = "stream.published",
@@ -100,7 +100,8 @@ impl Judge for Prefix {
         let (Fact::Published { stream: name, .. }
         | Fact::Subscribed { stream: name, .. }
         | Fact::Delivered { stream: name, .. }) = &fact;
-        let (name, stream) = (name.clone(), self.streams.entry(name.clone()).or_default());
+        let name = name.clone();
+        let stream = self.streams.entry(name.clone()).or_default();
         match fact {
             Fact::Published { lsn, digest, .. } => {
                 stream.published.entry(lsn).or_insert(seen.event);

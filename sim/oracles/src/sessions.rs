@@ -18,7 +18,7 @@ use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What a client reports about its session.
+    /// The facts that a client reports about its session.
     pub enum Fact {
         /// Its write was acknowledged, as this version of the key.
         Wrote { session: String, key: Value, version: u64, since: Option<Time> } = "session.wrote",
@@ -31,7 +31,7 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Sessions(BTreeMap<(String, Value), Past>);
 
-/// What a session did with a key.
+/// The versions of a key that a session wrote and read.
 #[derive(Clone, Debug, Default)]
 struct Past {
     wrote: Peaks,
@@ -76,7 +76,8 @@ impl Judge for Sessions {
         let wrote = matches!(fact, Fact::Wrote { .. });
         let (Fact::Wrote { session, key, version, since } | Fact::Read { session, key, version, since }) = fact;
         let past = self.0.entry((session.clone(), key.clone())).or_default();
-        let (written, read) = (past.wrote.before(since), past.read.before(since));
+        let written = past.wrote.before(since);
+        let read = past.read.before(since);
         let new = Peak { at: seen.at, version, event: seen.event };
         let behind =
             |peak: Option<Peak>| peak.filter(|peak| version < peak.version || (wrote && version == peak.version));
@@ -90,8 +91,8 @@ impl Judge for Sessions {
             own.or_else(|| behind(read).map(|peak| ("MR", "read goes back behind the session's read", peak)))
         };
         let Some((invariant, shape, peak)) = broken else { return Ok(()) };
-        let (verb, before) =
-            (if wrote { "wrote" } else { "read" }, if matches!(invariant, "RYW" | "MW") { "written" } else { "read" });
+        let verb = if wrote { "wrote" } else { "read" };
+        let before = if matches!(invariant, "RYW" | "MW") { "written" } else { "read" };
         let facts = format!(
             "session {session} {verb} version {version} of {key} at {} after it had {before} version {}",
             seen.at, peak.version

@@ -6,7 +6,7 @@ use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Supervision {
     families: BTreeMap<ProcessId, Family>,
@@ -16,7 +16,7 @@ pub struct Supervision {
 #[derive(Clone, Debug, Default)]
 struct Family {
     running: BTreeMap<String, Incarnation>,
-    /// Who was asked to stop and is not gone yet, with the event.
+    /// The actors that were asked to stop and still run, with the event of that request.
     stopping: BTreeMap<String, u64>,
     /// The watchers of each path, with the numbers of their incarnations.
     watchers: BTreeMap<String, BTreeMap<String, u64>>,
@@ -47,9 +47,9 @@ impl Family {
 
     fn ended(&mut self, path: &str, restarts: bool, event: u64) -> Result<(), Violation> {
         // `0` is the character after the slash.
-        if let Some((child, it)) = self.running.range(format!("{path}/")..format!("{path}0")).next() {
+        if let Some((child, running)) = self.running.range(format!("{path}/")..format!("{path}0")).next() {
             let facts = format!("{path} has ended, and {child} still runs");
-            return Err(Supervision::broken("F2", "a child outlives its parent", facts).seen_in(&[it.event]));
+            return Err(Supervision::broken("F2", "a child outlives its parent", facts).seen_in(&[running.event]));
         }
         if let Some(asked) = self.stopping.remove(path).filter(|_| restarts) {
             let facts = format!("{path} was asked to stop, and is to be restarted");
@@ -76,14 +76,13 @@ impl Family {
                 return Err(Supervision::broken("F5", "a watcher is not told", facts).seen_in(&[*event]));
             }
             None => {
-                return Err(Supervision::broken(
-                    "F5",
-                    "a watcher is told of no end",
-                    format!("{watcher} is told of {path}"),
-                ));
+                let facts = format!("{watcher} is told of {path}");
+                return Err(Supervision::broken("F5", "a watcher is told of no end", facts));
             }
         }
-        self.untold.extend((!untold.is_empty()).then_some((watcher, untold)));
+        if !untold.is_empty() {
+            self.untold.insert(watcher, untold);
+        }
         Ok(())
     }
 }
@@ -106,19 +105,19 @@ impl Judge for Supervision {
                 family.untold.entry(watcher).or_default().push((path, seen.event));
             }
             Fact::Watched { path, watcher, .. } => {
-                let it =
+                let running =
                     family.running.get(&watcher).ok_or_else(|| Self::senseless(seen, "the watcher does not run"))?;
-                family.watchers.entry(path).or_default().insert(watcher, it.number);
+                family.watchers.entry(path).or_default().insert(watcher, running.number);
             }
             Fact::Decided { path, decision, now, times, within } if decision.starts_with("restart") => {
                 let parent = parent_of(&path);
-                let it = family
+                let supervisor = family
                     .running
                     .get_mut(parent)
                     .ok_or_else(|| Self::senseless(seen, "the supervisor does not run"))?;
-                it.restarts.retain(|at| now.saturating_sub(*at) < within);
-                it.restarts.push(now);
-                if it.restarts.len() as u64 > times {
+                supervisor.restarts.retain(|at| now.saturating_sub(*at) < within);
+                supervisor.restarts.push(now);
+                if supervisor.restarts.len() as u64 > times {
                     let facts = format!("{parent} restarts {path}, and has used up its {times} restarts");
                     return Err(Self::broken("F4", "a supervisor restarts beyond its limit", facts));
                 }
@@ -137,11 +136,17 @@ impl Judge for Supervision {
     }
 
     fn waits_for(&self) -> Option<String> {
-        self.families.iter().filter(|(process, _)| !self.excused.contains(process)).find_map(|(_, family)| {
-            let stop = family.stopping.keys().next().map(|path| format!("{path} was asked to stop (F3)"));
-            stop.or_else(|| {
-                family.untold.keys().next().map(|watcher| format!("{watcher} is to be told of an end (F5)"))
-            })
-        })
+        for (process, family) in &self.families {
+            if self.excused.contains(process) {
+                continue;
+            }
+            if let Some(path) = family.stopping.keys().next() {
+                return Some(format!("{path} was asked to stop (F3)"));
+            }
+            if let Some(watcher) = family.untold.keys().next() {
+                return Some(format!("{watcher} is to be told of an end (F5)"));
+            }
+        }
+        None
     }
 }

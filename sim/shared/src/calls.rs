@@ -69,7 +69,8 @@ impl<P> Turn<'_, P> {
         while !bytes.is_empty() {
             let with = With::Bytes(offset, Cow::Borrowed(bytes));
             let count = self.disk("write", &file.path, with, |disk| some(disk.write_at(file.file, offset, bytes)))?;
-            (offset, bytes) = (offset + count as u64, &bytes[count..]);
+            offset += count as u64;
+            bytes = &bytes[count..];
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// Files are copied and hashed in pieces of this many bytes.
 const PIECE: usize = 1 << 20;
 
-/// What would survive a power loss now.
+/// The parts of a file that would survive a power loss now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
     /// The content and the name.
@@ -100,7 +100,8 @@ impl<P> Turn<'_, P> {
 
     /// Reads a file to its end, passes each piece to `take`, and returns the size and hash.
     fn pieces(&mut self, file: &Opened, mut take: impl FnMut(&mut Self, &[u8]) -> Step<()>) -> Step<Sum> {
-        let (mut hasher, mut size) = (blake3::Hasher::new(), 0);
+        let mut hasher = blake3::Hasher::new();
+        let mut size = 0;
         loop {
             let piece = self.read(file, size, PIECE)?;
             if piece.is_empty() {

@@ -155,7 +155,7 @@ pub enum Pace {
     Alone,
 }
 
-/// What a call does to the disk.
+/// The effect of a call on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
     Nothing,
@@ -273,7 +273,8 @@ impl<'t, P> Turn<'t, P> {
         mut state: S,
         mut round: impl FnMut(&mut Self, S) -> Step<ControlFlow<T, S>, E>,
     ) -> Step<T, E> {
-        let (call, start) = (Call::of("rounds", "", With::Place(Location::caller(), self.depth)), self.next);
+        let call = Call::of("rounds", "", With::Place(Location::caller(), self.depth));
+        let start = self.next;
         state = self.kept(&call).unwrap_or(state);
         loop {
             self.depth += 1;
@@ -287,7 +288,7 @@ impl<'t, P> Turn<'t, P> {
         }
     }
 
-    /// What the journal keeps in place of the calls that `call` stands for, if they have been made.
+    /// The result that the journal keeps in place of the calls that `call` stands for, if they have been made.
     fn kept<T: Answer + Clone>(&mut self, call: &Call<'_>) -> Option<T> {
         let Run::Once(journal) = &self.run else { return None };
         let entry = journal.entries.get(self.next).filter(|entry| journal.matches(entry, call))?;

@@ -31,7 +31,9 @@ fn open(file_bytes: u64, disk: &mut FakeDisk) -> Result<Log<Vec<u8>>, Failure> {
 fn five(file_bytes: u64) -> FakeDisk {
     let mut disk = FakeDisk::default();
     let mut log = open(file_bytes, &mut disk).unwrap();
-    (1..=5).for_each(|number| append(&mut log, number, &mut disk).unwrap());
+    for number in 1..=5 {
+        append(&mut log, number, &mut disk).unwrap();
+    }
     disk
 }
 
@@ -104,7 +106,9 @@ fn each_row_of_the_table() {
 fn a_rotten_end(guarded: bool) -> FakeDisk {
     let mut disk = FakeDisk::default();
     let mut log = open(LONG, &mut disk).unwrap();
-    (1..=5).for_each(|number| append(&mut log, number, &mut disk).unwrap());
+    for number in 1..=5 {
+        append(&mut log, number, &mut disk).unwrap();
+    }
     if guarded {
         log.guard(&mut Disk::new(&mut disk));
     }
@@ -180,7 +184,9 @@ fn readings_that_differ() -> FakeDisk {
     let file = disk.file(LOG);
     let mut wrong = disk.bytes(&file).to_vec();
     wrong.rotate_left(RECORD);
-    (0..7).for_each(|_| disk.misread(&file, wrong.clone()));
+    for _ in 0..7 {
+        disk.misread(&file, wrong.clone());
+    }
     disk
 }
 

@@ -23,7 +23,9 @@ impl Clock {
     }
 
     pub(super) fn join(&mut self, other: &Self) {
-        other.0.iter().for_each(|(lane, number)| self.reach(*lane, *number));
+        for (lane, number) in &other.0 {
+            self.reach(*lane, *number);
+        }
     }
 }
 

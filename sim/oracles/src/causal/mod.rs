@@ -201,7 +201,9 @@ impl Causal {
                 ))
                 .seen_in(&[read.event, later.event, invoked, seen.event]));
         }
-        let (lane, number, mut learned) = (read.lane, read.number, read.causes.clone());
+        let lane = read.lane;
+        let number = read.number;
+        let mut learned = read.causes.clone();
         learned.reach(lane, number);
         self.writes[write].seen.get_or_insert(seen.event);
         let client = self.client(seen);

@@ -96,9 +96,11 @@ fn order(
     writers: &Writers,
 ) -> Result<(), Violation> {
     for pair in read.values.windows(2) {
-        let (from, to) = (writers[key][&pair[0]], writers[key][&pair[1]]);
+        let from = writers[key][&pair[0]];
+        let to = writers[key][&pair[1]];
         if from == to && !transactions[from].appended_before(key, pair[0], pair[1]) {
-            let (writer, reader) = (&transactions[from], &transactions[read.by]);
+            let writer = &transactions[from];
+            let reader = &transactions[read.by];
             let shape = "appends of a transaction out of its order";
             return Err(report::between("ORDER", shape, writer, reader, key, pair[1]));
         }

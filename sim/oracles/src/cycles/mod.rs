@@ -102,13 +102,8 @@ impl Cycles {
             let writers = self.writers.get(key);
             let unknown = values.iter().find(|value| !writers.is_some_and(|writers| writers.contains_key(value)));
             if let Some(value) = unknown {
-                return Err(report::alone(
-                    "PHANTOM",
-                    "read of a value that nobody appended",
-                    transaction,
-                    key,
-                    Some(*value),
-                ));
+                let shape = "read of a value that nobody appended";
+                return Err(report::alone("PHANTOM", shape, transaction, key, Some(*value)));
             }
             if let Some(value) = transaction::repeated(values) {
                 return Err(report::alone("DUPLICATE", "read of one value twice", transaction, key, Some(value)));

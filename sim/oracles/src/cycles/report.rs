@@ -63,7 +63,8 @@ pub(super) fn cycle(cycle: &Cycle, transactions: &[Transaction]) -> Violation {
 }
 
 fn step(from: &Transaction, to: &Transaction, Edge { kind, key, value, .. }: &Edge) -> String {
-    let (from, to) = (name(from), name(to));
+    let from = name(from);
+    let to = name(to);
     match kind {
         Kind::Overwrites => format!("{to} appended {value} to {key} right after {from} had appended"),
         Kind::Reads => format!("{to} read {value} of {key}, which {from} appended"),

@@ -9,6 +9,8 @@
 //! | `write` | `[key value]` | not checked |
 //! | `cas` | `[key expected new]` | whether it swapped |
 //!
+//! Operations with any other action are not checked.
+//!
 //! Keys and values can be any [`Value`]. `[]` means "no value": every key begins with it, writing it deletes
 //! the key, and a `cas` that expects it creates the key. A failed operation never takes effect. One whose
 //! outcome is unknown, or that never returns, takes effect at any time after its invocation, or never.
@@ -34,7 +36,7 @@ use contract::history::Outcome;
 use contract::{Observed, Value};
 use register::{Action, Request};
 use std::collections::BTreeMap;
-use timeline::{Operation, Result as Ended, Timeline};
+use timeline::{Operation, Return, Timeline};
 
 /// The oracle that searches for an order; see the module documentation.
 #[derive(Clone, Debug)]
@@ -102,8 +104,7 @@ impl Linearizability {
                 return Err(Violation::senseless(Self::NAME, seen, "the output of a cas is a flag"));
             }
             Outcome::Ok => timeline.complete(serial, output, seen),
-            Outcome::Failed => timeline.give_up(serial, Ended::Failed),
-            Outcome::Unknown => timeline.give_up(serial, Ended::Unknown),
+            Outcome::Failed | Outcome::Unknown => timeline.give_up(serial, outcome),
         }
         self.advance(&key).map_err(|violation| violation.seen_in(&[seen.event]))
     }
@@ -114,7 +115,7 @@ impl Linearizability {
         self.operations.abandon(seen.process);
         for Asked { key, serial, .. } in open {
             let Some(timeline) = self.keys.get_mut(&key) else { unreachable!("its invocation entered the key") };
-            timeline.give_up(serial, Ended::Unknown);
+            timeline.give_up(serial, Outcome::Unknown);
             self.advance(&key).map_err(|violation| violation.seen_in(&[seen.event]))?;
         }
         Ok(())
@@ -135,7 +136,7 @@ impl Linearizability {
 
 fn unexplained(operation: &Operation, before: &str) -> Violation {
     let Operation { request, since, invoked, returned, .. } = operation;
-    let Some((at, event, output)) = returned else { unreachable!("only a return can be impossible") };
+    let Some(Return { at, event, output }) = returned else { unreachable!("only a return can be impossible") };
     Violation::new(Linearizability::NAME, "C1", format!("no order explains a {}", request.action.word()))
         .because(format!(
             "{request}, from {since} to {at}, returned {output}, and no order of the operations on that key \

@@ -28,7 +28,7 @@ pub(super) struct Search {
     configurations: BTreeSet<Configuration>,
 }
 
-/// What an operation with a known result does. Values are given by number.
+/// The effect of an operation with a known result. Values are given by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Write(u32),

@@ -6,6 +6,7 @@
 
 use super::register::{Action, Request};
 use super::search::{Search, Step, Verdict};
+use contract::history::Outcome;
 use contract::{Observed, Time, Value};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,20 +25,15 @@ pub(super) struct Operation {
     pub(super) request: Request,
     pub(super) since: Time,
     pub(super) invoked: u64,
-    /// When, in which event and with what it returned.
-    pub(super) returned: Option<(Time, u64, Value)>,
-    result: Option<Result>,
+    pub(super) returned: Option<Return>,
+    result: Option<Outcome>,
 }
 
-/// The result of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Result {
-    /// It took effect; `returned` has its output.
-    Happened,
-    /// It did not take effect and never will.
-    Failed,
-    /// It may or may not have happened, or may later.
-    Unknown,
+#[derive(Clone, Debug)]
+pub(super) struct Return {
+    pub(super) at: Time,
+    pub(super) event: u64,
+    pub(super) output: Value,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +42,7 @@ enum Entry {
     End(u64),
 }
 
-/// What the search has decided.
+/// The verdicts of one call to [`Timeline::advance`].
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub(super) explained: u64,
@@ -65,14 +61,14 @@ impl Timeline {
     /// Records that the operation returned.
     pub(super) fn complete(&mut self, serial: u64, output: &Value, seen: &Observed) {
         let Some(operation) = self.operations.get_mut(&serial) else { unreachable!("it was invoked on this key") };
-        operation.returned = Some((seen.at, seen.event, output.clone()));
-        operation.result = Some(Result::Happened);
+        operation.returned = Some(Return { at: seen.at, event: seen.event, output: output.clone() });
+        operation.result = Some(Outcome::Ok);
         self.waiting.push_back(Entry::End(serial));
     }
 
     /// Records that the operation will never return, and what is known about it.
-    pub(super) fn give_up(&mut self, serial: u64, result: Result) {
-        assert!(result != Result::Happened, "what happened has returned");
+    pub(super) fn give_up(&mut self, serial: u64, result: Outcome) {
+        assert!(result != Outcome::Ok, "what happened has returned");
         let Some(operation) = self.operations.get_mut(&serial) else { unreachable!("it was invoked on this key") };
         operation.result = Some(result);
     }
@@ -80,7 +76,7 @@ impl Timeline {
     /// Ends the history: the results of open operations stay unknown.
     pub(super) fn close(&mut self) {
         for operation in self.operations.values_mut() {
-            operation.result.get_or_insert(Result::Unknown);
+            operation.result.get_or_insert(Outcome::Unknown);
         }
     }
 
@@ -111,23 +107,23 @@ impl Timeline {
         progress
     }
 
-    fn begin(&mut self, serial: u64, result: Result) {
+    fn begin(&mut self, serial: u64, result: Outcome) {
         let step = self.step(serial, result);
         if let Some(step) = step {
-            self.search.begin(serial, step, result == Result::Unknown);
+            self.search.begin(serial, step, result == Outcome::Unknown);
         }
-        if result != Result::Happened {
+        if result != Outcome::Ok {
             self.operations.remove(&serial);
         }
     }
 
-    /// What the operation does; `None` if it makes no difference.
-    fn step(&mut self, serial: u64, result: Result) -> Option<Step> {
+    /// The effect of the operation; `None` if it makes no difference.
+    fn step(&mut self, serial: u64, result: Outcome) -> Option<Step> {
         let operation = &self.operations[&serial];
         let swapped = Value::Flag(true);
-        let output = operation.returned.as_ref().map(|(_, _, output)| output);
+        let output = operation.returned.as_ref().map(|returned| &returned.output);
         match (&operation.request.action, output, result) {
-            (_, _, Result::Failed) | (Action::Read, None, _) => None,
+            (_, _, Outcome::Failed) | (Action::Read, None, _) => None,
             (Action::Read, Some(value), _) => Some(Step::Sees(self.search.number(value))),
             (Action::Write(value), ..) => Some(Step::Write(self.search.number(value))),
             (Action::Cas { expected, new }, output, _) => {

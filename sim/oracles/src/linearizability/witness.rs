@@ -17,7 +17,7 @@ use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// What replicas and clients report.
+    /// The facts that replicas and clients report.
     pub enum Fact {
         /// A replica applied the operation. A write, or a `cas` that swapped, made `version`; a read,
         /// or a `cas` that did not swap, saw it. Version 0 means "never written". A store that has forgotten when

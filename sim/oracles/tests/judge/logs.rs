@@ -14,7 +14,9 @@ edge#2 custody.accepted id=17 by=edge-0/
 
 fn written(story: &str) -> Vec<u8> {
     let mut log = Vec::new();
-    observed(story).iter().for_each(|seen| write_log(&mut log, seen).expect("memory takes all"));
+    for seen in &observed(story) {
+        write_log(&mut log, seen).expect("memory takes all");
+    }
     log
 }
 
