@@ -25,12 +25,12 @@ pub struct Pass {
     seen: Time,
 }
 
-/// The gate's answer to a worker that wants to open a pass.
+/// The gate's reply to a worker that wants to open a pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
     /// The gate is free.
     Free,
-    /// The worker already holds the gate through this same call: its first answer was lost.
+    /// The worker already holds the gate through this same call: its first reply was lost.
     Again,
     /// Another worker is draining.
     Busy,

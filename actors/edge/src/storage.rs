@@ -120,7 +120,8 @@ impl Store {
         assert!(!records.is_empty(), "a new file has something to keep");
         let file = create(names.next(self.log), records, disk)?;
         self.drop_file(disk);
-        (self.file, self.ids) = (Some(file), records.iter().map(|record| record.id).collect());
+        self.file = Some(file);
+        self.ids = records.iter().map(|record| record.id).collect();
         Ok(())
     }
 
@@ -128,7 +129,8 @@ impl Store {
     pub fn rename_to(&mut self, target: &mut Store, disk: &mut Disk<'_>) -> Result<(), DiskError> {
         self.file.as_mut().map_or(Ok(()), |file| file.rename(target.log, disk))?;
         target.drop_file(disk);
-        (target.file, target.ids) = (self.file.take(), std::mem::take(&mut self.ids));
+        target.file = self.file.take();
+        target.ids = std::mem::take(&mut self.ids);
         target.seal_bytes = std::mem::take(&mut self.seal_bytes);
         Ok(())
     }
@@ -152,7 +154,7 @@ impl Store {
 }
 
 /// Syncs the seals that the previous process left unsynced in the files of a log. Recovery does not rely on this, but a
-/// power loss during it then has far fewer outcomes, so that `stormproof exhaust` can try them all.
+/// power loss during it then has far fewer outcomes, so that `stormproof crash-points` can try them all.
 pub(crate) fn sync_seals(log: &'static str, disk: &mut Disk<'_>) {
     for name in Names::new(0).find(log, disk).unwrap_or_default() {
         if let Ok(file) = disk.open(&name.to_string(), Open::Write) {

@@ -63,8 +63,11 @@ impl Service for Uplink {
         match heard {
             Heard::Submit(Ask { call, question }) => self.carry(call, question, ctx),
             Heard::Submitted(Answer { id, answer, .. }) => {
-                let call = self.in_flight.remove(&id);
-                call.zip(answer).into_iter().for_each(|(call, answer)| call.answer(answer, ctx));
+                if let Some(call) = self.in_flight.remove(&id)
+                    && let Some(reply) = answer
+                {
+                    call.answer(reply, ctx);
+                }
             }
         }
         assert!(self.in_flight.len() <= self.config.uplink_queue, "the queue is bounded");
@@ -74,7 +77,9 @@ impl Service for Uplink {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.is_up {
             ctx.mark(mark!("uplink.down", dropped = self.in_flight.len()));
-            std::mem::take(&mut self.in_flight).into_keys().for_each(|id| _ = ctx.forget::<Submit>(id));
+            for id in std::mem::take(&mut self.in_flight).into_keys() {
+                ctx.forget::<Submit>(id);
+            }
         } else {
             ctx.mark(mark!("uplink.up"));
         }

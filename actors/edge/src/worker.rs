@@ -93,8 +93,10 @@ impl Service for Worker {
             }
             Heard::Drained(Answer { answer: Some(None), .. }) => self.rest(ctx),
             Heard::Submitted(Answer { question: Submit(record), answer, .. }) => {
-                let delivered = matches!(answer, Some(Submitted::Applied(_) | Submitted::Duplicate(_)));
-                if delivered { &mut self.delivered } else { &mut self.failed }.push(record.id);
+                match answer {
+                    Some(Submitted::Applied(_) | Submitted::Duplicate(_)) => self.delivered.push(record.id),
+                    Some(Submitted::TooLong) | None => self.failed.push(record.id),
+                }
                 self.deliver(ctx);
             }
             Heard::Drained(Answer { answer: None, .. }) | Heard::Ended(Answer { answer: None, .. }) => {
@@ -124,7 +126,9 @@ impl Worker {
     /// Forgets the last pass and sets the timer for the next one.
     fn rest(&mut self, ctx: &mut Ctx<'_, Self>) {
         assert!(ctx.open::<Submit>() == 0, "a worker rests when all of its submissions are answered");
-        (self.page, self.delivered, self.failed) = (None, Vec::new(), Vec::new());
+        self.page = None;
+        self.delivered = Vec::new();
+        self.failed = Vec::new();
         ctx.set_timer_about((), self.config.drain_every);
     }
 
@@ -143,7 +147,8 @@ impl Worker {
         if let Some(from) = page.next {
             ctx.ask(self.config.buffer, Drain::Turn { pass, from }, self.config.ask());
         } else {
-            let (delivered, failed) = (mem::take(&mut self.delivered), mem::take(&mut self.failed));
+            let delivered = mem::take(&mut self.delivered);
+            let failed = mem::take(&mut self.failed);
             ctx.ask(self.config.commit, Commit { pass, delivered, failed }, self.config.ask());
         }
     }

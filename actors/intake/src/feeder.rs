@@ -42,7 +42,7 @@ component::hears! {
     }
 }
 
-/// Which questions an intake asks.
+/// Which requests an intake asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
     /// [`Follow`] and [`Feed`].
@@ -69,7 +69,7 @@ pub(crate) struct Feeder {
     /// Whether the hosts may lack the positions of records that 0.1.0 sent.
     needs_backfill: bool,
     backfill: Option<Backfill>,
-    /// An answer to [`Scan`] that waits for the cursor's probe.
+    /// A reply to [`Scan`] that waits for the cursor's probe.
     unchecked: Option<Rows>,
     /// The position behind the last record that was read.
     cursor: Cursor,
@@ -160,7 +160,8 @@ impl Feeder {
             } else if let Some(feed) = backfill.next_feed() {
                 self.locator.ask(feed.subgraph, &self.hosts(), feed, &self.config.retry, ctx);
             } else {
-                (self.backfill, self.needs_backfill) = (None, false);
+                self.backfill = None;
+                self.needs_backfill = false;
                 self.read(self.cursor, ctx);
             }
         } else if let Some(row) = self.rows.front() {
@@ -177,7 +178,8 @@ impl Feeder {
 
     fn read(&mut self, cursor: Cursor, ctx: &mut Ctx<'_, Self>) {
         let limit = if ctx.choose("intake.short_page") { 1 } else { LIMIT };
-        let (ledger, retry) = (self.config.ledger, self.backoff.retry(self.config.retry, ctx.now()));
+        let ledger = self.config.ledger;
+        let retry = self.backoff.retry(self.config.retry, ctx.now());
         match self.protocol {
             Protocol::Current => ctx.ask(Directory::known(ledger.process()), Follow::new(cursor, limit), retry),
             _ if self.unchecked.is_some() => ctx.ask(ledger, cursor.probe(), retry),
@@ -323,7 +325,7 @@ impl Feeder {
         self.advance(ctx)
     }
 
-    /// Who may have a subgraph. If its host is out of reach, a manager passes the question on.
+    /// Who may have a subgraph. If its host is out of reach, a manager passes the request on.
     fn hosts<Q: Question>(&self) -> Vec<To<Q>> {
         let all = self.config.hosts.iter().chain(&self.config.passers);
         all.map(|host| Directory::known(host.process())).collect()
@@ -331,7 +333,8 @@ impl Feeder {
 }
 
 fn outcome_unknown(note: &Note) -> Halt {
-    let (Edge { from, to, weight }, file) = (note.edge, note.settled_file());
+    let Edge { from, to, weight } = note.edge;
+    let file = note.settled_file();
     Halt::new(format!(
         "the hosts have forgotten whether record {:016x} added {weight} to the edge from {from} to {to}. Add it if it is \
          missing, and create the empty file `{file}` beside intake.log. The intake of `intake::roles` avoids this",

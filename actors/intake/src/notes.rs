@@ -1,4 +1,4 @@
-//! What an intake keeps on its disk: the record that it sent last, and its position in the ledger.
+//! The durable state of an intake: the record that it sent last, and its position in the ledger.
 
 use crate::facts::Fact;
 use contract::{Actor, Context, Disk, DiskError, Halt, Open, mark};
@@ -107,7 +107,9 @@ pub(crate) struct Notes {
 impl Notes {
     /// Also returns the last note.
     pub(crate) fn open<A: Actor>(ctx: &mut Context<'_, A>) -> Result<(Notes, Option<Note>), Failure> {
-        let (mut header, mut last, mut needed_from) = (None, None, 1);
+        let mut header = None;
+        let mut last = None;
+        let mut needed_from = 1;
         let random = ctx.random();
         let log = Log::reopen((LOG, FILE_BYTES), random, &mut ctx.disk(), |number, entry: Entry| {
             if entry.lsn == 0 {
@@ -151,7 +153,8 @@ impl Notes {
 
 /// Records the setting, and refuses to change it once an edge was sent: readers would look for later edges in other subgraphs.
 pub(crate) fn check_subgraphs<A: Actor>(wanted: u32, has_sent: bool, ctx: &mut Context<'_, A>) -> Result<(), Halt> {
-    let (mut stored, random) = (None, ctx.random());
+    let mut stored = None;
+    let random = ctx.random();
     let mut log = Log::reopen((SUBGRAPHS_LOG, FILE_BYTES), random, &mut ctx.disk(), |_, it: u32| stored = Some(it))?;
     match stored {
         Some(stored) if stored == wanted => {}

@@ -1,4 +1,4 @@
-//! What no scenario reaches: the deprecated type, and the disks that it and 0.1.0 leave behind.
+//! Tests of the code that no scenario reaches: the deprecated type, and the disks that it and 0.1.0 leave behind.
 #![expect(deprecated, reason = "it is under test")]
 
 use crate::feeder::{Feeder, NodeConfig};
@@ -67,7 +67,7 @@ impl Rig {
         rig
     }
 
-    /// Answers the last question. Returns it, or why the intake has halted.
+    /// Answers the last request. Returns it, or why the intake has halted.
     fn answer<Q: Question>(&mut self, answer: Q::Answer) -> Result<Q, Stop> {
         let (_, Asked { id, question, .. }) = self.host.take::<Asked<Q>>().pop().expect("it has asked");
         let handled = self.cell.deliver(PEER, Box::new(Answered::<Q> { id, answer }), &mut self.host);

@@ -62,11 +62,11 @@ pub(crate) mod purse {
     component::hears! {
         /// The messages of 0.1.0. [`Input`] replaces this type.
         pub enum Heard {
-            /// Before something is spent.
+            /// A boundary wants to release a transmission.
             Reserve(Ask<Reserve>),
-            /// After that.
+            /// A boundary reports what transmissions have cost.
             Settle(Ask<Settle>),
-            /// Instead of that.
+            /// A boundary will not release a transmission.
             Cancel(Ask<Cancel>),
             /// From reports.
             Balances(Ask<Balances>),

@@ -24,7 +24,7 @@ const MEDIA_TYPE_BYTES: usize = 256;
 /// So much base64 is decoded first. It identifies almost every binary file.
 const SAMPLE_BYTES: usize = 1_024;
 
-/// What a reducer tracks while it opens a payload.
+/// The state of a reducer while it opens a payload.
 #[derive(Debug, Default)]
 pub struct Opened {
     /// The kinds of opaque content so far.
@@ -57,7 +57,9 @@ impl Reducer<'_> {
     }
 
     fn form(&mut self, body: &[u8], parts: Vec<Part<'_>>) -> Vec<Edit> {
-        let (mut edits, mut end, tag) = (Vec::new(), 0, Tag::default());
+        let mut edits = Vec::new();
+        let mut end = 0;
+        let tag = Tag::default();
         for Part { field, content } in parts {
             edits.extend(shifted(self.edits(&body[end..content.start], Vec::new()), end));
             let bytes = &body[content.clone()];
@@ -115,7 +117,8 @@ impl Reducer<'_> {
         if !lines().all(|line| line.trim_ascii().is_empty() || record(line).is_some()) {
             return self.edits(file, Vec::new());
         }
-        let (mut edits, mut start) = (Vec::new(), 0);
+        let mut edits = Vec::new();
+        let mut start = 0;
         for line in lines() {
             if let Some(cursor) = record(line) {
                 edits.extend(shifted(self.structured(cursor, place), start));

@@ -1,4 +1,4 @@
-//! What a transmission costs, in the three units of a budget.
+//! The cost of a transmission, in the three units of a budget.
 
 use serde::{Deserialize, Serialize};
 use std::ops::{Add, Sub};
@@ -63,7 +63,7 @@ impl Sub for Amount {
 pub struct Usage {
     /// Input that was not in the destination's cache.
     pub input: u64,
-    /// Input that was.
+    /// Input that was in that cache.
     pub cached: u64,
     /// Output.
     pub output: u64,
@@ -94,6 +94,6 @@ impl Price {
 pub struct Account {
     /// The budget's name and its period, such as `team 2026-12`.
     pub name: String,
-    /// What may be spent.
+    /// The most that may be spent.
     pub limit: Amount,
 }

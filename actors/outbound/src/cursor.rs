@@ -52,8 +52,14 @@ impl<'j> Cursor<'j> {
                     on_string(*self);
                     self.raw_string();
                 }
-                b'[' | b'{' => (depth, self.at) = (depth + 1, self.at + 1),
-                b']' | b'}' => (depth, self.at) = (depth - 1, self.at + 1),
+                b'[' | b'{' => {
+                    depth += 1;
+                    self.at += 1;
+                }
+                b']' | b'}' => {
+                    depth -= 1;
+                    self.at += 1;
+                }
                 _ => self.skip_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.')),
             }
             if depth == 0 {
@@ -78,8 +84,10 @@ impl<'j> Cursor<'j> {
 
     /// Reads the string that starts here.
     pub fn string(&mut self) -> Literal<'j> {
-        let (start, raw) = (self.at + 1, self.raw_string());
-        let (mut value, mut rest) = (String::new(), raw);
+        let start = self.at + 1;
+        let raw = self.raw_string();
+        let mut value = String::new();
+        let mut rest = raw;
         while let Some(at) = memchr::memchr(b'\\', rest.as_bytes()) {
             let Escape { character, length } = Escape::read(&rest[at..]);
             value.reserve(rest.len());
@@ -96,7 +104,8 @@ impl Literal<'_> {
     /// The new texts must need no escaping.
     pub fn locate(&self, edits: &mut [Edit]) {
         edits.sort_by_key(|(range, _)| range.start);
-        let (mut in_value, mut in_raw) = (0, 0);
+        let mut in_value = 0;
+        let mut in_raw = 0;
         let mut advance = |to: usize| {
             while in_value < to || !self.raw.is_char_boundary(in_raw) {
                 let escape = (self.raw.as_bytes()[in_raw] == b'\\').then(|| Escape::read(&self.raw[in_raw..]));
@@ -105,7 +114,8 @@ impl Literal<'_> {
             }
             self.start + in_raw
         };
-        let (mut start, mut covered) = (0, 0);
+        let mut start = 0;
+        let mut covered = 0;
         for (range, _) in edits {
             // Edits that overlap must still overlap afterwards.
             if range.start >= covered {

@@ -8,7 +8,8 @@ pub type Edit = (Range<usize>, String);
 /// Makes edits. Ranges that overlap are replaced as a whole, by the first one's text.
 pub fn apply(text: &[u8], mut edits: Vec<(Range<usize>, impl AsRef<[u8]>)>) -> Vec<u8> {
     edits.sort_by_key(|(range, _)| range.start);
-    let (mut edited, mut end) = (Vec::with_capacity(text.len()), 0);
+    let mut edited = Vec::with_capacity(text.len());
+    let mut end = 0;
     for (range, replacement) in edits {
         if range.start >= end {
             edited.extend_from_slice(&text[end..range.start]);

@@ -31,14 +31,14 @@ pub enum Evidence {
     Refused(Box<Declaration>, Refusal),
 }
 
-/// What is sent, by whom, where to and why.
+/// The description of a request: its sender, destination, purpose and highest cost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Declaration {
-    /// When it was asked for.
+    /// The time of the request.
     pub at: Wall,
-    /// Who asked.
+    /// The sender's name.
     pub sender: String,
-    /// What for.
+    /// The purpose of the request.
     pub purpose: String,
     /// The destination's name in the policy.
     pub destination: String,
@@ -54,7 +54,7 @@ pub struct Declaration {
     pub hash: [u8; 32],
     /// The length of the payload before its reduction.
     pub wanted: u64,
-    /// What the reduction took out.
+    /// The counts of removed values.
     pub removed: Removed,
     /// Lets reports recognise content that was sent before.
     pub chunks: Sample,
@@ -97,7 +97,7 @@ impl Evidence {
     }
 }
 
-/// What the format `outbound/2` adds to [`Evidence`].
+/// The fields that the format `outbound/2` adds to [`Evidence`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Details {
@@ -139,7 +139,7 @@ pub enum Job {
 pub struct Piece {
     /// The transmission.
     pub transmission: u64,
-    /// What happened.
+    /// The declaration, outcome or refusal.
     pub evidence: Evidence,
     /// Empty in the format `outbound/1`.
     pub details: Details,

@@ -49,7 +49,7 @@ pub(super) enum Part {
     Switch(Channel),
 }
 
-/// What the enclosing objects say about a value.
+/// The context that a value inherits from its enclosing objects.
 #[derive(Clone, Default)]
 struct Scope {
     indexes: Vec<u64>,
@@ -87,7 +87,9 @@ impl Layout<'_> {
         match json.as_bytes().first().filter(|_| scope.depth <= DEPTH) {
             Some(b'[') => {
                 let items: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
-                items.into_iter().for_each(|item| self.walk(item.get(), scope.clone(), found));
+                for item in items {
+                    self.walk(item.get(), scope.clone(), found);
+                }
             }
             Some(b'{') => self.object(json, scope, found),
             _ => {}
@@ -112,7 +114,11 @@ impl Layout<'_> {
             {
                 let channel = (self.is_event && is_streamed && !scope.is_batch)
                     .then(|| Channel { indexes: scope.indexes.clone(), field });
-                channel.iter().filter(|_| scope.is_choice).for_each(|it| found(Part::Switch(it.clone())));
+                if scope.is_choice
+                    && let Some(channel) = &channel
+                {
+                    found(Part::Switch(channel.clone()));
+                }
                 // The requests of a batch are not at hand, so only the text shows that it is structured output.
                 let is_json = self.contains_json(kind, field) || (scope.is_batch && contains_object(value));
                 let escapes = 1 + usize::from(is_json);

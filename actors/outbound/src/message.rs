@@ -1,4 +1,4 @@
-//! What senders, boundaries, the purse and carriers ask each other.
+//! The protocol between senders, boundaries, the purse and carriers.
 
 use super::cost::{Account, Amount, Usage};
 use super::evidence::{Declaration, Details, Job};
@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 /// Asks a boundary to let a payload out; [`prepare`](super::request::prepare) makes one.
 ///
-/// The question's id names the transmission, so a repeated question is the same transmission. Its upper 32 bits name
+/// The request's id names the transmission, so a repeated request is the same transmission. Its upper 32 bits name
 /// the sender's session and the lower ones count up. It is below [`TRANSMISSIONS`](super::evidence::TRANSMISSIONS).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
-    /// What the evidence will say.
+    /// The description of the request, for its evidence.
     pub declaration: Box<Declaration>,
     /// The accounts that pay for it, or why the policy forbids it. Then only the attempt is recorded.
     pub accounts: Result<Vec<Account>, String>,
@@ -29,7 +29,7 @@ question!(Release => Outcome = "outbound.release/2");
 pub struct Transmit {
     /// The transmission.
     pub transmission: u64,
-    /// What leaves.
+    /// The reduced payload.
     pub payload: Blob,
 }
 question!(Transmit => Outcome = "outbound.transmit/2");
@@ -70,16 +70,16 @@ pub(super) fn readdress<A: Question, B: Question>(to: To<A>) -> To<B> {
     Directory::known(to.process()).of_child(to.child())
 }
 
-/// What came of a transmission.
+/// The outcome of a transmission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// The destination has answered.
     Answered {
         /// The HTTP status.
         status: u16,
-        /// The length of the answer, as far as it arrived.
+        /// The length of the reply, as far as it arrived.
         back: u64,
-        /// The tokens that it used. `None` if the answer does not say, or broke off.
+        /// The tokens that it used. `None` if the reply does not say, or broke off.
         usage: Option<Usage>,
     },
     /// It may have left.
@@ -130,14 +130,14 @@ pub struct Reserve {
     pub transmission: u64,
     /// The incarnation of the boundary. Only it may use the reservation or cancel it.
     pub holder: u64,
-    /// How much.
+    /// The amount to reserve.
     pub amount: Amount,
     /// Each of these is charged the whole amount.
     pub accounts: Vec<Account>,
 }
 question!(Reserve => Grant = "outbound.reserve/2");
 
-/// The answer to [`Reserve`].
+/// The reply to [`Reserve`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Grant {
     /// The amount is reserved, and this is left in the tightest account.
@@ -158,18 +158,18 @@ question!(Settle => () = "outbound.settle/2");
 pub struct SettleJobs(pub Vec<Settlement>);
 question!(SettleJobs => () = "outbound.settle/3");
 
-/// What one transmission has cost.
+/// The final cost of one transmission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settlement {
     /// The transmission.
     pub transmission: u64,
     /// Its own cost.
     pub cost: Amount,
-    /// What its reply said about a job.
+    /// The job that its reply started or reported.
     pub job: Option<Job>,
 }
 
-/// Bars a transmission for good. The answer is `false` if it may have left before.
+/// Bars a transmission for good. The reply is `false` if it may have left before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancel {
     /// The transmission.

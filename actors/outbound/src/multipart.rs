@@ -22,7 +22,8 @@ pub fn parts(body: &[u8]) -> Option<Vec<Part<'_>>> {
     let form = Some(body.trim_ascii_start()).filter(|form| form.starts_with(b"--"))?;
     let line = memmem::find(&form[..form.len().min(LINE_BYTES)], b"\r\n").filter(|line| *line > 2)?;
     let delimiter = [b"\r\n", &form[..line]].concat();
-    let (mut parts, mut start) = (Vec::new(), body.len() - form.len() + line);
+    let mut parts = Vec::new();
+    let mut start = body.len() - form.len() + line;
     for end in memmem::find_iter(body, &delimiter) {
         let next = end + delimiter.len();
         let is_last = body[next..].starts_with(b"--");

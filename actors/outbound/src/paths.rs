@@ -39,7 +39,8 @@ fn names(dotted: &str) -> Vec<Step> {
 
 fn parse(path: &str) -> Option<Vec<Step>> {
     let rooted = path.strip_prefix(['$', '#']).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[', '/']));
-    let (mut rest, mut steps) = (rooted.unwrap_or(path), Vec::new());
+    let mut rest = rooted.unwrap_or(path);
+    let mut steps = Vec::new();
     while !rest.is_empty() {
         if rest.starts_with("..") {
             steps.push(Step::Descend);
@@ -87,7 +88,7 @@ fn segment<'t>(text: &'t str, steps: &mut Vec<Step>) -> Option<&'t str> {
     Some(rest)
 }
 
-/// What remains of the paths that lead to a value.
+/// The remaining steps of the paths that lead to a value.
 #[derive(Debug, Default)]
 pub(super) struct Remaining<'p>(Vec<&'p [Step]>);
 
@@ -113,7 +114,7 @@ impl<'p> Remaining<'p> {
         self.0.iter().any(|path| path.is_empty())
     }
 
-    /// What remains at a field. A name with dots takes a step for each of its parts.
+    /// The remaining steps at a field. A name with dots takes a step for each of its parts.
     pub fn field(&self, name: &str) -> Remaining<'p> {
         let step = |path: &'p [Step], part: &str| match path {
             [Step::Name(wanted), rest @ ..] if wanted == part => Some(rest),
@@ -133,7 +134,7 @@ impl<'p> Remaining<'p> {
         inner
     }
 
-    /// What remains at an item of a list. A path need not mention the list.
+    /// The remaining steps at an item of a list. A path need not mention the list.
     pub fn item(&self, index: usize) -> Remaining<'p> {
         let mut inner = Remaining::default();
         for &path in &self.0 {

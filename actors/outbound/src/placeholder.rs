@@ -77,7 +77,7 @@ impl Naming {
         format!("{PERSON}{id}@{}.invalid", if address.starts_with('+') { "phone" } else { "people" })
     }
 
-    /// What must be replaced although no pattern matches: earlier secrets, and text in the form of a placeholder,
+    /// The ranges to replace although no pattern matches: earlier secrets, and text in the form of a placeholder,
     /// which would otherwise come back as that placeholder's value.
     pub(super) fn reserved(&self, text: &[u8]) -> Vec<Range<usize>> {
         if self.key.is_none() {
@@ -103,7 +103,7 @@ pub(super) fn beginnings(text: &[u8]) -> impl Iterator<Item = usize> {
     BEGINNINGS.iter().flat_map(move |finder| finder.find_iter(text))
 }
 
-/// What has the form of a hashed placeholder, in no particular order.
+/// The ranges that have the form of a hashed placeholder, in no particular order.
 pub(super) fn find(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
     beginnings(text).filter_map(|at| Some(at..at + length(&text[at..])?))
 }

@@ -1,4 +1,4 @@
-//! What may leave, where to, for whom and at what cost: a TOML file. The book's chapter *Gateway reference* lists its keys.
+//! The policy: a TOML file of destinations, senders and budgets. The book's chapter *Gateway reference* lists its keys.
 //!
 //! A destination that the file does not name gets nothing.
 
@@ -37,7 +37,7 @@ pub struct Policy {
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Destination {
-    /// Where it is.
+    /// The base address.
     pub url: Url,
     /// How far it is trusted.
     #[serde(default)]
@@ -180,13 +180,13 @@ fn is_url(text: &str) -> bool {
     is_plain && rest.starts_with(|first| first != '/' && first != ':')
 }
 
-/// What is wrong with a policy.
+/// An error in a policy file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {message}")]
 pub struct PolicyError {
     /// The line, from 1.
     pub line: usize,
-    /// What is wrong there, and what to write instead.
+    /// The problem and its remedy.
     pub message: String,
 }
 

@@ -4,7 +4,7 @@
 //! reservation that is never settled stays spent. The purse also decides, once, whether a transmission may leave.
 //!
 //! Every entry of the log replaces one value. So the log is compacted by appending all values again and cutting off
-//! what came before, and a crash in between does no harm. Answers wait until all changes before them are durable.
+//! what came before, and a crash in between does no harm. Replies wait until all changes before them are durable.
 
 use super::cost::{Account, Amount};
 use super::evidence::Job;
@@ -32,11 +32,11 @@ component::hears! {
     /// Messages that a purse receives.
     #[non_exhaustive]
     pub enum Input {
-        /// Before something is spent.
+        /// A boundary wants to release a transmission.
         Reserve(Ask<Reserve>),
-        /// After that.
+        /// A boundary reports what transmissions have cost.
         Settle(Ask<Settle>),
-        /// Instead of that.
+        /// A boundary will not release a transmission.
         Cancel(Ask<Cancel>),
         /// From reports.
         Balances(Ask<Balances>),
@@ -59,7 +59,7 @@ enum State {
 enum Entry {
     /// The state of a transmission.
     State(u64, State),
-    /// What is spent or reserved in an account.
+    /// The amount that is spent or reserved in an account.
     Balance(Account, Amount),
     /// The transmissions of a session up to this one are forgotten, unless they have a state.
     Forgotten(u64),
@@ -76,7 +76,7 @@ struct JobState {
     reported: Option<Amount>,
 }
 
-/// An answer that waits for the disk.
+/// A reply that waits for the disk.
 #[derive(Clone, Debug)]
 enum Held {
     Reserve(Call<Reserve>, Grant),
@@ -114,28 +114,29 @@ impl Service for PurseV2 {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("purse.log", ctx, |entry| entries.push(entry))?;
-        let (states, ended, forgotten, balances, jobs, job_order, unwritten, held) = Default::default();
         let mut purse = PurseV2 {
             config: Arc::clone(config),
             due: log.next(),
             log,
-            states,
-            ended,
-            forgotten,
-            balances,
-            jobs,
-            job_order,
-            unwritten,
-            held,
+            states: BTreeMap::new(),
+            ended: VecDeque::new(),
+            forgotten: BTreeMap::new(),
+            balances: BTreeMap::new(),
+            jobs: BTreeMap::new(),
+            job_order: BTreeMap::new(),
+            unwritten: Vec::new(),
+            held: Vec::new(),
         };
-        entries.into_iter().for_each(|entry| purse.apply(entry));
+        for entry in entries {
+            purse.apply(entry);
+        }
         Ok(purse)
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.unwritten.len().max(self.held.len()) >= BATCH || ctx.choose("purse.small_batch") {
             self.wake((), ctx)?;
-            // The disk refuses. The question will be repeated.
+            // The disk refuses. The request will be repeated.
             if !self.held.is_empty() {
                 return Ok(());
             }
@@ -144,11 +145,15 @@ impl Service for PurseV2 {
             Input::Reserve(Ask { call, question }) => Held::Reserve(call, self.reserve(question)),
             Input::Cancel(Ask { call, question }) => Held::Cancel(call, self.cancel(question)),
             Input::Settle(Ask { call, question: Settle(costs) }) => {
-                costs.into_iter().for_each(|(transmission, cost)| self.settle(transmission, cost, State::Spent));
+                for (transmission, cost) in costs {
+                    self.settle(transmission, cost, State::Spent);
+                }
                 Held::Settle(call)
             }
             Input::SettleJobs(Ask { call, question: SettleJobs(all) }) => {
-                all.into_iter().for_each(|settlement| self.settle_job(settlement));
+                for settlement in all {
+                    self.settle_job(settlement);
+                }
                 Held::SettleJobs(call)
             }
             Input::Balances(Ask { call, .. }) => {
@@ -188,7 +193,8 @@ impl PurseV2 {
     }
 
     fn left(&self, account: &Account) -> Amount {
-        let (limit, spent) = (account.limit, self.spent(account));
+        let limit = account.limit;
+        let spent = self.spent(account);
         let left = |limit: u64, spent| if limit == u64::MAX { limit } else { limit.saturating_sub(spent) };
         Amount {
             bytes: left(limit.bytes, spent.bytes),
@@ -220,7 +226,7 @@ impl PurseV2 {
 
     fn cancel(&mut self, Cancel { transmission, holder }: Cancel) -> bool {
         match self.state(transmission) {
-            // The question of an earlier incarnation may arrive after a later one has released the payload.
+            // The request of an earlier incarnation may arrive after a later one has released the payload.
             Some(State::Reserved(known)) if known.holder != holder => return false,
             Some(State::Spent) => return false,
             Some(State::Reserved(_)) => self.settle(transmission, Amount::default(), State::Barred),

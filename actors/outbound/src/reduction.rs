@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
-/// What is left of a secret that gets no placeholder.
+/// The replacement of a secret that gets no placeholder.
 pub(super) const REMOVED: &str = "[removed]";
 /// How the placeholder of an address begins.
 pub const PLACEHOLDER: &str = placeholder::PERSON;
@@ -36,11 +36,11 @@ pub struct Reducer<'p> {
     naming: Naming,
     /// The lifetime is part of the public interface.
     policy: PhantomData<&'p str>,
-    /// What it has taken out so far.
+    /// The counts of the values removed so far.
     pub removed: Removed,
     /// The placeholder of each value.
     pub placeholders: BTreeMap<String, String>,
-    /// What it has passed without inspection.
+    /// The content that has passed without inspection.
     pub uninspected: Uninspected,
     pub(super) opened: Opened,
 }
@@ -81,7 +81,8 @@ impl<'p> Reducer<'p> {
         let secrets = seen.secrets().into_iter().chain(self.naming.reserved(text));
         found.extend(secrets.map(|secret| (secret, REMOVED.to_owned())));
         merge(&mut found);
-        let (secrets, mut people) = (found.len(), Vec::new());
+        let secrets = found.len();
+        let mut people = Vec::new();
         for (range, address) in (self.trust != Trust::Own).then(|| seen.people()).into_iter().flatten() {
             let next = found[..secrets].partition_point(|(secret, _)| secret.end <= range.start);
             match found[next..secrets].first().map(|(secret, _)| secret.start).filter(|start| *start < range.end) {
@@ -108,8 +109,11 @@ impl<'p> Reducer<'p> {
     /// The edits of a text that the client got with its placeholders, which must keep their meaning.
     pub(super) fn unrestored(&mut self, text: &[u8]) -> Vec<Edit> {
         let mut masked = text.to_vec();
-        placeholder::find(text).for_each(|range| masked[range].fill(0));
-        let (mut edits, mut start) = (Vec::new(), 0);
+        for range in placeholder::find(text) {
+            masked[range].fill(0);
+        }
+        let mut edits = Vec::new();
+        let mut start = 0;
         for between in masked.split(|byte| *byte == 0) {
             if !between.is_empty() {
                 edits.extend(shifted(self.edits(between, Vec::new()), start));

@@ -1,4 +1,4 @@
-//! Reads a destination's answer while it passes: notes the tokens that it reports, and puts values back.
+//! Reads a destination's reply while it passes: notes the tokens that it reports, and puts values back.
 
 use super::billing::{Meter, Quote};
 use super::message::{Outcome, Receipt};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub use super::layout::asks_for_json;
 
-/// An answer on its way to the sender.
+/// A reply on its way to the sender.
 #[derive(Debug)]
 pub struct Reply {
     meter: Meter,
@@ -19,7 +19,7 @@ pub struct Reply {
 }
 
 impl Reply {
-    /// Begins to read an answer. `placeholders` are those of the request.
+    /// Begins to read a reply. `placeholders` are those of the request.
     pub fn new(status: u16, content_type: &str, placeholders: BTreeMap<String, String>) -> Reply {
         Reply::quoted(Quote::default(), status, content_type, placeholders)
     }
@@ -57,7 +57,7 @@ impl Reply {
         self.restorer.is_active() || self.meter.edits()
     }
 
-    /// Whether a value could not be put back, because the answer is too large to parse.
+    /// Whether a value could not be put back, because the reply is too large to parse.
     /// Check this before you pass on what [`Reply::push`] or [`Reply::finish`] has returned.
     pub fn has_unrestored_values(&self) -> bool {
         self.restorer.has_failed
@@ -68,13 +68,13 @@ impl Reply {
         self.restorer.push(&self.meter.push(bytes))
     }
 
-    /// The answer has ended. Returns what was held back.
+    /// The reply has ended. Returns what was held back.
     pub fn finish(&mut self) -> Vec<u8> {
         let rest = self.meter.finish();
         [self.restorer.push(&rest), self.restorer.finish()].concat()
     }
 
-    /// The outcome as it stands. An answer that broke off may have used more tokens than it has reported.
+    /// The outcome as it stands. A reply that broke off may have used more tokens than it has reported.
     pub fn outcome(&self) -> Outcome {
         self.receipt().outcome
     }

@@ -21,14 +21,14 @@ use std::collections::BTreeMap;
 /// The longest address, in bytes. Evidence has all of it.
 const URL_BYTES: usize = 1_024;
 
-/// What somebody wants to send.
+/// A request before the policy is applied.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Request<'r> {
     /// The destination's name in the policy.
     pub destination: &'r str,
-    /// Who sends it.
+    /// The sender's name.
     pub sender: &'r str,
-    /// What for.
+    /// The purpose of the request.
     pub purpose: &'r str,
     /// The HTTP method.
     pub method: &'r str,
@@ -36,20 +36,20 @@ pub struct Request<'r> {
     pub path: &'r str,
     /// The body.
     pub payload: &'r [u8],
-    /// When.
+    /// The time of the request.
     pub at: Wall,
 }
 
 /// A request after the policy has been applied.
 #[derive(Clone, Debug)]
 pub struct Prepared {
-    /// What the evidence will say.
+    /// The description of the request, for its evidence.
     pub declaration: Box<Declaration>,
     /// See [`Release::accounts`].
     pub accounts: Result<Vec<Account>, String>,
-    /// What may leave.
+    /// The reduced payload.
     pub payload: Vec<u8>,
-    /// The placeholder of each value. Only the sender keeps them, to restore the answer.
+    /// The placeholder of each value. Only the sender keeps them, to restore the reply.
     pub placeholders: BTreeMap<String, String>,
     /// Whether the payload was changed to ask for a count of tokens, which its sender does not expect.
     pub adds_usage: bool,
@@ -61,7 +61,7 @@ pub struct Prepared {
 pub struct Examined {
     /// The request.
     pub prepared: Prepared,
-    /// What leaves without inspection.
+    /// The content that leaves without inspection.
     pub uninspected: Uninspected,
     /// How it is billed.
     pub quote: Quote,
@@ -97,7 +97,7 @@ pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: 
 }
 
 impl Prepared {
-    /// The question for a boundary.
+    /// The request for a boundary.
     pub fn release(self, via: To<Transmit>) -> Release {
         Release { declaration: self.declaration, accounts: self.accounts, payload: self.payload.into(), via }
     }
@@ -135,7 +135,8 @@ impl Examined {
         self.prepared.adds_usage = self.quote.adds_usage;
         declared.chunks = Sample::of(&payload);
         self.uninspected = reducer.uninspected;
-        (self.prepared.payload, self.prepared.placeholders) = (payload, reducer.placeholders);
+        self.prepared.payload = payload;
+        self.prepared.placeholders = reducer.placeholders;
         Ok(accounts)
     }
 }

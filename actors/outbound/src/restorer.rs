@@ -114,14 +114,15 @@ struct TailByte {
 
 impl Restorer {
     pub(super) fn new(status: u16, content_type: &str, placeholders: BTreeMap<String, String>) -> Restorer {
-        let form = match content_type.to_ascii_lowercase() {
+        let media_type = content_type.to_ascii_lowercase();
+        let form = match status {
             // A range of a file must keep its length.
-            _ if status == 206 => Form::Binary,
-            it if ["event-stream", "ndjson", "jsonl"].iter().any(|kind| it.contains(kind)) => Form::Lines,
-            it if it.contains("json") => Form::Json,
-            it if it.starts_with("text/") => Form::Text,
-            it if it.contains("+xml") => Form::Unknown,
-            it if ["audio/", "image/", "video/"].iter().any(|kind| it.starts_with(kind)) => Form::Binary,
+            206 => Form::Binary,
+            _ if ["event-stream", "ndjson", "jsonl"].iter().any(|kind| media_type.contains(kind)) => Form::Lines,
+            _ if media_type.contains("json") => Form::Json,
+            _ if media_type.starts_with("text/") => Form::Text,
+            _ if media_type.contains("+xml") => Form::Unknown,
+            _ if ["audio/", "image/", "video/"].iter().any(|kind| media_type.starts_with(kind)) => Form::Binary,
             _ => Form::Unknown,
         };
         Restorer { form, own: Values::of(placeholders), ..Restorer::default() }
@@ -150,7 +151,8 @@ impl Restorer {
             };
             return if is_clear || self.unread.len() >= SAMPLE_BYTES { self.decide() } else { Vec::new() };
         }
-        let (mut passed, mut rest) = (Vec::new(), bytes);
+        let mut passed = Vec::new();
+        let mut rest = bytes;
         while !rest.is_empty() {
             let has_lines = self.form == Form::Lines || (self.form == Form::Json && !self.is_past_first_line);
             let end = has_lines.then(|| memchr::memchr(b'\n', rest)).flatten();
@@ -179,7 +181,8 @@ impl Restorer {
             return if self.form == Form::Wide { self.wide() } else { self.read() };
         }
         let mut passed = self.piece(0);
-        (self.is_long, self.may_be_signed) = (false, false);
+        self.is_long = false;
+        self.may_be_signed = false;
         self.tails.remove(&Channel::default());
         passed.extend(self.release());
         passed
@@ -239,7 +242,8 @@ impl Restorer {
     fn wide(&mut self) -> Vec<u8> {
         let file = std::mem::take(&mut self.unread);
         let Some(wide) = Wide::decode(&file) else { return file };
-        let (text, mut edits) = (wide.text.as_bytes(), Vec::new());
+        let text = wide.text.as_bytes();
+        let mut edits = Vec::new();
         let escapes = usize::from(is_json(text));
         for start in beginnings(text) {
             let Some((range, value)) = self.edit(text, start, escapes) else { continue };

@@ -148,7 +148,8 @@ impl Rates {
     pub fn charge(&self, counts: Counts, tiers: &[&str]) -> Charge {
         if let Some(long) = self.long.filter(|long| counts.context() > long.above) {
             let Long { cached, cache_write, cache_write_long, .. } = long;
-            let (input, output) = (Some(long.input), Some(long.output));
+            let input = Some(long.input);
+            let output = Some(long.output);
             let rates = Rates { input, output, cached, cache_write, cache_write_long, long: None, ..self.clone() };
             return rates.charge(counts, tiers);
         }

@@ -65,7 +65,8 @@ impl<'r> Part<'r> {
 
 /// Whether two texts in a row have a finding that neither has alone.
 fn completes(first: &[u8], second: &[u8], reducer: &mut Reducer<'_>) -> bool {
-    let (end, start) = (&first[first.len().saturating_sub(END_BYTES)..], &second[..second.len().min(END_BYTES)]);
+    let end = &first[first.len().saturating_sub(END_BYTES)..];
+    let start = &second[..second.len().min(END_BYTES)];
     let joined = reducer.edits(&[end, start].concat(), Vec::new());
     if joined.is_empty() {
         return false;

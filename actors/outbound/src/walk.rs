@@ -58,7 +58,8 @@ impl Walk<'_, '_> {
 
     /// Inspects a value without recursion.
     fn flat(&mut self) {
-        let (mut cursor, mut field) = (self.cursor, Cow::from(""));
+        let mut cursor = self.cursor;
+        let mut field = Cow::from("");
         cursor.skip(|mut at| {
             let literal = at.string();
             self.inspect(&literal, if at.is_after_name() { "" } else { &field }, Class::Text, Vec::new());
@@ -70,10 +71,12 @@ impl Walk<'_, '_> {
     }
 
     fn list(&mut self, field: &str, place: Place, depth: usize) -> Option<()> {
-        let (mut lines, mut parts) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut parts = Vec::new();
         let has_messages = matches!(place, Place::Message | Place::Item);
         self.cursor.at += 1;
-        let (outer, mut kept_end) = (std::mem::take(&mut self.remaining), None);
+        let outer = std::mem::take(&mut self.remaining);
+        let mut kept_end = None;
         for index in 0.. {
             self.remaining = outer.item(index);
             match self.cursor.peek() {
@@ -118,7 +121,8 @@ impl Walk<'_, '_> {
             0 | 1 => Vec::new(),
             _ => disjoint_secrets(&literals().fold(String::new(), |all, piece| all + &piece.value + separator)),
         };
-        let (mut secrets, mut start) = (&secrets[..], 0);
+        let mut secrets = &secrets[..];
+        let mut start = 0;
         for literal in literals() {
             let end = start + literal.value.len();
             secrets = &secrets[secrets.iter().take_while(|secret| secret.end <= start).count()..];
@@ -134,14 +138,17 @@ impl Walk<'_, '_> {
     /// With `parts`, the field `text` is left to the enclosing list.
     fn object(&mut self, place: Place, depth: usize, mut parts: Option<&mut Vec<usize>>) -> Option<()> {
         self.cursor.at += 1;
-        let (first, tag) = (self.cursor, OnceCell::new());
-        let (mut outer, mut kept_end) = (std::mem::take(&mut self.remaining), None);
+        let first = self.cursor;
+        let tag = OnceCell::new();
+        let mut outer = std::mem::take(&mut self.remaining);
+        let mut kept_end = None;
         // A request in a batch loses the same fields as one that is sent alone.
         if place == Place::Request {
             outer.begin(self.drop);
         }
         while self.cursor.peek() != b'}' {
-            let (start, name) = (self.cursor.at, self.cursor.string());
+            let start = self.cursor.at;
+            let name = self.cursor.string();
             let field = &*name.value;
             self.remaining = outer.field(field);
             if self.remaining.is_match() {
@@ -174,7 +181,8 @@ fn disjoint_secrets(text: &str) -> Vec<Range<usize>> {
 
 /// Looks ahead through an object. Parsers disagree about two `type` fields, so such an object has no tag.
 fn read_tag(mut cursor: Cursor<'_>) -> Tag {
-    let (mut tag, mut has_type) = (Tag::default(), false);
+    let mut tag = Tag::default();
+    let mut has_type = false;
     while cursor.peek() != b'}' {
         match (&*cursor.string().value, cursor.peek()) {
             ("type", _) if std::mem::replace(&mut has_type, true) => return Tag::default(),

@@ -36,7 +36,8 @@ impl Encoding {
     fn decode(self, file: &[u8]) -> Option<Wide> {
         let is_marked = self.unit(file, 0)? == BYTE_ORDER_MARK;
         let mut wide = Wide { text: String::new(), is_marked, encoding: self };
-        let (mut at, mut flaws) = (wide.start(), 0);
+        let mut at = wide.start();
+        let mut flaws = 0;
         while at + self.width <= file.len() {
             let character = self.character(file, at);
             // Logs have escape sequences for colours.
@@ -117,7 +118,8 @@ pub(super) fn is_misread(text: &str) -> bool {
 
 /// Turns ranges of `text` without its zero bytes into ranges of `text`.
 pub(super) fn locate_misread<T>(text: &str, edits: &mut [(Range<usize>, T)]) {
-    let (mut at, mut kept) = (0, 0);
+    let mut at = 0;
+    let mut kept = 0;
     for offset in offsets(edits) {
         while kept < *offset {
             kept += usize::from(text.as_bytes()[at] != 0);

@@ -37,7 +37,7 @@ pub const NAME_MAX: usize = 64;
 pub struct Saved {
     /// The file's new version; the first is 1.
     pub version: u64,
-    /// What survives a power loss.
+    /// Whether the file's name survives a power loss.
     pub durability: Durability,
 }
 

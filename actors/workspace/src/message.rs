@@ -1,8 +1,8 @@
 //! The protocol between editors and the programs that share a workspace.
 //!
-//! A question that is repeated while it is being served is dropped. Later repetitions are executed again, which is
+//! A request that is repeated while it is being served is dropped. Later repetitions are executed again, which is
 //! harmless: the same content is saved as another version, and events that are appended again have the same keys. A
-//! question that cannot be served now gets no answer, and the sender retries.
+//! request that cannot be served now gets no reply, and the sender retries.
 
 use crate::ledger::{Event, NewEvent};
 use contract::Duration;
@@ -24,7 +24,7 @@ pub enum Ask {
         #[serde(with = "shared_events")]
         events: Arc<Vec<NewEvent>>,
     },
-    /// Read the ledger from that event on; the answer may begin earlier.
+    /// Read the ledger from that event on; the reply may begin earlier.
     Read { from: u64 },
     /// Leave an empty lock file behind, like an older version that dies between creating and writing it.
     Litter { domain: String },
@@ -32,7 +32,7 @@ pub enum Ask {
 
 component::question!(Ask => Answer = "workspace.ask/1");
 
-/// A program's answer.
+/// A program's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "an answer is documented as a whole")]
 pub enum Answer {

@@ -15,7 +15,7 @@ use shared::Tried;
 
 pub use ledger::Memory;
 
-/// A question and the call to answer.
+/// A request and the call to answer.
 pub type Request = component::Ask<Ask>;
 
 /// An operation.
@@ -40,7 +40,7 @@ pub enum Outcome {
     Started(Box<Locker>),
     /// The sweep is done.
     Swept,
-    /// What is now known of the ledger, and the answers to the requests, in order.
+    /// The new memory of the ledger, and the replies to the requests, in order.
     Done(Memory, Vec<Answer>),
     /// Run the same operation again, with this memory.
     Onward(Memory),
@@ -57,8 +57,8 @@ impl Work {
     }
 }
 
-/// How many questions at the head of a queue form the next batch of at most `events` events. The first append always
-/// fits; a question of another kind ends the batch.
+/// How many requests at the head of a queue form the next batch of at most `events` events. The first append always
+/// fits; a request of another kind ends the batch.
 pub fn group<'q>(queue: impl Iterator<Item = &'q Ask>, events: usize) -> usize {
     let mut sum = 0;
     let fits = queue.map(|ask| wanted(ask).len()).enumerate().take_while(|(nth, count)| {
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
     use crate::ledger::NewEvent;
 
-    /// An append of that many events; for 0, a question of another kind.
+    /// An append of that many events; for 0, a request of another kind.
     fn question(events: usize) -> Ask {
         let event = NewEvent { domain: String::new(), key: String::new(), payload: "1".to_owned() };
         if events > 0 { Ask::Append { events: vec![event; events].into() } } else { Ask::Read { from: 1 } }

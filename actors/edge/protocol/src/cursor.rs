@@ -7,7 +7,7 @@ use crate::message::{Record, Rows, Scan};
 use component::question;
 use serde::{Deserialize, Serialize};
 
-/// What a reader has read so far. Store it with the results of reading.
+/// The position of a reader. Store it with the results of reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Cursor {
@@ -36,12 +36,12 @@ impl Cursor {
     }
 
     /// Asks for the last record again. A reader that must use [`Scan`] sends this after reading the next page, and uses
-    /// that page only if [`Cursor::matches`] the answer.
+    /// that page only if [`Cursor::matches`] the reply.
     pub const fn probe(self) -> Scan {
         Scan { from: self.lsn, limit: 1 }
     }
 
-    /// Whether the answer to [`Cursor::probe`] has the same record, or a gap that damage has left in its place.
+    /// Whether the reply to [`Cursor::probe`] has the same record, or a gap that damage has left in its place.
     pub fn matches(self, answer: &Rows) -> bool {
         self.lsn == 0 || answer.rows.first().is_some_and(|(lsn, record)| *lsn > self.lsn || record.id == self.record)
     }
@@ -59,7 +59,7 @@ fn mix(value: u64) -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Follow {
-    /// What it has read.
+    /// The reader's position.
     pub cursor: Cursor,
     /// The maximum number of rows.
     pub limit: u64,
@@ -73,7 +73,7 @@ impl Follow {
     }
 }
 
-/// The ledger's answer to [`Follow`].
+/// The ledger's reply to [`Follow`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Followed {

@@ -1,4 +1,4 @@
-//! What edge custody shares with the outbound gateway. Programs use these modules through the crate `edge`.
+//! The messages and planted defects that edge custody shares with the outbound gateway. Programs use these modules through the crate `edge`.
 
 pub mod cursor;
 pub mod message;

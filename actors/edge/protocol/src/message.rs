@@ -28,7 +28,7 @@ pub struct Record {
 pub struct Ingest(pub Record);
 question!(Ingest => Ingested = "edge.ingest/1");
 
-/// The buffer's answer to [`Ingest`].
+/// The buffer's reply to [`Ingest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ingested {
     /// The record is durable; the client may drop it.
@@ -106,7 +106,7 @@ pub enum Ended {
 pub struct Submit(pub Record);
 question!(Submit => Submitted = "edge.submit/1");
 
-/// The ledger's answer to [`Submit`].
+/// The ledger's reply to [`Submit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Submitted {
     /// The record is now durable at this log sequence number.
@@ -146,7 +146,7 @@ pub struct Rows {
 pub struct Locate(pub Vec<u64>);
 question!(Locate => Located = "edge.locate/1");
 
-/// The answer to [`Locate`].
+/// The reply to [`Locate`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Located {
     /// How many records there are in each of its places.
@@ -169,7 +169,7 @@ impl Cordon {
     pub const PROVISIONAL: Cordon = Cordon { is_provisional: true };
 }
 
-/// The buffer's answer to [`Cordon`].
+/// The buffer's reply to [`Cordon`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Cordoned {

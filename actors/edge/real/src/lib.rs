@@ -122,7 +122,8 @@ impl Client {
     pub async fn put_as(&self, id: u64, payload: impl AsRef<[u8]>) -> Result<(), Error> {
         let payload: Blob = payload.as_ref().into();
         let bytes = payload.len();
-        let (first, longest) = (Duration::from_millis(500), Duration::from_secs(2));
+        let first = Duration::from_millis(500);
+        let longest = Duration::from_secs(2);
         let retry = Retry { first, longest, deadline: Some(self.deadline) };
         // An edge whose files are full or refuse to be written does not answer, so the next one is asked.
         let ingest = Ingest(Record { id, taken_at: Wall(0), payload });

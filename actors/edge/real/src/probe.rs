@@ -9,7 +9,7 @@ use contract::calls::Retry;
 use edge::message::{Ingest, Ingested, Locate, Located};
 use tokio::task::JoinSet;
 
-/// What one edge did with a record.
+/// The result of offering a record to one edge.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Finding {
     Stored,
@@ -22,10 +22,12 @@ impl Client {
     pub(crate) async fn probe(&self, ingest: &Ingest, within: Duration) -> Vec<Finding> {
         let within = within.max(Duration::from_millis(4));
         let once = |timeout| Retry { first: timeout, longest: timeout, deadline: Some(timeout) };
-        let (offer, locate) = (once(within / 4), once(within / 2));
+        let offer = once(within / 4);
+        let locate = once(within / 2);
         let mut probes = JoinSet::new();
         for (node, edge) in self.each_edge().await {
-            let (id, ingest) = (ingest.0.id, ingest.clone());
+            let id = ingest.0.id;
+            let ingest = ingest.clone();
             probes.spawn(async move {
                 match edge.ask(ingest, offer).await {
                     Ok(Ingested::Accepted) => Some(Finding::Stored),

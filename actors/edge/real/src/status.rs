@@ -10,13 +10,13 @@ use edge::message::{Locate, Located};
 const PRIMARY: &str = "primary";
 /// How long one node is asked.
 const DEADLINE: Duration = Duration::from_secs(1);
-/// Record ids in one question.
+/// Record ids in one request.
 const IDS_MAX: usize = 10_000;
 
 /// The edges and the primary, and where some records are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// What each node holds.
+    /// The record counts of each node.
     pub nodes: Vec<Holder>,
     /// For each record that was asked about: its node and place. `None` if no node that answered has it.
     pub records: Vec<Option<(String, Place)>>,
@@ -60,7 +60,7 @@ impl Client {
 async fn locate(node: client::Client, ids: Vec<u64>) -> Result<Located, AskError> {
     let retry = Retry { first: DEADLINE / 2, longest: DEADLINE / 2, deadline: Some(DEADLINE) };
     let mut all = Located { held: Vec::new(), records: Vec::new() };
-    // Without ids, one question still brings the sizes.
+    // Without ids, one request still brings the sizes.
     let (first, rest) = ids.split_at(ids.len().min(IDS_MAX));
     for page in std::iter::once(first).chain(rest.chunks(IDS_MAX)) {
         let answer = node.ask(Locate(page.to_vec()), retry).await?;

@@ -105,7 +105,9 @@ fn a_retry_that_meets_a_lower_limit_does_not_report_a_delivered_record_as_refuse
         rig.stop_node(1).await;
         let restart = async {
             tokio::time::sleep(Duration::from_millis(300)).await;
-            (0..2).for_each(|edge| rig.start_node(edge));
+            for edge in 0..2 {
+                rig.start_node(edge);
+            }
         };
         // A longer payload stands in for a lower limit.
         let (known, new, ()) = tokio::join!(client.put_as(id, [0; 5_000]), client.put([0; 5_000]), restart);

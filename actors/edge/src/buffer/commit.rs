@@ -32,6 +32,7 @@ impl Buffer {
         let mut undelivered = left_over(&held, commit, ctx);
         // Stranded and waiting records stay where they are.
         undelivered.retain(|record| self.staging.holds(record.id));
+        // Staging may hold the only copy, so it goes only after the undelivered records are durable again.
         let flushed = self.requeue(&undelivered, ctx);
         let certain = flushed && self.volatile.is_empty() && self.active.is_sound();
         let ended = if certain || self.config.planted.has(Defect::LostOnCommit) {
@@ -72,7 +73,9 @@ impl Buffer {
             ctx.mark(mark!("edge.requeued", records = batch.len()));
             if place.is_none() {
                 // They are still in staging, which the commit now keeps.
-                batch.iter().for_each(|record| self.keep_in_memory(record.clone(), None, ctx));
+                for record in batch {
+                    self.keep_in_memory(record.clone(), None, ctx);
+                }
             }
         }
         flushed

@@ -86,7 +86,7 @@ impl Service for EdgeBuffer {
 impl EdgeBuffer {
     fn on_cordon(&mut self, cordon: Cordon, ctx: &mut Ctx<'_, Self>) -> Cordoned {
         if !cordon.is_provisional || self.buffer.held() == 0 {
-            // A later question must not weaken an earlier promise.
+            // A later request must not weaken an earlier promise.
             self.is_provisional = cordon.is_provisional && (self.is_provisional || self.cordoned_until.is_none());
             self.begin_cordon(ctx);
         }
@@ -109,7 +109,7 @@ impl EdgeBuffer {
         self.buffer.is_cordoned = !self.config.defects.has(Defect::IgnoresCordon);
         if self.buffer.is_cordoned {
             // No file took these records, so their clients retry. Those without a client are also in staging.
-            self.buffer.volatile.retain(|_, (_, client)| client.is_none());
+            self.buffer.volatile.retain(|_, volatile| volatile.call.is_none());
         }
     }
 

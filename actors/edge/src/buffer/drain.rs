@@ -1,6 +1,6 @@
 //! The first phase of a pass: collects all records in one durable staging file, then hands them out in pages.
 
-use super::{Buffer, planted};
+use super::{Buffer, Volatile, planted};
 use crate::gate::Entry;
 use crate::message::{Drain, Page, Record};
 use crate::places::Places;
@@ -109,13 +109,16 @@ impl Buffer {
         if active_missing && self.config.planted.has(Defect::YieldsFromMemory) {
             return planted::yield_from_memory(self, ctx);
         }
-        let volatile: Vec<Record> = self.volatile.values().map(|(record, _)| record.clone()).collect();
+        let volatile: Vec<Record> = self.volatile.values().map(|volatile| volatile.record.clone()).collect();
         if !volatile.is_empty() || self.quarantine.exists() || !self.active.is_sound() {
             self.consolidate(volatile, ctx)?;
         }
         let records = self.staging.read_back(&mut ctx.disk())?;
-        for (id, (_, call)) in std::mem::take(&mut self.volatile) {
-            call.into_iter().for_each(|call| self.accept(id, call, ctx));
+        // Staging now has the volatile records durably, so their clients get their acknowledgements.
+        for (id, Volatile { call, .. }) in std::mem::take(&mut self.volatile) {
+            if let Some(call) = call {
+                self.accept(id, call, ctx);
+            }
         }
         assert!(self.volatile.is_empty(), "nothing is yielded while anything is volatile");
         Ok(records)

@@ -80,12 +80,20 @@ pub struct Buffer {
     /// Whether it confirms only records that the primary has.
     is_cordoned: bool,
     defects: storage::Planted,
-    /// Records that no file took, with the client waiting for each ack. Those acked earlier are also in staging.
-    volatile: BTreeMap<u64, (Record, Option<Call<Ingest>>)>,
+    /// Records that no file took, by id.
+    volatile: BTreeMap<u64, Volatile>,
     waiting: Waiting,
     gate: Gate,
     /// Whether a worker has been nudged and has not opened a pass since.
     nudged: bool,
+}
+
+/// A record that no file took.
+#[derive(Clone, Debug)]
+struct Volatile {
+    record: Record,
+    /// The request that waits for its acknowledgement. Without one, the record was accepted before and is in staging.
+    call: Option<Call<Ingest>>,
 }
 
 impl Service for Buffer {
@@ -206,8 +214,8 @@ impl Buffer {
             return ctx.mark(mark!("edge.volatile_full"));
         }
         ctx.mark(mark!("edge.volatile", id = id));
-        let (_, waiting) = self.volatile.entry(id).or_insert((record, call));
-        *waiting = call.or(*waiting);
+        let kept = self.volatile.entry(id).or_insert(Volatile { record, call });
+        kept.call = call.or(kept.call);
     }
 
     fn locate(&self, question: &Locate) -> Located {

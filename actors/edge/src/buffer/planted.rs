@@ -1,7 +1,7 @@
 //! What the buffer does wrong when a planted defect is switched on.
 
-use super::Buffer;
 use super::drain::discard;
+use super::{Buffer, Volatile};
 use crate::message::{Ended, Record};
 use crate::storage::DIRECTORY;
 use component::Ctx;
@@ -17,7 +17,7 @@ pub(super) fn yield_from_memory(buffer: &mut Buffer, ctx: &mut Ctx<'_, Buffer>) 
         buffer.consolidate(Vec::new(), ctx)?;
     }
     let mut records = buffer.staging.read_back(&mut ctx.disk())?;
-    for (id, (record, call)) in std::mem::take(&mut buffer.volatile) {
+    for (id, Volatile { record, call }) in std::mem::take(&mut buffer.volatile) {
         records.push(record);
         if let Some(call) = call {
             buffer.accept(id, call, ctx);

@@ -1,4 +1,4 @@
-//! What the ledger keeps in memory: where each record is, and the digests that identify its history.
+//! The ledger's index in memory: where each record is, and the digests that identify its history.
 
 use crate::cursor::Cursor;
 use crate::message::Record;

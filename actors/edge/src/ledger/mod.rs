@@ -1,7 +1,7 @@
-//! The primary ledger: append-only, each record once, durable before the answer.
+//! The primary ledger: append-only, each record once, durable before the reply.
 //!
 //! Records get dense log sequence numbers from 1, assigned by the [`Log`]. Submissions that arrive within `group_wait`
-//! share one append and one sync. A failed append is truncated and its submissions get no answer. A failed sync halts
+//! share one append and one sync. A failed append is truncated and its submissions get no reply. A failed sync halts
 //! the process, since nothing written can then be trusted or acknowledged.
 //!
 //! Without `group_wait`, each submission is synced at once, except in a long burst: then those
@@ -91,14 +91,16 @@ impl Service for Ledger {
         match heard {
             Heard::Submit(Ask { call, question: Submit(record) }) => self.on_submit(call, record, ctx),
             Heard::Scan(Ask { call, question }) => {
-                let rows = self.scan(question, ctx)?;
-                rows.into_iter().for_each(|rows| call.answer(rows, ctx));
+                if let Some(rows) = self.scan(question, ctx)? {
+                    call.answer(rows, ctx);
+                }
                 Ok(())
             }
             Heard::Fetch(Ask { call, question: Fetch(id) }) => {
                 let from = self.index.lsn_of.get(&id).copied().unwrap_or(u64::MAX);
-                let rows = self.scan(Scan { from, limit: 1 }, ctx)?;
-                rows.into_iter().for_each(|mut found| call.answer(found.rows.pop(), ctx));
+                if let Some(mut page) = self.scan(Scan { from, limit: 1 }, ctx)? {
+                    call.answer(page.rows.pop(), ctx);
+                }
                 Ok(())
             }
             Heard::Locate(Ask { call, question }) => {
@@ -123,8 +125,10 @@ impl Ledger {
             call.answer(Submitted::TooLong, ctx);
         } else if lsn.is_some() || self.group.iter().any(|(waiting, _)| waiting.id == record.id) {
             ctx.mark(mark!("edge.ledger_duplicate", id = record.id));
-            // A duplicate of a submission that still waits for its sync gets no answer; its sender retries.
-            lsn.into_iter().for_each(|lsn| call.answer(Submitted::Duplicate(lsn), ctx));
+            // A duplicate of a submission that still waits for its sync gets no reply; its sender retries.
+            if let Some(lsn) = lsn {
+                call.answer(Submitted::Duplicate(lsn), ctx);
+            }
         } else {
             self.group.push((record, call));
             let bytes: usize = self.group.iter().map(|(record, _)| weight(record)).sum();
@@ -147,6 +151,7 @@ impl Ledger {
         let (records, calls): (Vec<Record>, Vec<Call<Submit>>) = std::mem::take(&mut self.group).into_iter().unzip();
         let Some(first_lsn) = self.write(&records, ctx)? else { return Ok(()) };
         self.config.places.stored(PLACE, &records, ctx);
+        // The seal precedes the replies, so that damage to an acknowledged record does not pass for a torn append.
         self.log.guard(&mut ctx.disk());
         for ((record, call), lsn) in records.into_iter().zip(calls).zip(first_lsn..) {
             let is_new = self.index.add(lsn, &record);
@@ -178,7 +183,8 @@ impl Ledger {
     fn scan(&mut self, Scan { from, limit }: Scan, ctx: &mut Ctx<'_, Self>) -> Result<Option<Rows>, Halt> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, self.config.scan_records);
         let mut rows = Vec::new();
-        let (mut bytes, mut encoded) = (0, ENVELOPE_BYTES);
+        let mut bytes = 0;
+        let mut encoded = ENVELOPE_BYTES;
         let mut next = from.max(1);
         while next < self.log.next() {
             let found = match self.log.read(next, &mut ctx.disk()) {

@@ -41,13 +41,16 @@ pub(super) fn recover(config: &Arc<Config>, skip_damage_at: u64, ctx: &mut Ctx<'
 }
 
 fn open(config: &Arc<Config>, ctx: &mut Ctx<'_, Ledger>) -> Result<Ledger, Failure> {
-    let (random, mut index, mut twice) = (ctx.random(), Index::new(), None);
+    let random = ctx.random();
+    let mut index = Index::new();
+    let mut twice = None;
     let each = |lsn, record: Record| {
         if !index.add(lsn, &record) {
             twice = Some(lsn);
         }
     };
-    let (log, mut disk) = ((LOG, config.file_bytes), ctx.disk());
+    let log = (LOG, config.file_bytes);
+    let mut disk = ctx.disk();
     let log = if config.planted.has(Defect::TrustsPageCache) {
         #[expect(deprecated, reason = "this is the defect that it exists for")]
         Log::recover_trusting(log, random, &mut disk, each)
@@ -58,6 +61,7 @@ fn open(config: &Arc<Config>, ctx: &mut Ctx<'_, Ledger>) -> Result<Ledger, Failu
     if let Some(entry) = twice {
         return Err(Failure::Damaged { file: LOG.to_owned(), entry });
     }
-    let (config, reserve) = (Arc::clone(config), Reserve::default());
+    let config = Arc::clone(config);
+    let reserve = Reserve::default();
     Ok(Ledger { config, log, index, reserve, group: Vec::new(), burst: 0, submitted_at: Time::ZERO })
 }

@@ -103,7 +103,8 @@ impl Service for Client {
                 ctx.complete(Done { id, outcome, output: Value::from(id) });
                 self.advance(ctx);
             }
-            Heard::Rows(Answer { answer, .. }) => answer.into_iter().for_each(|page| self.on_rows(page, ctx)),
+            Heard::Rows(Answer { answer: Some(page), .. }) => self.on_rows(page, ctx),
+            Heard::Rows(Answer { answer: None, .. }) => {}
         }
         Ok(())
     }

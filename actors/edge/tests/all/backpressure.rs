@@ -1,6 +1,6 @@
 //! A full buffer serves its clients as soon as it has room.
 
-use crate::buffer::{A, Play, config, plan};
+use crate::buffer::{A, config, plan};
 use crate::support::{Rig, addr};
 use component::Asked;
 use contract::Duration;
@@ -10,7 +10,9 @@ use edge::message::{Commit, Locate, Nudge, Place};
 /// A buffer whose active log takes two records and at which three can wait, after it was offered six.
 fn overfilled() -> Rig {
     let mut rig = Rig::new(plan(Config { segment_bytes: 45, ..config(&[]) }));
-    [1, 2, 3, 3, 4, 5, 6].into_iter().for_each(|id| _ = rig.ingest(id));
+    for id in [1, 2, 3, 3, 4, 5, 6] {
+        rig.ingest(id);
+    }
     rig
 }
 

@@ -42,35 +42,29 @@ fn rig() -> Rig {
 }
 
 /// Shorthands for what a worker and a client do.
-pub trait Play {
-    fn ingest(&mut self, id: u64) -> Option<Ingested>;
-    fn try_open(&mut self, worker: u32) -> Option<Page>;
-    fn open(&mut self, worker: u32) -> Page;
-    fn turn(&mut self, worker: u32, pass: PassId, from: u64) -> Option<Page>;
-    fn rest_of(&mut self, worker: u32, page: Page) -> (PassId, Vec<u64>);
-    fn commit(&mut self, worker: u32, pass: PassId, delivered: &[u64], failed: &[u64]) -> Option<Ended>;
-    fn staging(&self) -> Vec<u64>;
-    fn active(&self) -> Vec<u64>;
-    fn assert_unbroken(&self);
-}
-
-impl Play for Rig {
-    fn ingest(&mut self, id: u64) -> Option<Ingested> {
+impl Rig {
+    pub fn ingest(&mut self, id: u64) -> Option<Ingested> {
         let record = Record { id, taken_at: contract::Wall::default(), payload: vec![id as u8; 8].into() };
         self.ask(CLIENT, id, Ingest(record))
     }
-    fn try_open(&mut self, worker: u32) -> Option<Page> {
-        // Each question needs a new id: the number of effects so far provides one.
+    /// Hands in the records 1 to `last`, which a buffer must accept.
+    pub fn accept_up_to(&mut self, last: u64) {
+        for id in 1..=last {
+            assert_eq!(self.ingest(id), Some(Ingested::Accepted), "record {id}");
+        }
+    }
+    pub fn try_open(&mut self, worker: u32) -> Option<Page> {
+        // Each request needs a new id: the number of effects so far provides one.
         let id = self.world.disk.calls.len() as u64 * 1_000 + self.world.marks.len() as u64;
         self.ask(worker, id, Drain::Open)?
     }
-    fn open(&mut self, worker: u32) -> Page {
+    pub fn open(&mut self, worker: u32) -> Page {
         self.try_open(worker).expect("there is something to drain")
     }
-    fn turn(&mut self, worker: u32, pass: PassId, from: u64) -> Option<Page> {
+    pub fn turn(&mut self, worker: u32, pass: PassId, from: u64) -> Option<Page> {
         self.ask(worker, 0, Drain::Turn { pass, from })?
     }
-    fn rest_of(&mut self, worker: u32, page: Page) -> (PassId, Vec<u64>) {
+    pub fn rest_of(&mut self, worker: u32, page: Page) -> (PassId, Vec<u64>) {
         let mut ids: Vec<u64> = page.records.iter().map(|record| record.id).collect();
         let (pass, mut next) = (page.pass, page.next);
         while let Some(from) = next {
@@ -80,19 +74,19 @@ impl Play for Rig {
         }
         (pass, ids)
     }
-    fn commit(&mut self, worker: u32, pass: PassId, delivered: &[u64], failed: &[u64]) -> Option<Ended> {
+    pub fn commit(&mut self, worker: u32, pass: PassId, delivered: &[u64], failed: &[u64]) -> Option<Ended> {
         // The primary has the records before the worker commits.
         let stored = contract::mark!("custody.stored", place = "primary-0/ledger", ids = delivered.to_vec());
         self.world.marks.push(stored);
         self.ask(worker, 0, Commit { pass, delivered: delivered.to_vec(), failed: failed.to_vec() })
     }
-    fn staging(&self) -> Vec<u64> {
+    pub fn staging(&self) -> Vec<u64> {
         self.custody().at("edge-0/staging")
     }
-    fn active(&self) -> Vec<u64> {
+    pub fn active(&self) -> Vec<u64> {
         self.custody().at("edge-0/active")
     }
-    fn assert_unbroken(&self) {
+    pub fn assert_unbroken(&self) {
         assert_eq!(self.broken(), None);
     }
 }
@@ -215,7 +209,7 @@ fn boot_does_not_trust_what_a_failed_sync_left_in_the_cache() {
 #[test]
 fn pages_cover_the_pass_and_the_commit_unlinks_staging() {
     let mut rig = rig();
-    (1..=5).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(5);
     let page = rig.open(A);
     assert_eq!(page.records.len(), 2);
     let (pass, ids) = rig.rest_of(A, page);
@@ -229,7 +223,7 @@ fn pages_cover_the_pass_and_the_commit_unlinks_staging() {
 #[test]
 fn a_pass_whose_commit_speaks_of_too_few_or_unknown_records_loses_none() {
     let mut rig = rig();
-    (1..=3).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(3);
     let page = rig.open(A);
     assert_eq!(rig.commit(A, page.pass, &[1, 77], &[88]), Some(Ended::Committed));
     assert_eq!(rig.active(), [2, 3]);
@@ -240,7 +234,7 @@ fn a_pass_whose_commit_speaks_of_too_few_or_unknown_records_loses_none() {
 #[test]
 fn a_record_that_is_requeued_by_two_passes_is_yielded_once_by_the_third() {
     let mut rig = rig();
-    (1..=2).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(2);
     let page = rig.open(A);
     rig.world.disk.fail("create", "", 2, DiskError::NoSpace);
     assert_eq!(rig.ingest(3), None);
@@ -259,7 +253,7 @@ fn a_record_that_is_requeued_by_two_passes_is_yielded_once_by_the_third() {
 /// P01: the disk fills up while failed records are re-queued.
 fn teardown_race(defects: &[&str]) -> Rig {
     let mut rig = Rig::new(plan(config(defects)));
-    (1..=2).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(2);
     let page = rig.open(A);
     rig.world.disk.fail("create", "", 100, DiskError::NoSpace);
     rig.commit(A, page.pass, &[1], &[2]);
@@ -440,7 +434,7 @@ fn strangers_get_no_page_and_commit_nothing() {
 #[test]
 fn a_torn_tail_is_repaired_and_rot_is_kept_aside() {
     let mut rig = rig();
-    (1..=3).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(3);
     let file = rig.world.disk.file("active.log");
     rig.world.disk.change(&file, |bytes| bytes.extend([1, 2, 3]));
     rig.kill();
@@ -448,7 +442,7 @@ fn a_torn_tail_is_repaired_and_rot_is_kept_aside() {
     assert_eq!((rig.staging(), rig.count("edge.tail_repaired"), rig.count("edge.rot")), (vec![1, 2, 3], 1, 0));
 
     let mut rig = self::rig();
-    (1..=3).for_each(|id| assert_eq!(rig.ingest(id), Some(Ingested::Accepted)));
+    rig.accept_up_to(3);
     let file = rig.world.disk.file("active.log");
     rig.world.disk.change(&file, |bytes| bytes[20] ^= 1);
     rig.kill();
@@ -479,10 +473,14 @@ fn life(rig: &mut Rig, told: &mut BTreeSet<u64>) {
             told.insert(id);
         }
     };
-    (1..=2).for_each(|id| accept(rig, id, told));
+    for id in 1..=2 {
+        accept(rig, id, told);
+    }
     rig.world.disk.fail("sync", "active.log", 1, DiskError::Io);
     rig.world.disk.fail("create", "quarantine.log", 1, DiskError::NoSpace);
-    (3..=5).for_each(|id| accept(rig, id, told));
+    for id in 3..=5 {
+        accept(rig, id, told);
+    }
     if !rig.is_up() {
         return;
     }

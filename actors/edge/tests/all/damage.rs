@@ -1,6 +1,6 @@
 //! Damage to the last append of a buffer.
 
-use crate::buffer::{Play, config, plan};
+use crate::buffer::{config, plan};
 use crate::support::Rig;
 
 #[test]

@@ -31,7 +31,7 @@ fn uplink(down: Duration) -> Rig {
     Rig::new(blueprint::<Serving<Uplink>>(Arc::new(config)))
 }
 
-/// Takes the questions asked since the last call, with their ids.
+/// Takes the requests asked since the last call, with their ids.
 fn asked<Q: Question>(rig: &mut Rig) -> Vec<(u64, Q)> {
     rig.take::<Asked<Q>>().into_iter().map(|(_, asked)| (asked.id, asked.question)).collect()
 }
@@ -40,7 +40,7 @@ fn answer<Q: Question>(rig: &mut Rig, from: u32, id: u64, answer: Q::Answer) {
     rig.send(from, Answered::<Q> { id, answer }).unwrap();
 }
 
-/// Submits a record under each of these ids; returns the ids of the questions that the uplink forwards.
+/// Submits a record under each of these ids; returns the ids of the requests that the uplink forwards.
 fn submit(rig: &mut Rig, ids: &[u64]) -> Vec<u64> {
     for &id in ids {
         rig.send(WORKER, Asked { id, reply_to: addr(WORKER), question: Submit(record(id)) }).unwrap();
@@ -113,7 +113,7 @@ fn worker() -> Rig {
 
 const PASS: PassId = PassId { epoch: 1, number: 1 };
 
-/// The only question that the worker has asked the buffer; retries carry the same id.
+/// The only request that the worker has asked the buffer; retries carry the same id.
 fn only<Q: Question>(rig: &mut Rig) -> (u64, Q) {
     let all = asked::<Q>(rig);
     let first = all.first().expect("the buffer was asked").clone();
@@ -134,7 +134,7 @@ fn worker_with(first: Option<Page>) -> Rig {
     rig
 }
 
-/// Takes the submissions since the last call: question id and record id.
+/// Takes the submissions since the last call: request id and record id.
 fn submitted(rig: &mut Rig) -> Vec<(u64, u64)> {
     asked::<Submit>(rig).into_iter().map(|(id, Submit(record))| (id, record.id)).collect()
 }

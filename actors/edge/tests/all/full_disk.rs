@@ -1,6 +1,6 @@
 //! A buffer on a disk that stays full.
 
-use crate::buffer::{A, Play, config, plan};
+use crate::buffer::{A, config, plan};
 use crate::support::Rig;
 use edge::message::Ingested;
 

@@ -1,4 +1,4 @@
-//! The primary ledger by itself: each record once, durable before the answer, and what a boot recovers from the file.
+//! The primary ledger by itself: each record once, durable before the reply, and what a boot recovers from the file.
 
 use crate::support;
 
@@ -149,7 +149,9 @@ fn too_long_a_record_and_an_unreadable_page_are_refused() {
 #[test]
 fn rot_in_the_middle_stops_the_ledger_until_it_is_restored() {
     let mut rig = rig();
-    (1..=3).for_each(|id| _ = submit(&mut rig, id));
+    for id in 1..=3 {
+        submit(&mut rig, id);
+    }
     let file = rig.world.disk.file("ledger.log");
     let middle = rig.world.disk.bytes(&file).len() / 2;
     let flip = |rig: &mut Rig| rig.world.disk.change(&file, |bytes| bytes[middle] ^= 1);
@@ -200,7 +202,9 @@ fn a_crash_at_every_effect_and_in_the_recovery_loses_no_applied_record() {
 #[test]
 fn queued_submissions_share_a_sync_until_their_burst_ends() {
     let mut rig = rig();
-    (1..=64).for_each(|id| assert_eq!(submit(&mut rig, id), Some(Submitted::Applied(id))));
+    for id in 1..=64 {
+        assert_eq!(submit(&mut rig, id), Some(Submitted::Applied(id)));
+    }
     assert_eq!([submit(&mut rig, 65), submit(&mut rig, 66)], [None, None]);
     rig.wait(Duration::ZERO).unwrap();
     assert_eq!((rig.take::<Answered<Submit>>().len(), rig.count("custody.stored")), (2, 65));

@@ -21,10 +21,10 @@ pub(super) struct Arguments {
     /// The path below the destination's address, such as /v1/chat/completions.
     #[arg(long, default_value = "/")]
     path: String,
-    /// Who sends it.
+    /// The sender's name.
     #[arg(long, default_value = UNNAMED)]
     sender: String,
-    /// What for.
+    /// The purpose of the request.
     #[arg(long, default_value = UNNAMED)]
     purpose: String,
     /// The file to send.
@@ -43,7 +43,9 @@ pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCo
     let destination = args.to.as_ref().or(policy.destinations.keys().next().map(|name| &name.0));
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;
-    let (sender, purpose, payload) = (&args.sender, &args.purpose, &read(&args.payload)?);
+    let sender = &args.sender;
+    let purpose = &args.purpose;
+    let payload = &read(&args.payload)?;
     let request = Request { destination, sender, purpose, method: "POST", path: &args.path, payload, at: now() };
     let key = vault::existing_key(&args.cluster, catalog)?.map_or_else(vault::random, Ok);
     let key = key.map_err(|error| failure(USAGE, error, ""))?;

@@ -1,4 +1,4 @@
-//! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the answer back.
+//! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the reply back.
 
 use super::coding::{Arrived, Decoder};
 use super::headers::{self, ID};
@@ -59,18 +59,21 @@ struct Replacement {
     is_structured: bool,
 }
 
-/// An answer of the gateway's own.
-pub(super) struct Rejection(StatusCode, String);
+/// A reply of the gateway's own.
+pub(super) struct Rejection {
+    status: StatusCode,
+    message: String,
+}
 
 impl Rejection {
     /// For a request that has not left.
     pub(super) fn new(status: StatusCode, why: impl std::fmt::Display) -> Rejection {
-        Rejection(status, format!("nothing was sent: {why}"))
+        Rejection { status, message: format!("nothing was sent: {why}") }
     }
 
     /// In the form that the clients of OpenAI and Anthropic show. They retry after 5xx, and not after 402 or 403.
     fn answer(self) -> Answer {
-        let Rejection(status, message) = self;
+        let Rejection { status, message } = self;
         tracing::warn!(status = status.as_u16(), "{message}");
         let json = serde_json::json!({ "type": "error", "error": { "type": "outbound_gateway", "message": message } });
         let mut answer = Response::new(Either::Left(Full::from(format!("{json}\n"))));
@@ -110,7 +113,8 @@ impl Gateway {
     }
 
     async fn pass(&self, request: Request<Incoming>) -> Result<Answer, Rejection> {
-        let ((head, body), policy) = (request.into_parts(), Arc::clone(&self.policy.borrow()));
+        let (head, body) = request.into_parts();
+        let policy = Arc::clone(&self.policy.borrow());
         // Reading would invite the body (RFC 9110, 10.1.1). Other clients are already sending, and an early close
         // could keep them from seeing the reply.
         if head.headers.contains_key(header::EXPECT) {
@@ -155,7 +159,8 @@ impl Gateway {
     async fn read(&self, mut body: Incoming) -> Result<(Vec<u8>, OwnedSemaphorePermit), Rejection> {
         let full = |_| Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "too many large requests are open");
         let take = |bytes: usize| Arc::clone(&self.room).try_acquire_many_owned(bytes as u32).map_err(full);
-        let (mut payload, mut room) = (Vec::new(), take(0)?);
+        let mut payload = Vec::new();
+        let mut room = take(0)?;
         while let Some(frame) = body.frame().await {
             let bytes =
                 frame.map_err(|error| Rejection::new(StatusCode::BAD_REQUEST, error))?.into_data().unwrap_or_default();
@@ -193,7 +198,7 @@ impl Gateway {
             }
             Err(error) => {
                 let why = format!("the request may have arrived, but there is no answer: {}", cause(&error));
-                return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+                return Err(Rejection { status: StatusCode::BAD_GATEWAY, message: why });
             }
         };
         let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
@@ -201,17 +206,18 @@ impl Gateway {
         let reply = reply.remembering(earlier).structured(is_structured);
         let encodings = head.headers.get_all(header::CONTENT_ENCODING);
         let encoding = Vec::from_iter(encodings.iter().map(|it| String::from_utf8_lossy(it.as_bytes()))).join(", ");
-        let (decoder, restores) = (Decoder::new(&encoding), reply.restores());
+        let decoder = Decoder::new(&encoding);
+        let restores = reply.restores();
         call.stage = if decoder.is_some() { Stage::Replying(reply.into()) } else { Stage::Unreadable(reply.into()) };
         if decoder.is_none() && restores {
             let remedy = "make the destination or its proxy honour `Accept-Encoding: identity`";
             let why = format!("the request has arrived, but a reply in `{encoding}` cannot be restored: {remedy}");
-            return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+            return Err(Rejection { status: StatusCode::BAD_GATEWAY, message: why });
         }
         // The client would follow it and send the unreduced payload there by itself.
         if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {
             let why = format!("the destination redirects to {location}: put that address into the policy");
-            return Err(Rejection(StatusCode::BAD_GATEWAY, why));
+            return Err(Rejection { status: StatusCode::BAD_GATEWAY, message: why });
         }
         headers::strip_reply(&mut head.headers);
         let decoder = decoder.unwrap_or(Decoder::Identity(Arrived::default()));
@@ -275,7 +281,8 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
             let trust = policy.destinations[&*examined.prepared.declaration.destination].trust;
             let others = vault.add_part(owner, &part, request.at).map_err(|error| vault_write_failed(&error))?;
             if let Err(why) = part.check(&others, &mut Reducer::with_naming(trust, naming.clone())) {
-                (examined.prepared.accounts, examined.prepared.payload) = (Err(why.to_string()), Vec::new());
+                examined.prepared.accounts = Err(why.to_string());
+                examined.prepared.payload = Vec::new();
             }
         }
         let placeholders = std::mem::take(&mut examined.prepared.placeholders);

@@ -25,7 +25,7 @@ const PASSED: [&str; 9] = [
     "openai-organization",
     "openai-project",
 ];
-/// Headers of an answer that describe the connection, or would lead the client around the gateway.
+/// Headers of a reply that describe the connection, or would lead the client around the gateway.
 const NOT_RETURNED: [&str; 8] =
     ["connection", "proxy-connection", "keep-alive", "te", "transfer-encoding", "upgrade", "trailer", "alt-svc"];
 
@@ -48,14 +48,16 @@ pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
 
 /// The sender and the purpose. If the policy knows senders by their keys, nobody else may send.
 pub(super) fn identify(policy: &Policy, headers: &HeaderMap) -> Result<(String, String), Rejection> {
-    let (mut sender, mut purpose) = (text(headers, "x-outbound-sender"), text(headers, "x-outbound-purpose"));
+    let mut sender = text(headers, "x-outbound-sender");
+    let mut purpose = text(headers, "x-outbound-purpose");
     if !policy.senders.is_empty() {
         let keys = KEYS.iter().filter_map(|name| text(headers, name)?.rsplit(' ').next());
         let mut hashes = keys.map(|key| <[u8; 32]>::from(Sha256::digest(key)));
         let known = hashes.find_map(|hash| policy.senders.iter().find(|(_, known)| known.key_sha256.0 == hash));
         let (name, known) =
             known.ok_or(Rejection::new(StatusCode::UNAUTHORIZED, "no sender in the policy has this key"))?;
-        (sender, purpose) = (Some(&*name.0), purpose.or(known.purpose.as_ref().map(|name| &*name.0)));
+        sender = Some(&*name.0);
+        purpose = purpose.or(known.purpose.as_ref().map(|name| &*name.0));
     }
     let [sender, purpose] = [sender, purpose].map(|name| name.unwrap_or(UNNAMED).to_owned());
     if !is_name(&sender) || !is_name(&purpose) {
@@ -77,7 +79,8 @@ pub(super) fn own_key(variable: &str) -> Option<String> {
 
 /// The headers that leave.
 pub(super) fn outgoing(naming: Naming, rules: &Destination, given: &HeaderMap) -> HeaderMap {
-    let (mut headers, mut reducer) = (HeaderMap::new(), Reducer::with_naming(rules.trust, naming));
+    let mut headers = HeaderMap::new();
+    let mut reducer = Reducer::with_naming(rules.trust, naming);
     // The key was checked when the policy was loaded.
     let key = rules.key_env.as_deref().and_then(own_key);
     for (name, value) in given {
@@ -91,10 +94,14 @@ pub(super) fn outgoing(naming: Naming, rules: &Destination, given: &HeaderMap) -
             }
             _ => continue,
         };
-        HeaderValue::try_from(value).into_iter().for_each(|value| _ = headers.append(name, value));
+        if let Ok(value) = HeaderValue::try_from(value) {
+            headers.append(name, value);
+        }
     }
-    hop_by_hop(given).iter().for_each(|name| _ = headers.remove(name));
-    // The answer has to be readable, for its tokens and its placeholders.
+    for name in &hop_by_hop(given) {
+        headers.remove(name);
+    }
+    // The reply has to be readable, for its tokens and its placeholders.
     headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
     headers
 }

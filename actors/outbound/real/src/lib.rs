@@ -148,7 +148,8 @@ impl Ledger {
 
     /// Where it is, for people.
     fn place(&self) -> String {
-        let (cluster, node) = (self.client.cluster().name(), &self.client.cluster().nodes()[0]);
+        let cluster = self.client.cluster().name();
+        let node = &self.client.cluster().nodes()[0];
         format!("the ledger of {} ({}, cluster {cluster})", node.name, node.address)
     }
 }

@@ -1,6 +1,6 @@
 //! The report as one HTML page, without scripts or anything that it would load.
 
-use super::report::{By, HEADINGS, Report, budgets, cells};
+use super::report::{BudgetUse, By, HEADINGS, Report, budgets, cells};
 use super::summary::{Sum, Transmission, money, size};
 use component::date::iso;
 use contract::Wall;
@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 const ROWS: usize = 10;
 /// The most columns in the chart, unless the report covers more weeks than that.
 const COLUMNS: i64 = 72;
-/// What a column may stand for, in seconds.
+/// The possible periods of a column, in seconds.
 const STEPS: [(i64, &str); 8] = [
     (1, "second"),
     (10, "10 seconds"),
@@ -38,9 +38,8 @@ pub(super) fn render(report: &Report) -> String {
     } else {
         body += "<p>The ledger has no transmission from this period.</p>";
     }
-    let used = budgets(report)
-        .into_iter()
-        .map(|(name, share, words)| vec![escape(name), bar("width", share.min(1.0), 1.0), words]);
+    let row = |budget: BudgetUse<'_>| vec![escape(budget.name), bar("width", budget.share.min(1.0), 1.0), budget.text];
+    let used = budgets(report).into_iter().map(row);
     body += &table("Budgets", &["budget", "", "spent or reserved"], used.collect());
     body += &(refusals(all) + &costliest(all));
     include_str!("page.html").replace("{source}", &escape(&report.source)).replace("{body}", &body)
@@ -75,7 +74,8 @@ fn figures(sum: &Sum) -> String {
 
 /// A bar that fills `whole` of its room, of which `part` is dark.
 fn bar(direction: &str, part: f64, whole: f64) -> String {
-    let (part, whole) = (100.0 * part, 100.0 * whole);
+    let part = 100.0 * part;
+    let whole = 100.0 * whole;
     format!("<div class=bar style={direction}:{whole:.1}%><i style={direction}:{part:.1}%></i></div>")
 }
 
@@ -126,18 +126,19 @@ fn refusals(all: &[Transmission]) -> String {
 fn costliest(all: &[Transmission]) -> String {
     let mut all: Vec<&Transmission> = all.iter().filter(|it| it.cost().bytes > 0).collect();
     all.sort_by_key(|it| Reverse((it.cost().money, it.cost().bytes)));
-    let rows = all.iter().take(ROWS).map(|it| {
-        let (declared, cost) = (&it.declaration, it.cost());
+    let rows = all.iter().take(ROWS).map(|sent| {
+        let declared = &sent.declaration;
+        let cost = sent.cost();
         let what = escape(&format!("{} to {} for {}", declared.sender, declared.destination, declared.purpose));
-        let entries = it.entries.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
-        let spent = format!("{}{}", it.accuracy().sign(), money(cost.money));
+        let entries = sent.entries.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+        let spent = format!("{}{}", sent.accuracy().sign(), money(cost.money));
         vec![
-            format!("<code>{:016x}</code>", it.id),
+            format!("<code>{:016x}</code>", sent.id),
             what,
             date(declared.at),
-            it.word().to_owned(),
+            sent.word().to_owned(),
             size(cost.bytes),
-            size(it.uninspected.bytes),
+            size(sent.uninspected.bytes),
             spent,
             entries,
         ]

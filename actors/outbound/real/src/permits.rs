@@ -32,7 +32,7 @@ struct State {
 /// The right to send a payload once.
 pub(super) struct Permit {
     pub(super) payload: Blob,
-    /// What the boundary is told when this is dropped.
+    /// The receipt that the boundary gets when the permit is dropped.
     pub(super) receipt: Receipt,
     handle: Door,
     question: u64,
@@ -46,11 +46,14 @@ impl Drop for Permit {
 }
 
 /// Withdraws a request when it is dropped. A permit that comes later is returned unused.
-struct Waiting<'p>(&'p Permits, u64);
+struct Waiting<'p> {
+    permits: &'p Permits,
+    transmission: u64,
+}
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0.lock().waiting.remove(&self.1);
+        self.permits.lock().waiting.remove(&self.transmission);
     }
 }
 
@@ -58,14 +61,19 @@ impl Permits {
     /// The handle for another start of the boundary.
     pub(super) fn handle(self: &Arc<Self>) -> Door {
         let permits = Arc::downgrade(self);
-        let handle = Door::with_outlet(move |message| _ = permits.upgrade().map(|permits| permits.hear(message)));
+        let handle = Door::with_outlet(move |message| {
+            if let Some(permits) = permits.upgrade() {
+                permits.hear(message);
+            }
+        });
         self.lock().handle = handle.clone();
         handle
     }
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
     pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, Refusal>) {
-        let (question, (tell, told)) = (examined.declare(Directory::known(Door::OUTSIDE)), oneshot::channel());
+        let question = examined.declare(Directory::known(Door::OUTSIDE));
+        let (tell, told) = oneshot::channel();
         let waiting = {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
@@ -75,10 +83,10 @@ impl Permits {
             } else {
                 return (id, Err(Refusal::Unrecorded));
             }
-            Waiting(self, id)
+            Waiting { permits: self, transmission: id }
         };
         let told = tokio::time::timeout(PERMIT_TIMEOUT, told).await.ok().and_then(Result::ok);
-        (waiting.1, told.unwrap_or(Err(Refusal::Unrecorded)))
+        (waiting.transmission, told.unwrap_or(Err(Refusal::Unrecorded)))
     }
 
     fn hear(&self, message: Box<dyn Payload>) {
@@ -86,7 +94,8 @@ impl Permits {
         let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
             Ok(asked) => {
                 let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
-                let (receipt, handle) = (Outcome::Refused(Refusal::Unsent).into(), state.handle.clone());
+                let receipt = Outcome::Refused(Refusal::Unsent).into();
+                let handle = state.handle.clone();
                 (transmission, Ok(Permit { payload, receipt, handle, question }))
             }
             Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {

@@ -67,7 +67,7 @@ impl Reading {
             }
             bytes => bytes?,
         };
-        // An answer of known length is not polled again after its last byte.
+        // A reply of known length is not polled again after its last byte.
         self.has_ended = bytes.is_empty() || matches!(self.decoder, Decoder::Identity(Arrived { has_ended: true, .. }));
         let mut passed = reply.push(&bytes);
         if self.has_ended {
@@ -92,7 +92,7 @@ impl Reading {
     }
 }
 
-/// The body of a destination's answer; `None` after an error.
+/// The body of a destination's reply; `None` after an error.
 pub(super) struct ReplyBody(Option<Reading>);
 
 impl ReplyBody {

@@ -31,7 +31,7 @@ pub(super) const HEADINGS: [&str; 11] = [
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// What a row stands for.
+    /// Groups the rows by this attribute.
     #[arg(long, value_enum, default_value = "destination")]
     by: By,
     /// How far to look back, such as 30m, 12h or 7d; by default, to the beginning.
@@ -62,14 +62,14 @@ impl By {
         format!("{self:?}").to_lowercase()
     }
 
-    pub(super) fn key(self, it: &Transmission) -> String {
+    pub(super) fn key(self, transmission: &Transmission) -> String {
         match self {
-            By::Destination => it.declaration.destination.clone(),
-            By::Purpose => it.declaration.purpose.clone(),
-            By::Sender => it.declaration.sender.clone(),
-            By::Model => it.declaration.model.clone(),
-            By::Day => format!("{:.10}", component::date::iso(it.declaration.at)),
-            By::Id => format!("{:016x}", it.id),
+            By::Destination => transmission.declaration.destination.clone(),
+            By::Purpose => transmission.declaration.purpose.clone(),
+            By::Sender => transmission.declaration.sender.clone(),
+            By::Model => transmission.declaration.model.clone(),
+            By::Day => format!("{:.10}", component::date::iso(transmission.declaration.at)),
+            By::Id => format!("{:016x}", transmission.id),
         }
     }
 }
@@ -88,12 +88,14 @@ pub(super) struct Report {
     pub(super) budgets: Vec<(Account, Amount)>,
     /// Where the evidence is.
     pub(super) source: String,
-    /// What the report may lack.
+    /// Warnings about evidence or budgets that may be missing.
     pub(super) gaps: Vec<String>,
 }
 
 pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
-    args.page.iter().try_for_each(|page| args.common.check_output(page))?;
+    if let Some(page) = &args.page {
+        args.common.check_output(page)?;
+    }
     let cluster = args.common.read_cluster()?;
     let ledger = Ledger::new(&cluster, &args.common)?;
     let mut gaps = gaps(&cluster).await?;
@@ -110,7 +112,11 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     let rows: Vec<(String, Sum)> = Sum::by(&report.transmissions, |it| args.by.key(it)).into_iter().collect();
     let text = if args.csv { csv(args.by, &rows) } else { table(args.by, &rows, &report) };
     let _ = args.common.print(text.as_bytes(), &object(args.by, &rows, &report));
-    report.gaps.iter().filter(|_| !args.common.is_json()).for_each(|gap| eprintln!("note: {gap}"));
+    if !args.common.is_json() {
+        for gap in &report.gaps {
+            eprintln!("note: {gap}");
+        }
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -147,8 +153,14 @@ pub(super) fn cells(sum: &Sum) -> Vec<String> {
     .concat()
 }
 
-/// For each limit of each budget: its name, the share that is used, and that in words.
-pub(super) fn budgets(report: &Report) -> Vec<(&str, f64, String)> {
+/// How much of one limit of a budget is spent or reserved.
+pub(super) struct BudgetUse<'r> {
+    pub name: &'r str,
+    pub share: f64,
+    pub text: String,
+}
+
+pub(super) fn budgets(report: &Report) -> Vec<BudgetUse<'_>> {
     let mut all = Vec::new();
     for (Account { name, limit }, spent) in &report.budgets {
         let units = [
@@ -156,8 +168,11 @@ pub(super) fn budgets(report: &Report) -> Vec<(&str, f64, String)> {
             (spent.tokens, limit.tokens, format!("{} of {} tokens", spent.tokens, limit.tokens)),
             (spent.money, limit.money, format!("{} of {}", money(spent.money), money(limit.money))),
         ];
-        let limited = units.into_iter().filter(|(_, limit, _)| *limit < u64::MAX);
-        all.extend(limited.map(|(spent, limit, words)| (&**name, spent as f64 / limit.max(1) as f64, words)));
+        for (spent, limit, text) in units {
+            if limit < u64::MAX {
+                all.push(BudgetUse { name, share: spent as f64 / limit.max(1) as f64, text });
+            }
+        }
     }
     all
 }
@@ -176,7 +191,9 @@ fn table(by: By, rows: &[(String, Sum)], report: &Report) -> String {
     }
     text += "\n";
     text.extend(total.1.legend().map(|legend| legend + "\n"));
-    budgets(report).iter().for_each(|(name, _, words)| text += &format!("budget {name}: {words}\n"));
+    for budget in budgets(report) {
+        text += &format!("budget {}: {}\n", budget.name, budget.text);
+    }
     text + "evidence: " + &report.source
 }
 
@@ -232,7 +249,7 @@ fn object(by: By, rows: &[(String, Sum)], report: &Report) -> Value {
         .iter()
         .map(|(key, sum)| Value::from_iter(numbers(sum).into_iter().chain([(&*name, json!(key))])))
         .collect();
-    let budgets: Value = budgets(report).iter().map(|(name, used, _)| json!({ "name": name, "used": used })).collect();
+    let budgets: Value = budgets(report).iter().map(|it| json!({ "name": it.name, "used": it.share })).collect();
     let total = Value::from_iter(numbers(&Sum::of(&report.transmissions)));
     json!({ "rows": rows, "total": total, "budgets": budgets, "gaps": report.gaps })
 }

@@ -62,7 +62,8 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     service::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
-    let (policy, permits) = (watch::Sender::new(Arc::new(load(&args.policy)?)), Arc::new(Permits::default()));
+    let policy = watch::Sender::new(Arc::new(load(&args.policy)?));
+    let permits = Arc::new(Permits::default());
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
     let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
@@ -127,13 +128,16 @@ async fn serve(
     policy: &watch::Sender<Arc<Policy>>,
     nodes: &Embedded,
 ) -> std::io::Result<()> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let address = listener.local_addr()?;
     for (name, rules) in &policy.borrow().destinations {
         tracing::info!("http://{address}/{} leads to {}", name.0, rules.url.0);
     }
     // Each connection has a receiver.
-    let (stop, mut ticks, mut last_error) = (watch::Sender::new(()), interval(RELOAD_EVERY), None);
+    let stop = watch::Sender::new(());
+    let mut ticks = interval(RELOAD_EVERY);
+    let mut last_error = None;
     while !nodes.has_ended() {
         tokio::select! {
             accepted = listener.accept() => match accepted {
@@ -173,7 +177,8 @@ fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>) -> Result<(), Failur
     if age.is_some_and(|age| age < RELOAD_EVERY) {
         return Ok(());
     }
-    let (read, current) = (load(path)?, Arc::clone(&policy.borrow()));
+    let read = load(path)?;
+    let current = Arc::clone(&policy.borrow());
     if read.version > current.version {
         tracing::info!("version {} of the policy is in force", read.version);
         policy.send_replace(Arc::new(read));

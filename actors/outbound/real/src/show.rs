@@ -38,30 +38,34 @@ fn id(text: &str) -> Result<u64, &'static str> {
 }
 
 pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {
-    let (ledger, mut it) = (Ledger::new(&args.common.read_cluster()?, &args.common)?, Transmission::default());
+    let ledger = Ledger::new(&args.common.read_cluster()?, &args.common)?;
+    let mut found = Transmission::default();
     for id in record_ids(args.id) {
-        if let Some((entry, record)) = ledger.ask(Fetch(id)).await? {
-            Piece::read(&record).into_iter().for_each(|piece| it.add(entry, piece));
+        if let Some((entry, record)) = ledger.ask(Fetch(id)).await?
+            && let Some(piece) = Piece::read(&record)
+        {
+            found.add(entry, piece);
         }
     }
-    if !it.is_declared {
+    if !found.is_declared {
         let error = format!("{} has no transmission {:016x}", ledger.place(), args.id);
         return Err(failure(1, error, "`stormproof outbound report` says whether evidence is still on its way"));
     }
     // The cost of a job is in the evidence of whichever request fetched it.
-    if matches!(it.job, Some(Job::Started { .. })) {
-        it = summary::read(&ledger).await?.into_iter().find(|other| other.id == it.id).unwrap_or(it);
+    if matches!(found.job, Some(Job::Started { .. })) {
+        found = summary::read(&ledger).await?.into_iter().find(|other| other.id == found.id).unwrap_or(found);
     }
-    let matches = args.payload.as_ref().map(|path| matches(&it.declaration, path, args, catalog)).transpose()?;
-    let mut text = describe(&it, &ledger);
+    let matches = args.payload.as_ref().map(|path| matches(&found.declaration, path, args, catalog)).transpose()?;
+    let mut text = describe(&found, &ledger);
     if let Some((path, matches)) = args.payload.as_ref().zip(matches) {
         let reduced = if args.policy.is_some() { ", reduced by the policy," } else { "" };
         text += &format!("\n\n{}{reduced} is {}this payload", path.display(), if matches { "" } else { "NOT " });
     }
     let json = json!({
-        "id": format!("{:016x}", it.id), "declaration": object(&it.declaration, it.uninspected),
-        "outcome": it.word(), "accuracy": it.accuracy().word(), "entries": it.entries,
-        "tokens": it.cost().tokens, "cost": currency(it.cost().money), "estimated": it.is_estimated(), "matches": matches,
+        "id": format!("{:016x}", found.id), "declaration": object(&found.declaration, found.uninspected),
+        "outcome": found.word(), "accuracy": found.accuracy().word(), "entries": found.entries,
+        "tokens": found.cost().tokens, "cost": currency(found.cost().money), "estimated": found.is_estimated(),
+        "matches": matches,
     });
     let _ = args.common.print(text.as_bytes(), &json);
     Ok(ExitCode::from(u8::from(matches == Some(false))))
@@ -85,7 +89,8 @@ fn matches(
     let path =
         policy.destinations.get(&**destination).and_then(|rules| url.strip_prefix(&rules.url.0)).unwrap_or_default();
     let request = Request { destination, sender, purpose, method, path, payload, ..Request::default() };
-    let (key, salt) = (vault::existing_key(args.common.cluster_file(), catalog)?, policy.salt.as_deref());
+    let key = vault::existing_key(args.common.cluster_file(), catalog)?;
+    let salt = policy.salt.as_deref();
     // Evidence of 0.1.0 was made without a key.
     let mut namings = key.iter().map(|key| Naming::new(key, salt, destination, sender)).chain([Naming::unkeyed(salt)]);
     let matches = namings.any(|naming| {
@@ -98,19 +103,20 @@ fn matches(
     Ok(matches)
 }
 
-fn describe(it: &Transmission, ledger: &Ledger) -> String {
-    let Declaration { sender, purpose, destination, method, url, model, policy, wanted, most, .. } = &*it.declaration;
-    let outcome = match &it.outcome {
+fn describe(found: &Transmission, ledger: &Ledger) -> String {
+    let Declaration { sender, purpose, destination, method, url, model, policy, wanted, most, .. } =
+        &*found.declaration;
+    let outcome = match &found.outcome {
         Some(Outcome::Answered { status, back, .. }) => format!("answered with status {status} and {back} bytes"),
         Some(Outcome::Refused(why)) => format!("nothing left: {why}"),
         Some(Outcome::Unknown) => "unknown: it was released, and may have arrived".to_owned(),
         None => "released; the outcome is not in the ledger yet".to_owned(),
     };
-    let bound = if it.is_estimated() { format!("estimated: {} ", it.accuracy().word()) } else { String::new() };
-    let entries: Vec<String> = it.entries.iter().map(|entry| format!("entry {entry}")).collect();
-    let hash = blake3::Hash::from(it.declaration.hash);
+    let bound = if found.is_estimated() { format!("estimated: {} ", found.accuracy().word()) } else { String::new() };
+    let entries: Vec<String> = found.entries.iter().map(|entry| format!("entry {entry}")).collect();
+    let hash = blake3::Hash::from(found.declaration.hash);
     let lines = [
-        ("transmission", format!("{:016x}, asked for at {}", it.id, iso(it.declaration.at))),
+        ("transmission", format!("{:016x}, asked for at {}", found.id, iso(found.declaration.at))),
         ("sender", format!("{sender}, for the purpose {purpose}")),
         ("destination", format!("{destination}: {method} {url} {model}")),
         (
@@ -121,21 +127,22 @@ fn describe(it: &Transmission, ledger: &Ledger) -> String {
                 format!("{} of {wanted} bytes, BLAKE3 {hash}", most.bytes)
             },
         ),
-        ("removed", format!("{}, under policy version {policy}", removed(it.declaration.removed))),
-        ("uninspected", uninspected(it.uninspected)),
+        ("removed", format!("{}, under policy version {policy}", removed(found.declaration.removed))),
+        ("uninspected", uninspected(found.uninspected)),
         ("outcome", outcome),
-        ("cost", format!("{bound}{} for {} tokens", money(it.cost().money), it.cost().tokens)),
+        ("cost", format!("{bound}{} for {} tokens", money(found.cost().money), found.cost().tokens)),
         ("evidence", format!("{} of {}", entries.join(" and "), ledger.place())),
     ];
     lines.map(|(name, value)| format!("{name:<13} {}", value.trim_end())).join("\n")
 }
 
-pub(super) fn object(it: &Declaration, uninspected: Uninspected) -> Value {
+pub(super) fn object(declared: &Declaration, uninspected: Uninspected) -> Value {
     json!({
-        "at": iso(it.at), "sender": it.sender, "purpose": it.purpose, "destination": it.destination, "method": it.method,
-        "url": it.url, "model": it.model, "policy": it.policy, "blake3": blake3::Hash::from(it.hash).to_string(),
-        "bytes_wanted": it.wanted, "bytes": it.most.bytes, "tokens_reserved": it.most.tokens,
-        "secrets": it.removed.secrets, "fields": it.removed.fields, "addresses": it.removed.people,
+        "at": iso(declared.at), "sender": declared.sender, "purpose": declared.purpose,
+        "destination": declared.destination, "method": declared.method, "url": declared.url, "model": declared.model,
+        "policy": declared.policy, "blake3": blake3::Hash::from(declared.hash).to_string(),
+        "bytes_wanted": declared.wanted, "bytes": declared.most.bytes, "tokens_reserved": declared.most.tokens,
+        "secrets": declared.removed.secrets, "fields": declared.removed.fields, "addresses": declared.removed.people,
         "parts_uninspected": uninspected.parts, "bytes_uninspected": uninspected.bytes,
     })
 }

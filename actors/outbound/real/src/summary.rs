@@ -13,7 +13,7 @@ use outbound::reduction::Removed;
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 
-/// What the ledger has of a transmission.
+/// A transmission, joined from its records in the ledger.
 #[derive(Default)]
 pub(super) struct Transmission {
     pub(super) id: u64,
@@ -49,7 +49,7 @@ pub(super) enum Accuracy {
 }
 
 impl Accuracy {
-    /// What is written before a number.
+    /// The sign before a number of this accuracy.
     pub(super) fn sign(self) -> &'static str {
         match self {
             Accuracy::Exact => "",
@@ -73,16 +73,20 @@ impl Transmission {
         self.entries.push(entry);
         match evidence {
             Evidence::Leaves(declaration) => {
-                (self.declaration, self.is_declared) = (declaration, true);
-                (self.uninspected, self.has_allowance) = (details.uninspected, details.is_rough);
+                self.declaration = declaration;
+                self.is_declared = true;
+                self.uninspected = details.uninspected;
+                self.has_allowance = details.is_rough;
             }
             Evidence::Ended(outcome, cost) => {
                 let is_known = matches!(outcome, Outcome::Answered { usage: Some(_), .. } | Outcome::Refused(_));
                 self.charge = (is_known || details.is_rough).then_some(Charge { cost, is_rough: details.is_rough });
-                (self.outcome, self.job) = (Some(outcome), details.job);
+                self.outcome = Some(outcome);
+                self.job = details.job;
             }
             Evidence::Refused(declaration, why) => {
-                (self.declaration, self.is_declared) = (declaration, true);
+                self.declaration = declaration;
+                self.is_declared = true;
                 self.charge = Some(Charge { cost: Amount::default(), is_rough: false });
                 self.outcome = Some(Outcome::Refused(why));
             }
@@ -113,7 +117,8 @@ impl Transmission {
 
 /// All transmissions in the ledger, oldest first.
 pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> {
-    let (mut all, mut next) = (BTreeMap::<u64, Transmission>::new(), Some(1));
+    let mut all = BTreeMap::<u64, Transmission>::new();
+    let mut next = Some(1);
     let mut cursor = Cursor::START;
     while let Some(from) = next {
         let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
@@ -135,9 +140,9 @@ pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> 
     let mut all: Vec<Transmission> = all.into_values().filter(|it| it.is_declared).collect();
     all.sort_by_key(|it| it.declaration.at);
     let mut sent = BTreeMap::<String, Sent>::new();
-    for it in all.iter_mut().filter(|it| !matches!(it.outcome, Some(Outcome::Refused(_)))) {
-        let Declaration { destination, chunks, most, .. } = &*it.declaration;
-        it.new = sent.entry(destination.clone()).or_default().add(chunks, most.bytes);
+    for transmission in all.iter_mut().filter(|it| !matches!(it.outcome, Some(Outcome::Refused(_)))) {
+        let Declaration { destination, chunks, most, .. } = &*transmission.declaration;
+        transmission.new = sent.entry(destination.clone()).or_default().add(chunks, most.bytes);
     }
     charge_jobs(&mut all);
     Ok(all)
@@ -146,17 +151,18 @@ pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> 
 /// Charges each job to the transmission that started it, as the purse does.
 fn charge_jobs(all: &mut [Transmission]) {
     let mut reported = BTreeMap::<u64, Charge>::new();
-    for it in all.iter() {
-        if let Some(Job::Reported { key, cost, is_rough }) = it.job {
+    for transmission in all.iter() {
+        if let Some(Job::Reported { key, cost, is_rough }) = transmission.job {
             let cost = reported.get(&key).map_or(cost, |before| cost.greatest(before.cost));
             reported.insert(key, Charge { cost, is_rough });
         }
     }
-    for it in all {
-        if let Some(Job::Started { key }) = it.job
+    for transmission in all {
+        if let Some(Job::Started { key }) = transmission.job
             && let Some(charge) = reported.remove(&key)
         {
-            it.charge = Some(Charge { cost: Amount { bytes: it.declaration.most.bytes, ..charge.cost }, ..charge });
+            transmission.charge =
+                Some(Charge { cost: Amount { bytes: transmission.declaration.most.bytes, ..charge.cost }, ..charge });
         }
     }
 }
@@ -176,7 +182,7 @@ pub(super) struct Sum {
     /// The part of the cost that is an estimate.
     pub(super) estimated: Amount,
     pub(super) estimates: u64,
-    /// Of the money.
+    /// The accuracy of the money in `cost`.
     pub(super) accuracy: Accuracy,
     /// Reported tokens are exact even if a price is missing.
     pub(super) token_accuracy: Accuracy,
@@ -190,31 +196,36 @@ impl Sum {
 
     pub(super) fn by<K: Ord>(all: &[Transmission], key: impl Fn(&Transmission) -> K) -> BTreeMap<K, Sum> {
         let mut sums = BTreeMap::<K, Sum>::new();
-        all.iter().for_each(|it| sums.entry(key(it)).or_default().add(it));
+        for transmission in all {
+            sums.entry(key(transmission)).or_default().add(transmission);
+        }
         sums
     }
 
-    fn add(&mut self, it: &Transmission) {
-        match it.outcome {
+    fn add(&mut self, transmission: &Transmission) {
+        match transmission.outcome {
             Some(Outcome::Refused(_)) => return self.refused += 1,
-            Some(Outcome::Answered { back, .. }) => (self.answered, self.back) = (self.answered + 1, self.back + back),
+            Some(Outcome::Answered { back, .. }) => {
+                self.answered += 1;
+                self.back += back;
+            }
             Some(Outcome::Unknown) | None => self.unknown += 1,
         }
-        self.wanted += it.declaration.wanted;
-        self.new += it.new;
-        self.removed.secrets += it.declaration.removed.secrets;
-        self.removed.fields += it.declaration.removed.fields;
-        self.removed.people += it.declaration.removed.people;
-        self.cost = self.cost + it.cost();
-        self.uninspected.parts += it.uninspected.parts;
-        self.uninspected.bytes += it.uninspected.bytes;
-        self.accuracy = self.accuracy.max(it.accuracy());
-        if it.charge.is_none() {
-            self.token_accuracy = self.token_accuracy.max(it.accuracy());
+        self.wanted += transmission.declaration.wanted;
+        self.new += transmission.new;
+        self.removed.secrets += transmission.declaration.removed.secrets;
+        self.removed.fields += transmission.declaration.removed.fields;
+        self.removed.people += transmission.declaration.removed.people;
+        self.cost = self.cost + transmission.cost();
+        self.uninspected.parts += transmission.uninspected.parts;
+        self.uninspected.bytes += transmission.uninspected.bytes;
+        self.accuracy = self.accuracy.max(transmission.accuracy());
+        if transmission.charge.is_none() {
+            self.token_accuracy = self.token_accuracy.max(transmission.accuracy());
         }
-        if it.is_estimated() {
-            let tokens = if it.charge.is_none() { it.cost().tokens } else { 0 };
-            self.estimated = self.estimated + Amount { tokens, ..it.cost() };
+        if transmission.is_estimated() {
+            let tokens = if transmission.charge.is_none() { transmission.cost().tokens } else { 0 };
+            self.estimated = self.estimated + Amount { tokens, ..transmission.cost() };
             self.estimates += 1;
         }
     }

@@ -32,7 +32,7 @@ const FILE_BYTES: u64 = 32 << 20;
 const REQUEST_BYTES: usize = 256 << 10;
 /// The cache is emptied when it has read so much.
 const CACHE_BYTES: u64 = 4 * FILE_BYTES;
-/// What a client without values counts towards [`CACHE_BYTES`].
+/// The bytes that a client without values counts towards [`CACHE_BYTES`].
 const CLIENT_BYTES: u64 = 1_024;
 
 pub(super) struct Vault {
@@ -74,11 +74,13 @@ impl Vault {
     pub(super) fn owner<'p>(&self, identity: impl IntoIterator<Item = &'p [u8]>) -> Owner {
         let mut hasher = blake3::Hasher::new_derive_key("stormproof outbound values of a client");
         hasher.update(&self.key);
-        identity.into_iter().for_each(|part| _ = hasher.update(&(part.len() as u64).to_le_bytes()).update(part));
+        for part in identity {
+            hasher.update(&(part.len() as u64).to_le_bytes()).update(part);
+        }
         Owner(hasher.finalize().into())
     }
 
-    /// What a client has sent through any gateway with this folder.
+    /// The values that a client has sent through any gateway with this folder.
     pub(super) fn recall(&self, owner: Owner, now: Wall) -> io::Result<Arc<Values>> {
         self.with(owner, now, |loaded| Ok(Arc::clone(&loaded.values)))
     }
@@ -101,7 +103,8 @@ impl Vault {
         self.with(owner, now, |loaded| {
             let left = FILE_BYTES.saturating_sub(loaded.offsets[1]) as usize;
             let room = if needs_all { left } else { left.min(REQUEST_BYTES) };
-            let (mut lines, mut skipped) = (String::new(), 0);
+            let mut lines = String::new();
+            let mut skipped = 0;
             for (value, placeholder) in placeholders.iter().filter(|(_, it)| !loaded.current.contains(*it)) {
                 match lines.len() + value.len() < room {
                     true => lines += &owner.encrypt(value, placeholder)?,
@@ -120,7 +123,8 @@ impl Vault {
 
     /// Stores the ends of a part, and returns those of its upload's other parts.
     pub(super) fn add_part(&self, client: Owner, part: &Part<'_>, now: Wall) -> io::Result<Vec<Vec<u8>>> {
-        let (upload, period) = (self.owner([&client.0[..], part.upload.as_bytes()]), now.0 / PERIOD_NANOS);
+        let upload = self.owner([&client.0[..], part.upload.as_bytes()]);
+        let period = now.0 / PERIOD_NANOS;
         // Writing comes first, so that of two simultaneous parts at least one sees the other.
         append(&self.path(upload, period), &upload.encrypt(&BASE64.encode(&part.ends), "part")?)?;
         self.sync(&self.path(upload, period))?;
@@ -142,7 +146,8 @@ impl Vault {
 
     /// Deletes the files of past periods, once in each period.
     pub(super) fn expire(&self, now: Wall) {
-        let (mut cache, period) = (self.cache.lock().unwrap_or_else(PoisonError::into_inner), now.0 / PERIOD_NANOS);
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let period = now.0 / PERIOD_NANOS;
         if cache.period == period {
             return;
         }
@@ -194,7 +199,8 @@ impl Owner {
     }
 
     fn encrypt(self, value: &str, placeholder: &str) -> io::Result<String> {
-        let (nonce, mut text) = (random::<NONCE_LEN>()?, format!("{placeholder} {value}").into_bytes());
+        let nonce = random::<NONCE_LEN>()?;
+        let mut text = format!("{placeholder} {value}").into_bytes();
         self.cipher()
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(FORMAT), &mut text)
             .map_err(|_| io::Error::other("a value is too long to encrypt"))?;

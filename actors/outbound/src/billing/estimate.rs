@@ -1,4 +1,4 @@
-//! What a call can have used if its final usage never arrived.
+//! Estimates the cost of a call whose final usage never arrived.
 //!
 //! A token of streamed text has at least one byte. Reasoning is not streamed, so only the time limits it.
 
@@ -27,7 +27,7 @@ pub(super) struct Bound {
     pub is_stream: bool,
 }
 
-/// What a reply has shown so far.
+/// The usage that a reply has shown so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Progress {
     pub reported: Counts,
@@ -74,7 +74,8 @@ impl Quote {
 /// The length of the generated text in an event or a reply.
 pub(super) fn text_bytes(json: &[u8]) -> u64 {
     let Some(mut cursor) = Cursor::new(json) else { return 0 };
-    let (mut bytes, mut is_text) = (0, false);
+    let mut bytes = 0;
+    let mut is_text = false;
     cursor.skip(|mut at| {
         let string = at.string().value;
         if at.is_after_name() {

@@ -78,7 +78,7 @@ struct Item<'j> {
     max_uses: Option<u64>,
 }
 
-/// What the tools that the vendor runs add to a request.
+/// A request's use of tools that the vendor runs.
 #[derive(Default)]
 pub(super) struct Hosted {
     pub is_used: bool,
@@ -161,7 +161,9 @@ impl<'j> Fields<'j> {
     /// The length in the payload of each image in the conversation.
     pub fn image_lengths(&self) -> Vec<u64> {
         let mut lengths = Vec::new();
-        [self.messages, self.input].into_iter().for_each(|list| find_images(list, IMAGE_DEPTH, &mut lengths));
+        for list in [self.messages, self.input] {
+            find_images(list, IMAGE_DEPTH, &mut lengths);
+        }
         lengths
     }
 

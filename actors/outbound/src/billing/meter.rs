@@ -84,7 +84,8 @@ impl Meter {
     /// Takes the next bytes, and returns those to pass on.
     pub fn push<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, [u8]> {
         self.back += bytes.len() as u64;
-        let (mut passed, mut rest) = (Vec::new(), bytes);
+        let mut passed = Vec::new();
+        let mut rest = bytes;
         while self.is_read && !rest.is_empty() {
             let end = self.has_lines.then(|| memchr(b'\n', rest)).flatten();
             let (piece, after) = rest.split_at(end.map_or(rest.len(), |end| end + 1));
@@ -114,7 +115,8 @@ impl Meter {
         // Without the time there is no estimate, and the reported count stands.
         let omits_input = elapsed.is_some() && self.quote.bound.is_some() && self.latest.counts_only(OUTPUT, INPUT);
         let is_final = has_ended && !self.has_failed && self.text_bytes == 0 && !omits_input;
-        let (reported, free) = (self.charge.filter(|_| is_final), Charge::default());
+        let reported = self.charge.filter(|_| is_final);
+        let free = Charge::default();
         let (own, job) = match endpoint.job() {
             Some(id) => {
                 // A response that did not run in the background was charged when it was created.
@@ -195,7 +197,8 @@ impl Meter {
     }
 
     fn note(&mut self, mut reported: Reported) {
-        let (kind, Quote { endpoint, tariff, model, .. }) = (reported.r#type.take(), &self.quote);
+        let kind = reported.r#type.take();
+        let Quote { endpoint, tariff, model, .. } = &self.quote;
         // The stream of an assistant's run also has its thread, messages and steps.
         if text(&reported.object).starts_with("thread") && reported.object != "thread.run" {
             return;

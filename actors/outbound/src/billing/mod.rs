@@ -1,4 +1,4 @@
-//! What a call to OpenAI or Anthropic can cost, and what it did cost.
+//! The highest possible cost and the actual cost of a call to OpenAI or Anthropic.
 //!
 //! A [`Quote`] is made from the request, and sets the reservation. A meter then reads the vendor's usage fields from the
 //! reply. A *job*, such as a batch, reports its usage in the reply to a later request; see [`Job`](super::evidence::Job).

@@ -60,8 +60,10 @@ impl Quote {
         payload: &mut Vec<u8>,
         accounts: &[Account],
     ) -> Result<Quote, Denial> {
-        let (endpoint, read) = (Endpoint::of(&declared.method, path), Fields::read(payload));
-        let (is_readable, fields) = (read.is_some(), read.unwrap_or_default());
+        let endpoint = Endpoint::of(&declared.method, path);
+        let read = Fields::read(payload);
+        let is_readable = read.is_some();
+        let fields = read.unwrap_or_default();
         let model = fields.model().or_else(|| Fields::read(fields.batch().next()?)?.model());
         let price = model.as_ref().and_then(|model| rules.price(model));
         let budget = accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX);
@@ -69,8 +71,8 @@ impl Quote {
             endpoint == Endpoint::Completions && fields.stream == Some(true) && (price.is_some() || budget.is_some());
         let changed = needs_usage.then(|| fields.asking_for_usage(payload)).flatten();
         let sent = changed.as_ref().unwrap_or(payload);
-        (declared.model, declared.price) =
-            (bounded_name(model.as_deref().unwrap_or_default()), price.unwrap_or_default());
+        declared.model = bounded_name(model.as_deref().unwrap_or_default());
+        declared.price = price.unwrap_or_default();
         declared.most.bytes = sent.len() as u64;
         let needs_price = accounts.iter().any(|account| account.limit.money < u64::MAX);
         let estimator = Estimator { endpoint: &endpoint, rules, destination: &declared.destination, needs_price };
@@ -168,12 +170,14 @@ impl Estimator<'_> {
 
     fn request(&self, fields: &Fields<'_>, payload: &[u8]) -> Result<Option<Most>, Denial> {
         let has_default = matches!(self.endpoint, Endpoint::Images);
-        let (model, prices) = (fields.model().or(has_default.then(String::new)), &self.rules.prices);
+        let model = fields.model().or(has_default.then(String::new));
+        let prices = &self.rules.prices;
         let allowance = self.rules.job_tokens.map(|output| {
             Most::up_to(prices.charge(model.as_deref(), Counts { output, ..Counts::default() }, &[]).rough_if(true))
         });
         let Some(model) = model else { return Ok(allowance.filter(|_| !(self.needs_price && prices.is_empty()))) };
-        let (rates, unpriced) = (prices.rates(&model), Rates::default());
+        let rates = prices.rates(&model);
+        let unpriced = Rates::default();
         if rates.is_none() && self.needs_price {
             return Err(Denial::NoPrice { model: bounded_name(&model), destination: self.destination.to_owned() });
         }
@@ -190,7 +194,8 @@ impl Estimator<'_> {
     }
 
     fn media(&self, rates: &Rates, fields: &Fields<'_>, bytes: u64) -> Option<Most> {
-        let (none, prompt) = (Counts::default(), fields.prompt.0.len() as u64);
+        let none = Counts::default();
+        let prompt = fields.prompt.0.len() as u64;
         let charge = |counts| rates.charge(counts, &[]);
         let fixed = |charge| Most { charge, is_fixed: true, bound: None };
         let about = |counts| Most::up_to(charge(counts).rough_if(true));
@@ -226,7 +231,8 @@ impl Estimator<'_> {
 
     fn text(&self, rates: &Rates, fields: &Fields<'_>, payload: &[u8]) -> Most {
         let is_anthropic = matches!(self.endpoint, Endpoint::Messages | Endpoint::MessageBatch);
-        let (images, hosted) = (fields.image_lengths(), fields.hosted());
+        let images = fields.image_lengths();
+        let hosted = fields.hosted();
         let image =
             |length: u64| if is_anthropic { IMAGE_TOKENS } else { length.clamp(IMAGE_TOKENS, IMAGE_TOKENS_MAX) };
         let seen = images.iter().fold(payload.len() as u64 + ADDED_TOKENS, |sum, length| sum - length + image(*length));
@@ -252,7 +258,8 @@ impl Estimator<'_> {
         for kind in kinds.into_iter().flatten() {
             let money = rates.charge(kind, &tiers).money;
             if money > charge.money {
-                (counts, charge.money) = (kind, money);
+                counts = kind;
+                charge.money = money;
             }
         }
         let bound = Bound {

@@ -21,7 +21,7 @@ const IMAGE_TOOL: &str = "gpt-image";
 pub(super) const INPUT: [&str; 2] = ["prompt_tokens", "input_tokens"];
 pub(super) const OUTPUT: [&str; 2] = ["completion_tokens", "output_tokens"];
 
-/// What a reply or an event says about its cost. The types are loose, so that one odd field hides no other.
+/// The cost fields of a reply or an event. The types are loose, so that one odd field hides no other.
 #[derive(Debug, Default)]
 pub(super) struct Reported {
     pub id: Value,
@@ -191,7 +191,8 @@ fn counts(usage: &Value) -> Option<Counts> {
     let input = largest(INPUT.map(|name| &usage[name]));
     let output = largest(OUTPUT.map(|name| &usage[name]));
     input.or(output)?;
-    let (mut input, mut output) = (input.unwrap_or(0), output.unwrap_or(0));
+    let mut input = input.unwrap_or(0);
+    let mut output = output.unwrap_or(0);
     let number = |value: &Value| count(value).unwrap_or(0);
     let take = |whole: &mut u64, part: &Value| {
         let part = number(part).min(*whole);

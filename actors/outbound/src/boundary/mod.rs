@@ -3,7 +3,7 @@
 //! ```text
 //!   Reserving --granted--> Recording --synced--> Released --outcome--> Ending --synced--> sender is told
 //!       |                      |
-//!       +--refused, no answer--+--disk refuses--> Cancelling --the purse has barred it--> sender is told
+//!       +--refused, no reply--+--disk refuses--> Cancelling --the purse has barred it--> sender is told
 //! ```
 //!
 //! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
@@ -30,7 +30,7 @@ use std::sync::Arc;
 #[expect(deprecated, reason = "released programs use these paths")]
 pub use crate::compat::boundary::{Boundary, Heard};
 
-/// For what must arrive in the end.
+/// Retries a request until it gets a reply.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
 
 component::config! {
@@ -99,14 +99,28 @@ impl Caller {
 struct Open {
     /// `None` after a restart, until the sender asks again.
     call: Option<Caller>,
-    /// `None` after a restart.
-    cargo: Option<(To<Transmit>, Transmit)>,
+    /// `None` after a restart, because the log has no payloads.
+    cargo: Option<Cargo>,
     declaration: Box<Declaration>,
     details: Details,
     /// The number of its first entry in the log, once it is released.
     entry: Option<u64>,
     /// Set while it is being cancelled.
     refusal: Option<Refusal>,
+}
+
+/// A payload, and the carrier that will send it.
+#[derive(Clone, Debug)]
+struct Cargo {
+    via: To<Transmit>,
+    request: Transmit,
+}
+
+/// Something to pass on. The log keeps its `entry` until then.
+#[derive(Clone, Debug)]
+struct Queued<T> {
+    entry: u64,
+    item: T,
 }
 
 /// A boundary.
@@ -117,16 +131,19 @@ pub struct BoundaryV2 {
     /// Names this incarnation at the purse.
     holder: u64,
     open: BTreeMap<u64, Open>,
-    /// Recent outcomes, and their order. For older transmissions, the purse prevents a second release.
-    ended: (BTreeMap<u64, Outcome>, VecDeque<u64>),
+    /// Recent outcomes. For older transmissions, the purse prevents a second release.
+    outcomes: BTreeMap<u64, Outcome>,
+    /// The keys of `outcomes`, oldest first.
+    ended: VecDeque<u64>,
+    /// Evidence that waits for the next sync.
     unwritten: Vec<Piece>,
-    /// Costs that the purse does not know yet, with their entries in the log, oldest first.
-    unsettled: VecDeque<(u64, Settlement)>,
-    /// Evidence that has not been offered to custody yet, with its entries, oldest first.
-    unoffered: VecDeque<(u64, Record)>,
-    /// The entries that are on their way to custody, by question.
+    /// Costs that the purse does not know yet, oldest first.
+    unsettled: VecDeque<Queued<Settlement>>,
+    /// Evidence that has not been offered to custody yet, oldest first.
+    unoffered: VecDeque<Queued<Record>>,
+    /// The entries that are on their way to custody, by request.
     offered: BTreeMap<u64, u64>,
-    /// What was left of the budget when the purse last said so. Only P74 trusts it.
+    /// The remaining budget, as the purse last reported it. Only P74 trusts it.
     left: Amount,
 }
 
@@ -143,7 +160,8 @@ impl Service for BoundaryV2 {
             log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
             holder: ctx.random(),
             open: BTreeMap::new(),
-            ended: Default::default(),
+            outcomes: BTreeMap::new(),
+            ended: VecDeque::new(),
             unwritten: Vec::new(),
             unsettled: VecDeque::new(),
             unoffered: VecDeque::new(),
@@ -187,8 +205,8 @@ impl Service for BoundaryV2 {
             Input::Carried(Answer { question: Carry(question), answer, .. }) => {
                 self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown.into()));
             }
-            Input::SettledJobs(Answer { question: SettleJobs(all), .. }) => drop(self.unsettled.drain(..all.len())),
-            Input::Settled(Answer { question: Settle(costs), .. }) => drop(self.unsettled.drain(..costs.len())),
+            Input::SettledJobs(Answer { question: SettleJobs(all), .. }) => _ = self.unsettled.drain(..all.len()),
+            Input::Settled(Answer { question: Settle(costs), .. }) => _ = self.unsettled.drain(..costs.len()),
             Input::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
                 self.offered.remove(&id);
                 self.shorten(ctx)?;
@@ -230,8 +248,9 @@ impl Service for BoundaryV2 {
 
 impl BoundaryV2 {
     fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
-        let (transmission, Release { declaration, accounts, payload, via }) = (call.transmission(), release);
-        if let Some(outcome) = self.ended.0.get(&transmission) {
+        let transmission = call.transmission();
+        let Release { declaration, accounts, payload, via } = release;
+        if let Some(outcome) = self.outcomes.get(&transmission) {
             return tell(call, outcome.clone(), ctx);
         }
         if let Some(open) = self.open.get_mut(&transmission) {
@@ -248,7 +267,8 @@ impl BoundaryV2 {
             ctx.mark(mark!("outbound.full", limit = "open_max"));
             return ctx.mark(mark!("outbound.busy"));
         }
-        let (amount, cargo) = (declaration.most, Some((via, Transmit { transmission, payload })));
+        let amount = declaration.most;
+        let cargo = Some(Cargo { via, request: Transmit { transmission, payload } });
         self.open
             .insert(transmission, Open { call: Some(call), cargo, declaration, details, entry: None, refusal: None });
         match accounts {
@@ -280,11 +300,12 @@ impl BoundaryV2 {
     }
 
     fn transmit(&self, transmission: u64, ctx: &mut Ctx<'_, Self>) {
-        let (open, once) = (&self.open[&transmission], once(self.config.answer_within));
-        let Some((via, question)) = open.cargo.clone() else { return };
+        let open = &self.open[&transmission];
+        let once = once(self.config.answer_within);
+        let Some(Cargo { via, request }) = open.cargo.clone() else { return };
         match open.call {
-            Some(Caller::Declare(_)) => ctx.ask(readdress(via), Carry(question), once),
-            _ => ctx.ask(via, question, once),
+            Some(Caller::Declare(_)) => ctx.ask(readdress(via), Carry(request), once),
+            _ => ctx.ask(via, request, once),
         };
     }
 
@@ -319,7 +340,7 @@ impl BoundaryV2 {
     /// Acts on an entry that is durable, also at boot.
     fn apply(&mut self, number: u64, piece: Piece, ctx: &mut Ctx<'_, Self>) {
         assert!(number < self.log.next(), "the log has the entry");
-        self.unoffered.push_back((number, piece.record()));
+        self.unoffered.push_back(Queued { entry: number, item: piece.record() });
         let Piece { transmission, evidence, details } = piece;
         match evidence {
             Evidence::Leaves(declaration) => {
@@ -330,10 +351,12 @@ impl BoundaryV2 {
                 });
                 let recovered = Open { call: None, cargo: None, declaration, details, entry: None, refusal: None };
                 self.open.entry(transmission).or_insert(recovered).entry = Some(number);
+                // The payload leaves only here, once its evidence is durable (O1).
                 self.transmit(transmission, ctx);
             }
             Evidence::Ended(outcome, cost) => {
-                self.unsettled.push_back((number, Settlement { transmission, cost, job: details.job }));
+                let item = Settlement { transmission, cost, job: details.job };
+                self.unsettled.push_back(Queued { entry: number, item });
                 self.finish(transmission, outcome, ctx);
             }
             Evidence::Refused(..) => {}
@@ -345,15 +368,14 @@ impl BoundaryV2 {
         if let Some(call) = self.open.remove(&transmission).and_then(|open| open.call) {
             tell(call, outcome.clone(), ctx);
         }
-        let (outcomes, order) = &mut self.ended;
-        outcomes.insert(transmission, outcome);
-        order.push_back(transmission);
+        self.outcomes.insert(transmission, outcome);
+        self.ended.push_back(transmission);
         // Until the purse has settled a transmission, it would grant it again. So nothing is forgotten meanwhile.
-        let unsettled = self.unsettled.front().map(|(_, oldest)| oldest.transmission);
-        while order.len() > self.config.remembered
-            && let Some(oldest) = order.pop_front_if(|oldest| Some(*oldest) != unsettled)
+        let unsettled = self.unsettled.front().map(|oldest| oldest.item.transmission);
+        while self.ended.len() > self.config.remembered
+            && let Some(oldest) = self.ended.pop_front_if(|oldest| Some(*oldest) != unsettled)
         {
-            outcomes.remove(&oldest);
+            self.outcomes.remove(&oldest);
         }
     }
 
@@ -363,7 +385,7 @@ impl BoundaryV2 {
             ctx.set_timer((), Duration::ZERO);
         }
         if !self.unsettled.is_empty() && ctx.open::<Settle>() + ctx.open::<SettleJobs>() == 0 {
-            let costs = self.unsettled.iter().take(BATCH).map(|(_, cost)| *cost);
+            let costs = self.unsettled.iter().take(BATCH).map(|queued| queued.item);
             // A purse of 0.1.0 understands only `Settle`.
             if costs.clone().any(|it| it.job.is_some()) {
                 ctx.ask(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
@@ -372,9 +394,9 @@ impl BoundaryV2 {
             }
         }
         while self.offered.len() < self.config.custody_window
-            && let Some((number, record)) = self.unoffered.pop_front()
+            && let Some(Queued { entry, item: record }) = self.unoffered.pop_front()
         {
-            self.offered.insert(ctx.ask(self.config.custody, Ingest(record), FOREVER), number);
+            self.offered.insert(ctx.ask(self.config.custody, Ingest(record), FOREVER), entry);
         }
     }
 
@@ -384,7 +406,7 @@ impl BoundaryV2 {
 
     /// Removes the entries from the log that custody and the purse have.
     fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let queued = [self.unsettled.front().map(|it| it.0), self.unoffered.front().map(|it| it.0)];
+        let queued = [self.unsettled.front().map(|it| it.entry), self.unoffered.front().map(|it| it.entry)];
         let needed = queued.into_iter().chain(self.open.values().map(|open| open.entry)).flatten();
         let start = needed.chain(self.offered.values().copied()).min().unwrap_or(self.log.next());
         assert!(start >= self.log.start(), "nothing that is needed has been cut");

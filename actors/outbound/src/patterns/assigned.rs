@@ -6,7 +6,7 @@ use super::shape::{self, is_phrase, is_unlike_code};
 use std::ops::Range;
 
 pattern! {
-    /// What binds a value to a name beyond doubt.
+    /// The syntax that binds a value to a name beyond doubt.
     BINDING = r#"^ (?:
         ["'`]? [\]*]{0,2} (?: \[ \d* \] )? [\ \t]* (?: (?: :\ [&\w\ '\[\]<>|?.]{1,24}? \ | string\ ) = | => | [:?]?=
           | : (?: \*\*\ )? | <- | \xEF\xBC\x9A )
@@ -17,15 +17,15 @@ pattern! {
     ) [\ \t]*"#
 }
 pattern! {
-    /// What may bind a value to a name: a call, a list, a comparison or a space.
+    /// The syntax that may bind a value to a name: a call, a list, a comparison or a space.
     JUXTAPOSITION = r#"^ (?: ["']? \]? \ * (?: [(,|] | [=!]==? | -> ) | \ (?: is | was | to ) :? \  | [\ \t] ) [\ \t]*"#
 }
 pattern! {
-    /// What comes between the binding and the secret: a prefix of a string literal, or an HTTP authentication scheme.
+    /// The text between the binding and the secret: a prefix of a string literal, or an HTTP authentication scheme.
     OPENING = r#"^ (?: (?: [bruNL@] | r\#+ )? (?: """ | ''' | ["'`] ) )? (?i: (?: bearer | basic | token ) \ + )?"#
 }
 pattern! {
-    /// What ends a value without quotes: the next parameter, a closing tag, or punctuation outside ASCII.
+    /// The end of a value without quotes: the next parameter, a closing tag, or punctuation outside ASCII.
     DELIMITER = r"[&;,] (?: [A-Za-z] [a-z_]{2,} (?: [A-Z-] [A-Za-z] [a-z]* )* | [A-Z_]{3,} ) = | </ [\w:.-]+ > | \]\]>
         | \xE2[\x80\x94] | \xE3\x80 | \xEF\xBC"
 }
@@ -41,7 +41,8 @@ impl Value {
     /// Reads the literal or word at `at`.
     pub fn read(text: &[u8], at: usize) -> Value {
         let opening = OPENING.find(head(&text[at..], 20)).map_or(&[][..], |it| it.as_bytes());
-        let (start, quote) = (at + opening.len(), opening.iter().copied().find(|byte| is_quote(*byte)));
+        let start = at + opening.len();
+        let quote = opening.iter().copied().find(|byte| is_quote(*byte));
         match quote {
             Some(mark) => Value { range: start..closing(head(text, start + REACH), start, mark), quote },
             None => Value::bare(text, start),
@@ -134,7 +135,8 @@ fn is_last_or_quoted(text: &[u8], value: &Value) -> bool {
 
 /// Whether a word without quotes is a literal, as in YAML or the shell, rather than a variable or a type.
 fn is_bare_literal(text: &[u8], name: &Range<usize>, link: &[u8], value: &Range<usize>) -> bool {
-    let (word, after) = (&text[value.clone()], &text[value.end..]);
+    let word = &text[value.clone()];
+    let after = &text[value.end..];
     let before = &text[line_start(text, name.start)..name.start];
     let is_variable = !text[name.clone()].iter().any(u8::is_ascii_lowercase);
     let is_parameter = matches!(before.last(), None | Some(b'?' | b'&' | b';')) || text[name.start] == b'-';

@@ -27,7 +27,9 @@ struct Escape {
 impl<'t> Seen<'t> {
     /// Resolves the escapes of a text.
     pub fn read(original: &'t [u8]) -> Seen<'t> {
-        let (mut text, mut anchors, mut copied) = (Vec::new(), Vec::new(), 0);
+        let mut text = Vec::new();
+        let mut anchors = Vec::new();
+        let mut copied = 0;
         for at in starts(original) {
             let Some(escape) = (at >= copied).then(|| escape(&original[at..])).flatten() else { continue };
             text.extend_from_slice(&original[copied..at]);

@@ -68,7 +68,8 @@ impl Seen<'_> {
     }
 
     fn secrets_within(&self, depth: usize) -> Vec<Range<usize>> {
-        let (text, mut found) = (&self.text[..], Vec::new());
+        let text = &self.text[..];
+        let mut found = Vec::new();
         if text.len() < SHORTEST {
             return found;
         }
@@ -80,7 +81,9 @@ impl Seen<'_> {
         if depth > 0 {
             encoded(text, &runs, depth - 1, &mut found);
         }
-        found.iter_mut().for_each(|range| *range = self.raw(whole_characters(text, range)));
+        for range in &mut found {
+            *range = self.raw(whole_characters(text, range));
+        }
         if text.len() != self.original.len() {
             // Once resolved, `%2F` in a password looks like the start of the path.
             places::in_urls(self.original, &mut found);

@@ -65,7 +65,9 @@ pattern! {
 /// How much a name says, if anything.
 pub fn strength(name: &[u8]) -> Option<Strength> {
     let name = &name[name.len().saturating_sub(LONGEST)..];
-    let (mut snake, mut length, mut previous) = ([b'_'; 2 * LONGEST], 0, 0_u8);
+    let mut snake = [b'_'; 2 * LONGEST];
+    let mut length = 0;
+    let mut previous = 0_u8;
     for byte in name {
         length += usize::from(previous.is_ascii_lowercase() && byte.is_ascii_uppercase());
         if byte.is_ascii_alphanumeric() {
@@ -91,7 +93,8 @@ pub fn strength(name: &[u8]) -> Option<Strength> {
 
 /// Finds the values that belong to names.
 pub fn find(text: &[u8], found: &mut Vec<Range<usize>>) {
-    let (mut at, mut nearby) = (0, Nearby::new(text));
+    let mut at = 0;
+    let mut nearby = Nearby::new(text);
     while let Some(stem) = STEM.find_at(text, at) {
         let is_latin = stem.as_bytes().is_ascii();
         let name =

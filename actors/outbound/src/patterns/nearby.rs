@@ -75,10 +75,12 @@ impl<'t> Nearby<'t> {
         // After a complete statement or argument, the next line is about something else.
         let is_complete = matches!(last, Some(b',' | b';' | b'}')) && line.end - name.end > 3;
         let mut is_adjacent = !is_complete && (strength > Strength::Weak || last != Some(&b','));
-        let (mut end, mut left) = (line.end, LINES);
+        let mut end = line.end;
+        let mut left = LINES;
         while left > 0 && text.get(end) == Some(&b'\n') {
             let next = end + 1..line_end(text, end + 1);
-            let (content, count) = (&text[next.clone()], found.len());
+            let content = &text[next.clone()];
+            let count = found.len();
             is_adjacent = is_adjacent && SINGLE_WORD.is_match(content) && !content.starts_with(b"-----");
             let is_member = is_open && left == LINES && strength > Strength::Weak;
             if is_adjacent || is_member || text[..end].ends_with(b" \\") || CONTINUATION.is_match(content) {
@@ -92,7 +94,8 @@ impl<'t> Nearby<'t> {
 
     /// Judges the words that start in a range.
     fn words(&mut self, within: Range<usize>, name: &Range<usize>, strength: Strength, found: &mut Vec<Range<usize>>) {
-        let (text, searched) = (self.text, &mut self.searched[strength as usize]);
+        let text = self.text;
+        let searched = &mut self.searched[strength as usize];
         let mut at = within.start.max(*searched);
         while let Some(word) = WORD.runs(text, at..text.len().min(within.end + 7), 8).next() {
             at = WORD.end(text, word.end);
@@ -107,7 +110,8 @@ impl<'t> Nearby<'t> {
 
     /// If the name is in the heading of a table, judges the cells below it.
     fn column(&mut self, line: &Range<usize>, name: &Range<usize>, strength: Strength, found: &mut Vec<Range<usize>>) {
-        let (text, heading) = (self.text, &self.text[line.clone()]);
+        let text = self.text;
+        let heading = &self.text[line.clone()];
         let is_row = self.table.start < line.start && line.start < self.table.end;
         if is_row || heading.ends_with(b",") || heading.ends_with(b";") || !HEADING.is_match(heading) {
             return;
@@ -201,7 +205,8 @@ fn is_in_code(text: &[u8], word: &Range<usize>) -> bool {
 fn password(text: &[u8], word: Range<usize>, name: &Range<usize>, strength: Strength) -> Option<Range<usize>> {
     let is_quoted = text.get(word.end).is_some_and(|it| is_quote(*it) && text[..word.start].last() == Some(it));
     let is_argument = is_quoted && text.get(name.end) == Some(&b'(');
-    let (content, is_distant) = (&text[word.clone()], strength <= Strength::Weak && !is_argument);
+    let content = &text[word.clone()];
+    let is_distant = strength <= Strength::Weak && !is_argument;
     if (is_distant && !shape::has_both_cases(content)) || word.len() > 100 || content.contains(&b'\\') {
         return None;
     }

@@ -57,7 +57,8 @@ fn is_material(run: &[u8]) -> bool {
 
 /// The end of the key material that follows `start`.
 fn body_after(text: &[u8], start: usize) -> Option<usize> {
-    let (mut end, mut width) = (start, 0);
+    let mut end = start;
+    let mut width = 0;
     loop {
         let mut runs = BASE64.runs(text, end..text.len().min(end + GAP + 64), 4);
         let Some(line) = runs.find(|run| is_material(&text[run.clone()])) else { break };

@@ -16,12 +16,14 @@ pattern! {
 
 /// Finds addresses, in order and without overlap.
 pub fn find(text: &[u8]) -> Vec<Range<usize>> {
-    let (mut found, mut offset) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut offset = 0;
     if memchr::memchr2(b'@', b'+', text).is_none() {
         return found;
     }
     for chunk in text.utf8_chunks() {
-        let (text, mut done) = (chunk.valid(), 0);
+        let text = chunk.valid();
+        let mut done = 0;
         for at in memchr::memchr2_iter(b'@', b'+', text.as_bytes()) {
             let Some(sign) = at.checked_sub(done) else { continue };
             let read = if text.as_bytes()[at] == b'@' { mailbox } else { telephone };
@@ -106,7 +108,9 @@ fn telephone(text: &str, plus: usize) -> Option<Range<usize>> {
     if DATE.is_match(head(number.as_bytes(), 20)) {
         return None;
     }
-    let (mut digits, mut previous, mut end) = (0, '+', None);
+    let mut digits = 0;
+    let mut previous = '+';
+    let mut end = None;
     for (at, it) in number.char_indices().take(40) {
         let is_separator = " -\u{a0}\u{202f}\u{2011}".contains(it) && (previous.is_numeric() || previous == ')');
         if it.is_numeric() {

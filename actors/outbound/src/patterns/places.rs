@@ -26,7 +26,7 @@ pattern! {
             | ssh-keygen [^|;\n]* -[NP] | openssl [^|;\n]* -k | secret\ set [^|;\n]* -b (?: ody )? ) \ ? ) $"
 }
 pattern! {
-    /// What follows the user information of a URL.
+    /// The text after the user information of a URL.
     HOST = r"^ @ (?: [\w.${}-]+ | \[ [\w:]+ \] | / )"
 }
 pattern! {
@@ -63,7 +63,8 @@ fn user_secret(url: &[u8], has_scheme: bool) -> Option<Range<usize>> {
     let last = memchr::memrchr(b'@', url)?;
     let end = if shape::is_random(&url[..last]) { last } else { memchr::memrchr(b'@', &url[..limit])? };
     let colon = memchr::memchr(b':', &url[..end]).unwrap_or(end);
-    let (user, password) = (&url[..colon], url.get(colon + 1..end).unwrap_or_default());
+    let user = &url[..colon];
+    let password = url.get(colon + 1..end).unwrap_or_default();
     if user.contains(&b'/') || PORT.is_match(password) || !HOST.is_match(&url[end..]) {
         return None;
     }
@@ -113,7 +114,8 @@ fn after_user(word: &[u8], has_colon: bool) -> Option<usize> {
     let Some(split) = memchr::memchr3(b':', b'%', b',', word) else {
         return (has_colon && shape::is_key(word)).then_some(0);
     };
-    let (user, password) = (&word[..split], &word[split + 1..]);
+    let user = &word[..split];
+    let password = &word[split + 1..];
     if shape::is_key(user) {
         return Some(0);
     }

@@ -22,7 +22,8 @@ pub struct Class([bool; 256]);
 
 impl Class {
     const fn alphanumeric_and(others: &[u8]) -> Class {
-        let (mut set, mut at) = ([false; 256], 0);
+        let mut set = [false; 256];
+        let mut at = 0;
         while at < 128 {
             set[at] |= (at as u8).is_ascii_alphanumeric();
             if at < others.len() {
@@ -58,7 +59,8 @@ impl Class {
 
     /// The runs of at least `least` bytes. Probing backwards from where a run would end skips most of a text.
     pub fn runs(&self, text: &[u8], within: Range<usize>, least: usize) -> impl Iterator<Item = Range<usize>> {
-        let (text, mut at) = (&text[..within.end], within.start);
+        let text = &text[..within.end];
+        let mut at = within.start;
         std::iter::from_fn(move || {
             while let Some(other) = text.get(at..at + least)?.iter().rposition(|byte| !self.has(*byte)) {
                 at += other + 1;

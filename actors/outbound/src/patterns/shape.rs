@@ -32,7 +32,8 @@ const FOLLOWERS: [&str; 26] = [
     "aeio",
 ];
 const FOLLOWER_BITS: [u32; 26] = {
-    let (mut bits, mut letter) = ([0; 26], 0);
+    let mut bits = [0; 26];
+    let mut letter = 0;
     while letter < 26 {
         let mut followers = FOLLOWERS[letter].as_bytes();
         while let [first, rest @ ..] = followers {
@@ -130,9 +131,12 @@ fn has_words(text: &[u8]) -> bool {
 /// The percentage of adjacent characters that would be unusual in a word: about 75 for random letters and digits, 50
 /// for hex and under 30 for identifiers. Entropy cannot tell these apart in a short text.
 pub fn irregularity(text: &[u8]) -> usize {
-    let (mut unusual, mut pairs, mut before) = (0, 0, 0_u8);
+    let mut unusual = 0;
+    let mut pairs = 0;
+    let mut before = 0_u8;
     for pair in head(text, REACH).windows(2) {
-        let (first, second) = (pair[0], pair[1]);
+        let first = pair[0];
+        let second = pair[1];
         let is_unusual = match (first, second) {
             (b'a'..=b'z', b'A'..=b'Z') => Some(true),
             (b'A'..=b'Z', b'a'..=b'z') if before.is_ascii_uppercase() => Some(true),

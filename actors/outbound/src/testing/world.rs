@@ -8,11 +8,8 @@ use crate::message::{Carry, Outcome, Receipt, Refusal, Transmit};
 use crate::planted::Planted;
 use crate::policy::Policy;
 use crate::short;
-use component::config::Place;
-use component::{Ask, Ctx, Service, Settings};
+use component::{Ask, Ctx, Service};
 use contract::Halt;
-use contract::knobs::Knob;
-use contract::plan::PlanError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -92,7 +89,8 @@ impl WorldV2 {
         if ctx.random_below(1_000) < self.config.unreached {
             return Some(Outcome::Refused(Refusal::Unsent).into());
         }
-        let (bytes, hash) = (payload.len() as u64, short(blake3::hash(&payload).as_bytes()));
+        let bytes = payload.len() as u64;
+        let hash = short(blake3::hash(&payload).as_bytes());
         let exchange =
             Exchange::run(transmission, &payload, &self.policy, self.planted, &mut |it| ctx.random_below(it));
         if let Some(Exchange { bill, receipt, facts }) = exchange {
@@ -102,10 +100,11 @@ impl WorldV2 {
             }
             return (ctx.random_below(1_000) >= self.config.unanswered).then_some(receipt);
         }
-        // The bill is computed here from the payload alone, so the judge does not depend on the boundary's arithmetic.
+        // The bill is computed here from the payload alone, so the oracle does not depend on the boundary's arithmetic.
         let request: serde_json::Value = serde_json::from_slice(&payload).unwrap_or_default();
         let limit = request["max_tokens"].as_u64().unwrap_or(0).min(1_000);
-        let (input, output) = (bytes / 2 + 900, ctx.random_below(limit + 1));
+        let input = bytes / 2 + 900;
+        let output = ctx.random_below(limit + 1);
         let money = (input + 4 * output) * 1_000_000;
         ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
         if ctx.random_below(1_000) < self.config.unanswered {
@@ -127,19 +126,11 @@ impl WorldV2 {
 #[derive(Clone, Debug)]
 pub(crate) struct PlantedWorld(WorldV2);
 
-#[derive(Clone, Debug)]
-pub(crate) struct PlantedConfig {
-    world: Arc<Config>,
-    planted: Planted,
-}
-
-impl Settings for PlantedConfig {
-    fn knobs() -> Vec<Knob> {
-        Config::knobs()
-    }
-
-    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
-        Ok(PlantedConfig { world: Arc::new(Config::read(place)?), planted: Planted::among(place.site.defects)? })
+component::config! {
+    /// Configuration of a world with planted defects.
+    pub(crate) struct PlantedConfig {
+        world: Arc<Config> = part(),
+        planted: Planted = planted(),
     }
 }
 

@@ -338,7 +338,7 @@ proptest! {
             json!({ "type": "message_stop" }),
         ]);
         let mut reply = Reply::quoted(admitted("messages", FULL).quote, 200, "text/event-stream", Default::default());
-        body.as_bytes().chunks(packet).for_each(|bytes| assert_eq!(reply.push(bytes), bytes));
+        for bytes in body.as_bytes().chunks(packet) { assert_eq!(reply.push(bytes), bytes); }
         assert_eq!(reply.receipt().cost, Some(Amount { bytes: 16, tokens: 45, money: 197_000 }));
     }
 

@@ -6,7 +6,6 @@ use outbound::cost::{Account, Amount, Usage};
 use outbound::evidence::{EVIDENCE, Evidence};
 use outbound::message::{Cancel, Grant, Outcome, Refusal, Reserve};
 use outbound::policy::Policy;
-use outbound::purse::Purse;
 use outbound::reply::Reply;
 use outbound::request::{Prepared, Request, prepare};
 use proptest::prelude::{any, proptest};
@@ -312,7 +311,9 @@ fn tokens_are_read_from_each_interface() {
         ),
     ] {
         let (mut reply, back) = (Reply::new(200, kind, Default::default()), answer.len() as u64);
-        answer.as_bytes().chunks(7).for_each(|chunk| assert_eq!(reply.push(chunk), chunk));
+        for chunk in answer.as_bytes().chunks(7) {
+            assert_eq!(reply.push(chunk), chunk);
+        }
         assert_eq!(reply.outcome(), Outcome::Answered { status: 200, back, usage: None }, "it may still break off");
         assert!(reply.finish().is_empty());
         assert_eq!(
@@ -338,7 +339,9 @@ fn a_conversation_that_is_sent_again_and_again_is_new_once() {
 fn a_late_cancellation_does_not_refund_what_has_left() {
     let mut disk = kit::FakeDisk::default();
     let disk = &mut contract::Disk::new(&mut disk);
-    let mut purse = component::alone::Alone::<Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
+    #[expect(deprecated, reason = "this also tests the forwarder")]
+    let mut purse =
+        component::alone::Alone::<outbound::purse::Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
     let amount = Amount { bytes: 10, ..Amount::default() };
     let reserve = |transmission, holder| Reserve {
         transmission,

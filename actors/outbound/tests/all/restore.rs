@@ -174,7 +174,7 @@ proptest! {
         let back = pass(reply(EVENTS).structured(is_structured), &stream, &packets);
         assert_eq!(back.lines().count(), stream.lines().count());
         assert_eq!(interface.text.joined(&back), said(&input));
-        interface.calls.iter().for_each(|call| assert_eq!(call.joined(&back), input.to_string()));
+        for call in &interface.calls { assert_eq!(call.joined(&back), input.to_string()); }
 
         let body = left["body"].as_str().unwrap();
         assert_eq!(pass(reply("text/plain"), body, &packets), text);

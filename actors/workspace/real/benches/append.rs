@@ -68,7 +68,9 @@ fn compare(folder: &Path, threads: usize) {
         ];
         // The first round warms up: it creates files and fills caches.
         if round > 0 {
-            rates.iter_mut().zip(measured).for_each(|(all, rate)| all.push(rate));
+            for (all, rate) in rates.iter_mut().zip(measured) {
+                all.push(rate);
+            }
         }
     }
     let [sync, ours, one, batch] = rates.each_ref().map(|rates| median(rates.clone()));
@@ -153,7 +155,9 @@ fn insert_together(group: &Group<NewEvent, ()>, sqlite: &Mutex<Sqlite>) {
     let lead = || {
         let batch = group.take(|_| true);
         sqlite.lock().unwrap().insert(batch.iter().map(|waiting| &waiting.job));
-        batch.into_iter().for_each(|waiting| waiting.end(()));
+        for waiting in batch {
+            waiting.end(());
+        }
     };
     group.join(event(), lead).unwrap();
 }

@@ -53,9 +53,9 @@ pub struct TakenLock {
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checked {
-    /// What was checked: `ledger`, `state/totals`, `snapshot before-upgrade`.
+    /// The checked object: `ledger`, `state/totals`, `snapshot before-upgrade`.
     pub what: String,
-    /// What was found, or what is wrong.
+    /// A summary of its content, or its damage.
     pub found: Result<String, Error>,
 }
 

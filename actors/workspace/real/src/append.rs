@@ -73,15 +73,18 @@ impl Appender {
 
     /// Appends as many of the waiting calls as fit into one batch.
     fn lead(&self, sessions: &Sessions) {
-        let (mut events, mut bytes) = (0, 0);
+        let mut events = 0;
+        let mut bytes = 0;
         let batch = self.calls.take(|call| {
-            (events, bytes) = (events + call.events.len(), bytes + call.bytes);
+            events += call.events.len();
+            bytes += call.bytes;
             events <= BATCH_EVENTS_MAX && bytes <= BATCH_BYTES_MAX
         });
         let events: Vec<&NewEvent> = batch.iter().flat_map(|call| &call.job.events).collect();
         let mut next = locked(&self.writer).commit(sessions, &events);
         for call in batch {
-            let (first, count) = (next.clone(), call.job.events.len() as u64);
+            let first = next.clone();
+            let count = call.job.events.len() as u64;
             next = next.map(|next| next + count);
             call.end(first);
         }

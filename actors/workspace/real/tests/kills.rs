@@ -60,7 +60,9 @@ fn kill_writers(folder: &Path, kills: u32) {
         writer.kill(&mut witness);
         *writer = Writer::start(folder, random.next());
     }
-    writers.iter_mut().for_each(|writer| writer.kill(&mut witness));
+    for writer in &mut writers {
+        writer.kill(&mut witness);
+    }
 }
 
 /// A writer process and its unique name: pids are reused.
@@ -138,7 +140,7 @@ fn check(folder: &Path) -> Result<Found> {
     let (mut acked, mut saves) = (BTreeMap::new(), BTreeSet::new());
     for line in told(folder) {
         match line.split(' ').collect::<Vec<_>>()[..] {
-            ["appended", id, key] => drop(acked.insert(id.parse::<u64>().unwrap(), key.to_owned())),
+            ["appended", id, key] => _ = acked.insert(id.parse::<u64>().unwrap(), key.to_owned()),
             ["saved", version, _] => {
                 let fresh = saves.insert(version.parse::<u64>().unwrap());
                 ensure!(fresh, "A3: version {version} was acknowledged twice");
@@ -199,7 +201,7 @@ fn one_holder_at_a_time(witness: &str) -> Result<usize> {
             }
             Some(("end", who)) if holder == Some(who) => holder = None,
             Some(("end", who)) => bail!("L2: the lock of writer {who} was broken while it ran"),
-            Some(("kill", who)) => drop(killed.insert(who)),
+            Some(("kill", who)) => _ = killed.insert(who),
             _ => bail!("the witness file has the line {line:?}"),
         }
     }

@@ -39,7 +39,9 @@ fn threads_and_programs_append_at_once_and_every_event_has_its_own_number() {
                 })
             })
             .collect();
-        threads.into_iter().for_each(|thread| acked.extend(thread.join().unwrap()));
+        for thread in threads {
+            acked.extend(thread.join().unwrap());
+        }
     });
     let found: BTreeSet<(u64, String)> = (1..).zip(keys(&programs[0])).collect();
     assert_eq!((found.len(), &found), (160, &acked));

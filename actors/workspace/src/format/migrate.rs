@@ -41,9 +41,11 @@ pub fn migrate(turn: &mut Turn<'_>, paths: &Paths, tool: &str) -> Step<Migrated>
         other => return Err(Error::Format(other).into()),
     };
     assert_eq!((from, CURRENT), (1, 2), "each step between two versions is written down here");
-    let (draft, ledger) = (paths.temporary("migrate"), &paths.ledger);
+    let draft = paths.temporary("migrate");
+    let ledger = &paths.ledger;
     // Convert first: a damaged ledger must be found before anything is changed.
     let converted = convert(turn, ledger, &draft)?;
+    // Old programs are locked out before the new ledger appears, or they would append lines of the old format.
     write(turn, paths, from, CURRENT, tool)?;
     if converted.is_some() {
         turn.unlink(&paths.watermark)?;

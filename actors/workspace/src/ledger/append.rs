@@ -68,8 +68,10 @@ fn settle<E: Borrow<NewEvent>>(turn: &mut Turn<'_>, tail: &Tail, events: &[E]) -
         let error = Error::Disk(refused);
         return Err(if take_back(turn, tail)? { error } else { Error::Unsettled(Box::new(error)) }.into());
     }
-    let (end, last) = (tail.end + lines.len() as u64, tail.last + sums.len() as u64);
+    let end = tail.end + lines.len() as u64;
+    let last = tail.last + sums.len() as u64;
     turn.mark_of((&*tail.file.path, last), |(ledger, last)| mark!("ledger.synced", ledger = ledger, last = last))?;
+    // Readers trust the watermark, so it follows the sync.
     let mark = Watermark { boot: turn.identity()?.boot, inode: tail.inode, end, last };
     let slot = 1 - tail.slot;
     // Even after an error the watermark may be readable, and the batch settled: only the next holder can tell.

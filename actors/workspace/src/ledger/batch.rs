@@ -43,9 +43,11 @@ pub fn write<E: Borrow<NewEvent>>(events: &[E], first: u64, at: i64) -> Result<(
         return Err(Unfit::Batch);
     }
     let guess: usize = events.iter().map(|event| event.borrow().payload.len() + LINE_OVERHEAD).sum();
-    let (mut bytes, mut sums) = (Vec::with_capacity(guess.min(BATCH_BYTES_MAX)), Vec::with_capacity(events.len()));
+    let mut bytes = Vec::with_capacity(guess.min(BATCH_BYTES_MAX));
+    let mut sums = Vec::with_capacity(events.len());
     for (event, place) in events.iter().zip(1..) {
-        let (id, batch) = (first + u64::from(place) - 1, (place, events.len() as u32));
+        let id = first + u64::from(place) - 1;
+        let batch = (place, events.len() as u32);
         sums.push(line::write(event.borrow(), id, at, batch, &mut bytes)?);
     }
     if bytes.len() > BATCH_BYTES_MAX { Err(Unfit::Batch) } else { Ok((bytes, sums)) }
@@ -119,7 +121,8 @@ pub fn end(bytes: &[u8], before: Option<u64>) -> Seen {
 
 /// Finds the end by the last valid line alone, ignoring everything before it, as the planted defect `TrustsLastLine` does.
 pub fn end_by_last_line(bytes: &[u8]) -> Option<End> {
-    let (mut at, mut last) = (0, None);
+    let mut at = 0;
+    let mut last = None;
     while let Some(next) = next_line(bytes, at) {
         if let Some(event) = line::read(&bytes[at..next]) {
             last = Some(End { end: next, last: event.id });

@@ -26,7 +26,7 @@ pub const BATCH_BYTES_MAX: usize = 4 << 20;
 pub struct NewEvent {
     /// The part of the workspace that it is about, such as `tx`.
     pub domain: String,
-    /// The writer's own id for it, to find the event again if the answer to the append is lost.
+    /// The writer's own id for it, to find the event again if the reply to the append is lost.
     pub key: String,
     /// Any JSON.
     pub payload: String,
@@ -86,7 +86,8 @@ struct Fields<'l> {
 /// When it does not fit; `into` is unchanged.
 pub fn write(event: &NewEvent, id: u64, at: i64, batch: (u32, u32), into: &mut Vec<u8>) -> Result<u32, Unfit> {
     let payload = &*compact(&event.payload).ok_or(Unfit::Payload)?;
-    let (domain, key) = (Cow::Borrowed(&*event.domain), Cow::Borrowed(&*event.key));
+    let domain = Cow::Borrowed(&*event.domain);
+    let key = Cow::Borrowed(&*event.key);
     let fields = Fields { event_id: id, domain, at, key, payload, batch };
     let start = into.len();
     serde_json::to_writer(&mut *into, &fields).map_err(|_| Unfit::Payload)?;
@@ -128,7 +129,9 @@ pub(super) fn has_foreign_event(bytes: &[u8]) -> bool {
 
 fn read_any(line: &str, crc: u32) -> Option<Event> {
     let Fields { event_id, domain, at, key, payload, batch } = serde_json::from_str(line).ok()?;
-    let (domain, key, payload) = (domain.into_owned(), key.into_owned(), payload.get().to_owned());
+    let domain = domain.into_owned();
+    let key = key.into_owned();
+    let payload = payload.get().to_owned();
     Some(Event { id: event_id, domain, at, key, payload, batch, crc })
 }
 
@@ -143,7 +146,9 @@ fn read_usual(line: &str, crc: u32) -> Option<Event> {
     let payload = text(rest).map(|(inner, _)| &rest[..inner.len() + 2]).or_else(raw)?;
     let (place, rest) = number(rest.strip_prefix(payload)?.strip_prefix(",\"batch\":[")?)?;
     let (count, rest) = number(rest.strip_prefix(',')?)?;
-    let (domain, key, payload) = (domain.to_owned(), key.to_owned(), payload.to_owned());
+    let domain = domain.to_owned();
+    let key = key.to_owned();
+    let payload = payload.to_owned();
     let is_over = rest.starts_with(']') && rest.len() == "]".len() + sealed::SEAL + "\n".len();
     is_over.then_some(Event { id, domain, at, key, payload, batch: (place, count), crc })
 }
@@ -168,7 +173,8 @@ fn compact(json: &str) -> Option<Cow<'_, RawValue>> {
     if memchr::memchr3(b' ', b'\n', b'\t', bytes).or_else(|| memchr::memchr(b'\r', bytes)).is_none() {
         return Some(Cow::Borrowed(value));
     }
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     let kept = value.get().chars().filter(|&c| {
         let blank = !quoted && c.is_ascii_whitespace();
         if c == '"' && !escaped {

@@ -44,7 +44,7 @@ pub struct Page {
     source: (Arc<Vec<u8>>, usize),
 }
 
-/// What a reader asks for.
+/// The arguments of a read.
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted<'p> {
     /// Where to start.
@@ -125,7 +125,8 @@ pub fn verify(turn: &mut Turn<'_>, paths: &Paths, bytes: usize) -> Step<Verified
 
 /// One attempt; `None` if a concurrent change to the ledger makes it void.
 fn page(turn: &mut Turn<'_>, paths: &Paths, file: &Opened, before: Stat, wanted: Wanted<'_>) -> Step<Option<Page>> {
-    let (path, cursor) = (&paths.ledger, wanted.cursor);
+    let path = &paths.ledger;
+    let cursor = wanted.cursor;
     let marks = watermarks(turn, paths)?;
     let boot = turn.identity()?.boot;
     let mark = marks.newest(boot, before.inode);
@@ -194,13 +195,15 @@ fn batches(turn: &mut Turn<'_>, file: &Opened, wanted: Wanted<'_>, left: u64, su
 
 /// Parses the whole batches at the start of `bytes`, from event `next` on; returns the events and their length.
 fn parse(bytes: &[u8], next: u64, known: Option<&Page>) -> (Arc<Vec<Event>>, usize) {
-    let (mut events, mut at) = (Arc::default(), 0);
+    let mut events = Arc::default();
+    let mut at = 0;
     if let Some(Page { events: before, source: (source, end), .. }) = known {
         if source.as_slice() == bytes {
             return (Arc::clone(before), *end);
         }
         if bytes.starts_with(&source[..*end]) {
-            (events, at) = (Arc::clone(before), *end);
+            events = Arc::clone(before);
+            at = *end;
         }
     }
     while let Some(batch) = batch::read(bytes, at).filter(|batch| batch.first() == next + events.len() as u64) {

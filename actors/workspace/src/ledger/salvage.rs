@@ -161,7 +161,8 @@ impl Rebuild<'_> {
         let lost = self.last.id + 1..=next.id - 1;
         let placeholder = NewEvent { domain: LOST_DOMAIN.to_owned(), key: String::new(), payload: "null".to_owned() };
         for id in lost.clone() {
-            let (position, mut line) = (self.last.towards(next), Vec::new());
+            let position = self.last.towards(next);
+            let mut line = Vec::new();
             line::write(&placeholder, id, 0, (position.place, position.count), &mut line).map_err(Error::Unfit)?;
             self.push(turn, &line, position)?;
         }

@@ -10,7 +10,7 @@ use crate::planted::storage::Defect;
 use crate::{Step, Turn};
 use shared::Over;
 
-/// What a lock file or a ticket shows of its owner.
+/// The owner of a lock file or a ticket, as far as the file shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Holder {

@@ -50,7 +50,8 @@ fn is_residue(turn: &mut Turn<'_>, locker: &Locker, name: &str) -> Result<bool, 
 
 /// Removes a guard, which is a lock: only its holder may remove it. Returns whether no residue is left.
 fn clear(turn: &mut Turn<'_>, locker: &Locker, guard: &str) -> Result<bool, Over> {
-    let (path, now) = (format!("{}/{guard}", locker.paths.locks), turn.now()?);
+    let path = format!("{}/{guard}", locker.paths.locks);
+    let now = turn.now()?;
     match obtain(turn, locker, &path, now, guard.matches('.').count().saturating_sub(1)).tried()? {
         Ok(held) => Ok(release(turn, locker, &held).tried()?.is_ok()),
         // A running process is using it.

@@ -64,7 +64,8 @@ fn swap(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Step
 }
 
 pub(super) fn tell_of(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: Found) -> Result<(), Over> {
-    let (of, by) = (whom(judged).1, locker.ticket.name.as_str());
+    let of = whom(judged).1;
+    let by = locker.ticket.name.as_str();
     turn.mark(mark!("lock.broken", lock = path, of = of.as_str(), by = by))?;
     tell(turn, &locker.paths, "STALE_LOCK_RECOVERY", json!({ "lock": path, "of": of, "by": by }))
 }

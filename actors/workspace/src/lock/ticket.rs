@@ -33,7 +33,7 @@ pub struct Ticket {
     pub inode: u64,
 }
 
-/// What was found under a lock's name.
+/// The content of a lock file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
     /// Nothing.

@@ -33,14 +33,18 @@ impl Token {
     pub fn read(text: &str) -> Option<Token> {
         let mut parts = text.split('-').map(|part| u64::from_str_radix(part, 16).ok());
         let mut next = || parts.next()?;
-        let (host, boot, pid, started, random) = (next()?, next()?, next()?, next()?, next()?);
+        let host = next()?;
+        let boot = next()?;
+        let pid = next()?;
+        let started = next()?;
+        let random = next()?;
         let token = Token { owner: Identity { pid: Pid(u32::try_from(pid).ok()?), started, boot, host }, random };
         // Each owner has only one spelling: a name that parses but is written differently is not ours.
         (token.to_string() == text).then_some(token)
     }
 
     /// Whether the process table shows that the owner is dead. It counts as alive with another machine id, or without
-    /// permission to ask. The answer is wrong for an owner in another PID namespace; see [`Holder`](super::Holder).
+    /// permission to ask. The reply is wrong for an owner in another PID namespace; see [`Holder`](super::Holder).
     pub fn is_dead(&self, turn: &mut Turn<'_>) -> Result<bool, Over> {
         let me = turn.identity()?;
         // A workspace is local, and all containers of a machine share its boot id.

@@ -9,7 +9,7 @@ pub const SNAPSHOT_VERSION: u32 = 1;
 /// The size limit of a manifest in bytes; longer ones are refused before they are parsed.
 pub const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 
-/// What a snapshot holds.
+/// The description of a snapshot and its files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
@@ -21,7 +21,7 @@ pub struct Manifest {
     pub tool_version: String,
     /// Where the authoritative state is: always `filesystem`.
     pub state_authority: String,
-    /// What the projection is kept in: `sqlite`. It is never authoritative, and never part of a snapshot.
+    /// The store of the projection: `sqlite`. It is never authoritative, and never part of a snapshot.
     pub projection_authority: String,
     /// The paths that a restore brings back exactly; everything else is derived or left alone.
     pub deterministic_scope: Vec<String>,
@@ -77,7 +77,7 @@ impl Manifest {
     /// Parses a manifest and checks its hash.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence.
+    /// The problem, as a sentence.
     pub fn decode(bytes: &[u8]) -> Result<Manifest, String> {
         let sealed: Sealed = serde_json::from_slice(bytes).map_err(|error| format!("it is no manifest: {error}"))?;
         let manifest = sealed.manifest;

@@ -55,7 +55,8 @@ pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Ma
 }
 
 fn write(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manifest> {
-    let (root, directory) = (&paths.root, paths.snapshot(id));
+    let root = &paths.root;
+    let directory = paths.snapshot(id);
     empty(turn, paths, id)?;
     turn.mkdir(&format!("{directory}/state"))?;
     let mut files = Vec::new();
@@ -64,6 +65,7 @@ fn write(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manif
         files.push(Entry { path, size: sum.size, blake3: sum.blake3 });
     }
     let manifest = Manifest::of(date::iso(turn.wall()?), tool.to_owned(), files);
+    // The manifest makes the snapshot count, so all other names are durable before it.
     for parent in [&*format!("{directory}/state"), &directory, &paths.snapshots, root] {
         turn.sync_names(parent)?;
     }

@@ -5,7 +5,7 @@
 //! program that does not answer may be gone for good, so another one is asked. An operation without an end therefore
 //! means that the system has not converged. An editor keeps its progress in memory only, so faults must not kill it. It
 //! reports what it was told about files and events: the programs' own marks ([`crate::atomic`], [`crate::ledger`]) may
-//! be right while their answers are wrong.
+//! be right while their replies are wrong.
 
 use crate::atomic::digest;
 use crate::ledger::{Event, NewEvent};
@@ -68,7 +68,8 @@ impl Service for Editor {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         assert!(!config.programs.is_empty() && config.window > 0, "an editor can ask somebody");
-        let (began, silent) = (BTreeMap::new(), BTreeSet::new());
+        let began = BTreeMap::new();
+        let silent = BTreeSet::new();
         let mut editor = Editor { config: Arc::clone(config), issued: 0, began, ending: false, silent };
         editor.pause(ctx);
         Ok(editor)
@@ -183,7 +184,8 @@ impl Editor {
         }
         let others: Vec<_> = self.config.programs.iter().filter(|program| !self.silent.contains(program)).collect();
         let to = *others[ctx.random_below(others.len() as u64) as usize];
-        let (first, longest) = (self.config.retry_first, self.config.retry_longest.max(self.config.retry_first));
+        let first = self.config.retry_first;
+        let longest = self.config.retry_longest.max(self.config.retry_first);
         ctx.ask_as(call, to, ask, Retry { first, longest, deadline: Some(longest * TIMEOUT_FACTOR) });
     }
 
@@ -207,7 +209,7 @@ impl Editor {
 }
 
 impl Editor {
-    /// Reports what an answer promises, for the oracles. Its question was first sent at `since`.
+    /// Reports what a reply promises, for the oracles. Its request was first sent at `since`.
     fn learn(&self, ask: &Ask, answer: &Answer, since: Time, ctx: &mut Ctx<'_, Self>) {
         match (ask, answer) {
             (Ask::Save { name, text }, Answer::Saved { version, weak }) => {
@@ -246,7 +248,7 @@ impl Editor {
         mark!("file.told", file = self.config.paths.state(name), version = version, digest = digest, since = since.0)
     }
 
-    /// The answer may begin before the event that was asked for, but not after it.
+    /// The reply may begin before the event that was asked for, but not after it.
     fn shown(&self, asked: u64, events: &[Event], more: bool) -> Mark {
         let from = events.first().map_or(asked, |event| event.id.min(asked));
         let digests: Vec<u32> = events.iter().map(|event| sum(&event.key, &event.payload)).collect();

@@ -1,4 +1,4 @@
-//! What a program does with the ledger: repair its end, append the events of several editors as one batch, read.
+//! A program's operations on the ledger: repair its end, append the events of several editors as one batch, read.
 
 use super::{Outcome, Request, planted};
 use crate::ledger::{self, Cursor, DOMAIN, NewEvent, Page, Tail, Wanted};
@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a program remembers of the ledger between two operations.
+/// A program's memory of the ledger between two operations.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     /// Its open files and its end, as this program last knew them.
@@ -70,8 +70,8 @@ pub fn append(
     }
     let tail = appended.as_ref().map(|appended| appended.tail.clone());
     let answers = match appended {
-        Some(it) if turn.planted.has(Defect::OneNumberPerRequest) => planted::one_number_each(requests, it.first),
-        Some(it) => numbered(requests, it.first),
+        Some(batch) if turn.planted.has(Defect::OneNumberPerRequest) => planted::one_number_each(requests, batch.first),
+        Some(batch) => numbered(requests, batch.first),
         None => Vec::new(),
     };
     let after =
@@ -79,7 +79,7 @@ pub fn append(
     Ok(Outcome::Done(after, answers))
 }
 
-/// Reads one page. The page is the answer if it contains event `from` or is the last one. Otherwise the outcome says
+/// Reads one page. The page is the reply if it contains event `from` or is the last one. Otherwise the outcome says
 /// where the next page begins, so that a long way to `from` becomes many short operations.
 pub fn read(turn: &mut Turn<'_>, locker: &Locker, memory: &Memory, from: u64, bytes: usize) -> Step<Outcome> {
     let cursor = memory.cursor.filter(|cursor| cursor.next <= from).unwrap_or(Cursor::START);
@@ -104,7 +104,7 @@ pub fn read(turn: &mut Turn<'_>, locker: &Locker, memory: &Memory, from: u64, by
     Ok(Outcome::Done(after, vec![answer]))
 }
 
-/// The events that a question asks to append.
+/// The events that a request asks to append.
 pub fn wanted(ask: &Ask) -> &[NewEvent] {
     if let Ask::Append { events } = ask { events } else { &[] }
 }

@@ -18,7 +18,8 @@ pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
     let client = connect(&args.common)?;
     let mut records = args.records.read(WINDOW, LINE_MAX, args.common.is_json());
     let mut in_flight = VecDeque::new();
-    let (mut number, mut failed) = (0_usize, None);
+    let mut number = 0_usize;
+    let mut failed = None;
     loop {
         // After a failure, only what is on its way is waited for.
         let next =
@@ -51,7 +52,7 @@ pub(super) async fn run(args: &PutArgs) -> Result<ExitCode, Failure> {
     failed.map_or(Ok(ExitCode::SUCCESS), Err)
 }
 
-/// The next record to hand in. `None` at the end of the input, or if none is there yet and others wait for their answers.
+/// The next record to hand in. `None` at the end of the input, or if none is there yet and others wait for their replies.
 async fn next<T>(records: &mut Receiver<io::Result<Vec<u8>>>, in_flight: &VecDeque<T>) -> Option<io::Result<Vec<u8>>> {
     if in_flight.is_empty() { records.recv().await } else { records.try_recv().ok() }
 }

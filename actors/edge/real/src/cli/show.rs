@@ -31,7 +31,9 @@ pub(super) async fn run(args: &StatusArgs) -> Result<ExitCode, Failure> {
 
 fn table(status: &Status) -> String {
     let mut text = format!("{:<10}", "node");
-    PLACES.iter().for_each(|(_, heading)| text += &format!(" {heading:>11}"));
+    for (_, heading) in PLACES {
+        text += &format!(" {heading:>11}");
+    }
     for Holder { node, held } in &status.nodes {
         text += &format!("\n{:<10}", node.name);
         match held {
@@ -64,7 +66,11 @@ fn object(ids: &[u64], status: &Status) -> Value {
     let nodes = status.nodes.iter().map(|Holder { node, held }| {
         let mut json = json!({ "node": node.name, "address": node.address.to_string() });
         match held {
-            Ok(held) => held.iter().for_each(|(place, count)| json[heading(*place)] = json!(count)),
+            Ok(held) => {
+                for (place, count) in held {
+                    json[heading(*place)] = json!(count);
+                }
+            }
             Err(why) => json["error"] = json!(why),
         }
         json

@@ -19,7 +19,7 @@ component::config! {
 pub(crate) struct Check {
     config: Arc<Config>,
     asked_at: Time,
-    /// For how long all answers of this round hold.
+    /// For how long all replies of this round hold.
     safe_for: Duration,
 }
 

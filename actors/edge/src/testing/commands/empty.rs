@@ -56,7 +56,8 @@ impl Service for Empty {
                 self.wake((), ctx)?;
             }
             Heard::Located(_) => ctx.set_timer((), POLL),
-            Heard::Rows(Answer { answer, .. }) => answer.into_iter().for_each(|page| self.on_rows(page, ctx)),
+            Heard::Rows(Answer { answer: Some(page), .. }) => self.on_rows(page, ctx),
+            Heard::Rows(Answer { answer: None, .. }) => {}
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! What the simulated operator runs.
+//! The commands of the simulated operator.
 
 mod check;
 mod empty;

@@ -10,7 +10,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The longest payload: every setting of `record_bytes_max` admits it.
-pub(super) const RECORD_BYTES: u64 = 1_024;
+const RECORD_BYTES: u64 = 1_024;
 
 component::config! {
     /// Configuration of the command.
@@ -32,9 +32,7 @@ impl Service for Put {
         // As in the client library, ids count up from a random number.
         let first = ctx.random();
         for id in (0..=ctx.random_below(config.records)).map(|nth| first.wrapping_add(nth)) {
-            let payload = payload(id, 1 + ctx.random_below(RECORD_BYTES) as usize);
-            let edge = config.buffers[ctx.random_below(config.buffers.len() as u64) as usize];
-            ctx.ask(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
+            hand_in(id, &config.buffers, ctx);
         }
         Ok(Put)
     }
@@ -48,4 +46,14 @@ impl Service for Put {
         }
         Ok(())
     }
+}
+
+/// Sends a record of random length to a random edge.
+pub(super) fn hand_in<S>(id: u64, buffers: &[To<Ingest>], ctx: &mut Ctx<'_, S>)
+where
+    S: Service<Heard = Answer<Ingest>>,
+{
+    let payload = payload(id, 1 + ctx.random_below(RECORD_BYTES) as usize);
+    let edge = buffers[ctx.random_below(buffers.len() as u64) as usize];
+    ctx.ask(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
 }

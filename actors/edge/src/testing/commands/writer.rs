@@ -1,11 +1,9 @@
 //! An `edge put` that follows a stream: it writes during the operator's steps, and never reads the ledger.
 
-use super::RETRY;
-use super::put::RECORD_BYTES;
-use crate::message::{Ingest, Record};
-use crate::testing::workload::payload;
+use super::put::hand_in;
+use crate::message::Ingest;
 use component::{Answer, Ctx, Service, To};
-use contract::{Duration, Halt, Wall, mark};
+use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
 /// Records in a burst, and the time between them, on average.
@@ -46,10 +44,7 @@ impl Service for Writer {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let id = ctx.random();
-        let payload = payload(id, 1 + ctx.random_below(RECORD_BYTES) as usize);
-        let edge = self.config.buffers[ctx.random_below(self.config.buffers.len() as u64) as usize];
-        ctx.ask(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
+        hand_in(ctx.random(), &self.config.buffers, ctx);
         self.sent += 1;
         if self.sent < self.config.records {
             let gap = if ctx.random_below(BURST_RECORDS) == 0 { self.config.pause } else { BURST_GAP };

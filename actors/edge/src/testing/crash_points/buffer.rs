@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BufferFiles;
 
-/// What clients and workers ask of the buffer.
+/// A request of a client or a worker.
 #[derive(Clone, Debug)]
 pub enum Op {
     /// A client hands a record in.
@@ -64,7 +64,8 @@ fn config() -> Config {
 impl Running {
     /// Opens a pass and reads all of its pages; returns the record ids, or none if there is nothing to drain.
     fn drain(&mut self, disk: &mut Disk<'_>) -> Result<Vec<u64>, String> {
-        let (mut ids, mut question) = (Vec::new(), Drain::Open);
+        let mut ids = Vec::new();
+        let mut question = Drain::Open;
         loop {
             let answer = self.buffer.ask(question, disk)?.ok_or("a worker was not answered")?;
             let Some(page) = answer else { return Ok(Vec::new()) };
@@ -152,7 +153,11 @@ impl Model {
         match op {
             Op::Ingest(record) => _ = self.known.insert(record.id),
             // The primary has the records before the worker commits.
-            Op::Commit { delivered: true } => self.pass.drain(..).for_each(|id| _ = self.owed.remove(&id)),
+            Op::Commit { delivered: true } => {
+                for id in self.pass.drain(..) {
+                    self.owed.remove(&id);
+                }
+            }
             Op::Commit { delivered: false } => self.pass.clear(),
             Op::Drain => {}
         }

@@ -119,7 +119,9 @@ impl Rig {
     /// Where its marks say that the records are.
     pub fn custody(&self) -> Custody {
         let mut custody = Custody::default();
-        self.world.marks.iter().for_each(|mark| _ = custody.observe(mark));
+        for mark in &self.world.marks {
+            let _ = custody.observe(mark);
+        }
         custody
     }
 

@@ -2,7 +2,7 @@
 //!
 //! - **N1** Every record of the ledger gets into the graph.
 //! - **N2** A record is always the same change, so that hosts recognise it. What the graph does with a repeated change is the matter of the
-//!   judge `territories`.
+//!   oracle `territories`.
 
 use crate::facts::Fact;
 use component::Judge;
@@ -10,7 +10,7 @@ use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Intakes {
     has_begun: bool,

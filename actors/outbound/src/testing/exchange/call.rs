@@ -75,7 +75,7 @@ impl Call {
         xxhash_rust::xxh3::xxh3_64_with_seed(what.as_bytes(), self.seed) % below
     }
 
-    /// What the private value is made of. It has no repetition that would make it a dummy.
+    /// The core of the private value. It has no repetition that would make it a dummy.
     fn word(&self) -> String {
         format!("Zq{}vK{}mW", 10 + self.choose("first", 90), 10 + self.choose("second", 90))
     }

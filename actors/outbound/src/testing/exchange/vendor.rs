@@ -11,7 +11,7 @@ const PIECES: usize = 20;
 const REASONING_TOKENS: u64 = 500;
 const MILLIS_PER_TOKEN: u64 = 4;
 
-/// What reaches the gateway, and what the vendor bills for it.
+/// The reply as it reaches the gateway, and the vendor's bill.
 pub(super) struct Answer {
     pub media_type: &'static str,
     pub body: Vec<u8>,
@@ -54,7 +54,8 @@ pub(super) fn answer(interface: Interface, payload: &[u8], draw: Draw<'_>) -> Op
         unlisted: reasoning * draw(2),
         pieces,
     };
-    let (millis, bill) = (made.output * MILLIS_PER_TOKEN, made.bill());
+    let millis = made.output * MILLIS_PER_TOKEN;
+    let bill = made.bill();
     if request["stream"] != true {
         let body = made.whole().to_string().into_bytes();
         return Some(Answer { media_type: "application/json", body, is_cut: false, millis, bill });
@@ -106,7 +107,8 @@ impl Generation {
     }
 
     fn whole(&self) -> Value {
-        let (text, usage) = (self.pieces.concat(), self.usage());
+        let text = self.pieces.concat();
+        let usage = self.usage();
         match self.interface {
             Interface::Chat => json!({ "choices": [{ "message": { "content": text } }], "usage": usage }),
             Interface::Messages => json!({ "content": [{ "text": text, "type": "text" }], "usage": usage }),

@@ -7,7 +7,7 @@ use component::Judge;
 use component::oracle::Violation;
 use contract::Observed;
 
-/// What an estimate may add to a token for each byte. It covers the allowances of a call of three seconds.
+/// The tokens that an estimate may add to one token for each byte. It covers the allowances of a call of three seconds.
 const ALLOWANCE_TOKENS: u64 = 3_500;
 
 component::facts! {
@@ -25,7 +25,7 @@ component::facts! {
     }
 }
 
-/// The judge.
+/// The oracle.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Exchanges;

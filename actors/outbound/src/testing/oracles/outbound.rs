@@ -11,11 +11,12 @@ use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The judge.
+/// The oracle for O1 to O5.
 #[derive(Clone, Debug, Default)]
 pub struct Outbound {
+    /// The hash and the length that the evidence states, by transmission.
     evident: BTreeMap<u64, (u64, u64)>,
-    /// What has arrived, with its event.
+    /// The event of each arrival, by transmission.
     arrived: BTreeMap<u64, u64>,
     refused: BTreeMap<u64, u64>,
     /// Bytes, tokens and money.
@@ -28,16 +29,18 @@ pub struct Outbound {
 
 impl Outbound {
     fn arrived(&mut self, transmission: u64, hash: u64, cost: [u64; 3], seen: &Observed) -> Result<(), Violation> {
-        let (it, bytes) = (format!("transmission {transmission:x}"), cost[0]);
+        let subject = format!("transmission {transmission:x}");
+        let bytes = cost[0];
         let Some(evident) = self.evident.get(&transmission) else {
-            return Err(Self::broken("O1", "something has left without evidence", it));
+            return Err(Self::broken("O1", "something has left without evidence", subject));
         };
         if *evident != (hash, bytes) {
-            let facts = format!("{it}: {bytes} bytes with hash {hash:x} have left, and the evidence says {evident:x?}");
+            let facts =
+                format!("{subject}: {bytes} bytes with hash {hash:x} have left, and the evidence says {evident:x?}");
             return Err(Self::broken("O2", "the evidence says something else", facts));
         }
         if let Some(event) = self.arrived.insert(transmission, seen.event) {
-            return Err(Self::broken("O4", "something is sent twice", it).seen_in(&[event]));
+            return Err(Self::broken("O4", "something is sent twice", subject).seen_in(&[event]));
         }
         for (unit, name) in ["bytes", "tokens", "money"].into_iter().enumerate() {
             self.spent[unit] = self.spent[unit].saturating_add(cost[unit]);
@@ -86,7 +89,9 @@ impl Judge for Outbound {
             Fact::Told { .. } => {}
             Fact::Budget { bytes, tokens, money } => self.budget = Some([bytes, tokens, money]),
             Fact::Found { place, ids } if place.ends_with("/ledger") => {
-                ids.iter().for_each(|id| _ = self.missing.remove(id));
+                for id in &ids {
+                    self.missing.remove(id);
+                }
                 self.ledger.extend(ids.into_iter().filter(|id| id & EVIDENCE != 0));
             }
             Fact::Found { .. } => {}

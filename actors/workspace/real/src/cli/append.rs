@@ -81,7 +81,8 @@ impl Appender<'_> {
         let input_max = if self.args.batches { u64::MAX } else { FILE_BYTES_MAX as u64 };
         // Sizes are estimates, so a batch that we choose stays well below the limit.
         let batch_max = if self.args.batches { BATCH_BYTES_MAX / 2 } else { BATCH_BYTES_MAX };
-        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut batch_bytes = 0;
         for line in Text::stdin().line_bytes_max(BATCH_BYTES_MAX).bytes_max(input_max).lines() {
             let line = line.map_err(Failure::Input)?;
             self.report_unknown_members(&line);
@@ -114,7 +115,8 @@ impl Appender<'_> {
 
     fn commit(&self, events: &[NewEvent]) -> Result<(), Failure> {
         let ids = self.workspace.append(events).map_err(Failure::Workspace)?;
-        let (first, last) = (ids.start, ids.end - 1);
+        let first = ids.start;
+        let last = ids.end - 1;
         output::say(&match self.args.common.how.json {
             true => json!({ "first": first, "last": last }).to_string(),
             false if first == last => format!("event {first} is on the disk"),

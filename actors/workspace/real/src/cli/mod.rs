@@ -224,7 +224,9 @@ fn report(common: &Common, error: &dyn std::error::Error, remedies: &[String]) {
         eprintln!("{}", json!({ "error": error.to_string(), "remedies": remedies }));
     } else {
         eprintln!("error: {error}");
-        remedies.iter().for_each(|remedy| eprintln!("  {remedy}"));
+        for remedy in remedies {
+            eprintln!("  {remedy}");
+        }
     }
 }
 
@@ -334,7 +336,9 @@ fn migrate(common: &Common) -> Result<Outcome, Error> {
 
 fn project(common: &Common) -> Result<Outcome, Error> {
     let projected = common.open()?.project()?;
-    let (path, events, added) = (projected.path.display(), projected.events, projected.added);
+    let path = projected.path.display();
+    let events = projected.events;
+    let added = projected.added;
     let json = json!({ "path": path.to_string(), "events": events, "added": added, "rebuilt": projected.rebuilt });
     let rebuilt = if projected.rebuilt { ", rebuilt" } else { "" };
     Outcome::of(format!("{path}: {events} events, {added} of them new{rebuilt}"), json)

@@ -1,4 +1,4 @@
-//! What to do about a failure: the commands that resolve it, ready to paste, and the exit code.
+//! The remedies for a failure: the commands that resolve it, ready to paste, and the exit code.
 
 use super::shown;
 use ::workspace::Error;

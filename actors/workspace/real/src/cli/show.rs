@@ -75,7 +75,8 @@ fn text(workspace: &Workspace, overview: &Overview) -> String {
 /// Prints events as they are read, so the outcome has nothing left to print.
 pub(super) fn log(args: &LogArgs) -> Result<Outcome, Error> {
     let workspace = args.common.open()?;
-    let (mut cursor, mut left) = (Cursor::START, args.limit.unwrap_or(u64::MAX));
+    let mut cursor = Cursor::START;
+    let mut left = args.limit.unwrap_or(u64::MAX);
     let mut out = output::Stdout;
     loop {
         let page = workspace.read(cursor, PAGE)?;

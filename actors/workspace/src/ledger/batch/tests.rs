@@ -134,7 +134,7 @@ fn whatever_the_bytes_the_end_lies_behind_complete_batches_only() {
                 0 => bytes.truncate(at.max(1)),
                 1 => bytes[at] ^= 1 << (mix(&mut seed) % 8),
                 2 => drop(bytes.drain(at..(at + mix(&mut seed) % 50).min(bytes.len() - 1).max(at))),
-                _ => bytes.splice(at..at, vec![0; mix(&mut seed) % 50]).for_each(drop),
+                _ => _ = bytes.splice(at..at, vec![0; mix(&mut seed) % 50]),
             }
         }
         if let Seen::End(found) = end(&bytes, Some(0)) {

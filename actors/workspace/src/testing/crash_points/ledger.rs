@@ -55,7 +55,8 @@ fn events(Append { batch, sizes }: &Append) -> Vec<NewEvent> {
 
 /// Reads everything that is settled, in pages of one sector.
 fn read(process: &mut Process, disk: &mut Disk<'_>) -> Result<Found, String> {
-    let (mut keys, mut cursor) = (Vec::new(), Cursor::START);
+    let mut keys = Vec::new();
+    let mut cursor = Cursor::START;
     loop {
         let page = run(process, disk, |turn| ledger::read(turn, &paths(), Wanted { cursor, bytes: 512, known: None }))?;
         keys.extend(page.events.iter().map(|event| event.key.clone()));
@@ -130,7 +131,8 @@ impl Model {
     }
 
     fn found(&mut self, found: &Found) -> Result<(), String> {
-        let (mut rest, mut kept) = (&found[..], Vec::new());
+        let mut rest = &found[..];
+        let mut kept = Vec::new();
         for &(batch, count, sure) in &self.0 {
             let keys: Vec<String> = (0..count).map(|nth| key(batch, nth)).collect();
             match rest.strip_prefix(&keys[..]) {

@@ -10,7 +10,7 @@ use shared::Process;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LockFiles;
 
-/// What the process does with the lock.
+/// An operation on the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
     /// Takes the lock, unless the process holds it already.

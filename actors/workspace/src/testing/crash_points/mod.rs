@@ -1,4 +1,4 @@
-//! The workspace's file protocols for `stormproof exhaust`: the real operations, each on a disk of its own.
+//! The workspace's file protocols for `stormproof crash-points`: the real operations, each on a disk of its own.
 //!
 //! | protocol | code under test | promise |
 //! |---|---|---|
@@ -59,7 +59,7 @@ use std::fmt::Debug;
 /// Payload sizes in bytes: one fits into a sector, one does not.
 const SIZES: [usize; 2] = [8, 700];
 
-/// What the client of a write was told.
+/// The reply to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ack {
     /// Done, with this number: the file's version, or the first event's number.

@@ -30,7 +30,7 @@ pub struct Content {
     saved: u8,
 }
 
-/// What a recovery reads back.
+/// The state that a recovery reads back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Found {
     now: Content,
@@ -130,7 +130,7 @@ impl Found {
         let mut next = self.clone();
         match op {
             Op::Write(number) => next.now = Content { ledger: number, saved: number },
-            Op::Take(number) => drop(next.snapshots.insert(number, self.now)),
+            Op::Take(number) => _ = next.snapshots.insert(number, self.now),
             Op::Restore => next.now = self.snapshots.values().next_back().copied().unwrap_or(self.now),
         }
         next

@@ -33,8 +33,8 @@ component::facts! {
 /// The lock oracle.
 #[derive(Clone, Debug, Default)]
 pub struct Locks {
-    /// The owner of each token, and whether that incarnation is running.
-    owners: BTreeMap<String, (ProcessId, bool)>,
+    /// The owner of each token.
+    owners: BTreeMap<String, Owner>,
     locks: BTreeMap<String, Lock>,
     /// Processes that are down for good: nobody waits for them any more.
     excused: BTreeSet<ProcessId>,
@@ -48,16 +48,23 @@ struct Lock {
     wanted: BTreeSet<String>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Owner {
+    process: ProcessId,
+    /// Whether the incarnation that made the token is running.
+    runs: bool,
+}
+
 impl Locks {
     fn runs(&self, token: &str) -> bool {
-        self.owners.get(token).is_some_and(|(_, runs)| *runs)
+        self.owners.get(token).is_some_and(|owner| owner.runs)
     }
 
     /// A locker that waits for this lock while its holder is dead.
     fn waits_for_the_dead<'l>(&self, lock: &'l Lock) -> Option<&'l str> {
         let (holder, _) = lock.held.as_ref()?;
         let counts =
-            |token: &&String| self.owners.get(*token).is_some_and(|(process, _)| !self.excused.contains(process));
+            |token: &&String| self.owners.get(*token).is_some_and(|owner| !self.excused.contains(&owner.process));
         let waiter = lock.wanted.iter().find(counts)?;
         (!self.runs(holder)).then_some(waiter)
     }
@@ -72,7 +79,7 @@ impl Judge for Locks {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let (name, token) = match &fact {
             Fact::Ticket { token } => {
-                return match self.owners.insert(token.clone(), (seen.process, true)) {
+                return match self.owners.insert(token.clone(), Owner { process: seen.process, runs: true }) {
                     None => Ok(()),
                     Some(_) => Err(Self::senseless(seen, "the token was stated before")),
                 };
@@ -83,14 +90,14 @@ impl Judge for Locks {
             | Fact::Left { lock, token }
             | Fact::Broken { lock, by: token, .. } => (lock.clone(), token.clone()),
         };
-        if self.owners.get(&token) != Some(&(seen.process, true)) {
+        if self.owners.get(&token) != Some(&Owner { process: seen.process, runs: true }) {
             return Err(Self::senseless(seen, "the token was never stated by this incarnation"));
         }
         let lock = self.locks.entry(name.clone()).or_default();
         match fact {
             Fact::Ticket { .. } => {}
-            Fact::Wanted { .. } => drop(lock.wanted.insert(token)),
-            Fact::Refused { .. } => drop(lock.wanted.remove(&token)),
+            Fact::Wanted { .. } => _ = lock.wanted.insert(token),
+            Fact::Refused { .. } => _ = lock.wanted.remove(&token),
             Fact::Left { .. } => {
                 let held = lock.held.take_if(|(holder, _)| *holder == token);
                 held.ok_or_else(|| Self::senseless(seen, "this locker does not hold it"))?;
@@ -119,10 +126,16 @@ impl Judge for Locks {
     }
 
     fn ended(&mut self, process: ProcessId) {
-        self.owners.values_mut().filter(|(owner, _)| *owner == process).for_each(|(_, runs)| *runs = false);
+        for owner in self.owners.values_mut() {
+            if owner.process == process {
+                owner.runs = false;
+            }
+        }
         let owners = &self.owners;
-        let runs = |token: &String| owners.get(token).is_some_and(|(_, runs)| *runs);
-        self.locks.values_mut().for_each(|lock| lock.wanted.retain(runs));
+        let runs = |token: &String| owners.get(token).is_some_and(|owner| owner.runs);
+        for lock in self.locks.values_mut() {
+            lock.wanted.retain(runs);
+        }
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -55,7 +55,10 @@ impl<J: Judge> Judge for Rewinding<J> {
 
     fn see(&mut self, fact: Self::Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::BackedUp => (self.backup, self.is_at_backup) = (None, true),
+            Fact::BackedUp => {
+                self.backup = None;
+                self.is_at_backup = true;
+            }
             Fact::Restored => {
                 if let Some(backup) = self.backup.take() {
                     self.current = backup;

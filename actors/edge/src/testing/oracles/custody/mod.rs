@@ -80,15 +80,17 @@ impl Custody {
         let to = self.places.touch(to, seen.process);
         let dropped = self.places.rename(from, to);
         if [from, to].iter().any(|&place| self.places.kind(place) == PlaceKind::Ledger) {
-            self.places.ids(to).into_iter().for_each(|id| self.note_delivery(id));
+            for id in self.places.ids(to) {
+                self.note_delivery(id);
+            }
         }
-        self.judge(&dropped, "a rename over", seen)
+        self.check_dropped(&dropped, "a rename over", seen)
     }
 
     fn removed(&mut self, place: &str, seen: &Observed) -> Result<(), Violation> {
         let place = self.places.touch(place, seen.process);
         let dropped = self.places.clear(place);
-        self.judge(&dropped, "removal of", seen)
+        self.check_dropped(&dropped, "removal of", seen)
     }
 
     fn found(&mut self, place: &str, ids: &[u64], seen: &Observed) -> Result<(), Violation> {
@@ -97,8 +99,10 @@ impl Custody {
         self.places.set_phase(place, Phase::Recovering { found: false });
         let dropped = self.places.replace(place, ids.iter().copied(), seen.event);
         self.places.set_phase(place, Phase::Recovering { found: true });
-        ids.iter().for_each(|&id| self.note_delivery(id));
-        self.judge(&dropped, "recovery of", seen)
+        for &id in ids {
+            self.note_delivery(id);
+        }
+        self.check_dropped(&dropped, "recovery of", seen)
     }
 
     /// All places of this owner are known again: looks for the doubted records.
@@ -106,7 +110,7 @@ impl Custody {
         for place in self.places.recovering(seen.process, node) {
             if self.places.phase(place) == (Phase::Recovering { found: false }) {
                 let dropped = self.places.clear(place);
-                self.judge(&dropped, "recovery of", seen)?;
+                self.check_dropped(&dropped, "recovery of", seen)?;
             }
             self.places.set_phase(place, Phase::Settled);
         }
@@ -143,8 +147,10 @@ impl Custody {
     }
 
     /// Handles records that left a place: each must be elsewhere, or is doubted while the place's owner recovers.
-    fn judge(&mut self, dropped: &Dropped, how: &str, seen: &Observed) -> Result<(), Violation> {
-        dropped.ids.iter().for_each(|&id| self.note_delivery(id));
+    fn check_dropped(&mut self, dropped: &Dropped, how: &str, seen: &Observed) -> Result<(), Violation> {
+        for &id in &dropped.ids {
+            self.note_delivery(id);
+        }
         let staging = dropped.kind == PlaceKind::Staging;
         let nowhere = dropped.ids.iter().copied().filter(|&id| !self.places.holds(id));
         if let Phase::Recovering { found } = dropped.phase {
@@ -259,8 +265,9 @@ impl Judge for Custody {
                 promise.by
             ));
         }
-        for (place, count, first) in self.places.transit() {
-            waits.push(format!("{count} records, the first {first}, wait in {place} to be drained"));
+        for (place, ids) in self.places.transit() {
+            let Some(first) = ids.first() else { continue };
+            waits.push(format!("{} records, the first {first}, wait in {place} to be drained", ids.len()));
         }
         (!waits.is_empty()).then(|| waits.join("; "))
     }

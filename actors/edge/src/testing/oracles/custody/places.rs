@@ -181,7 +181,9 @@ impl Inventory {
     /// Empties the place and returns what it held.
     pub(super) fn clear(&mut self, place: usize) -> Dropped {
         let ids: Vec<u64> = std::mem::take(&mut self.places[place].ids).into_iter().collect();
-        ids.iter().for_each(|&id| self.forget_copy(place, id));
+        for &id in &ids {
+            self.forget_copy(place, id);
+        }
         self.dropped(place, ids)
     }
 
@@ -193,7 +195,9 @@ impl Inventory {
             self.places[place].ids.remove(&id);
             self.forget_copy(place, id);
         }
-        new.iter().for_each(|&id| self.add(place, id, event));
+        for &id in &new {
+            self.add(place, id, event);
+        }
         self.dropped(place, gone)
     }
 
@@ -237,11 +241,10 @@ impl Inventory {
         self.places.iter().find(|place| place.ids.contains(&id)).map(|place| &*place.name)
     }
 
-    /// Awaited places that must be empty at quiescence and are not: name, count, first record.
-    pub(super) fn transit(&self) -> impl Iterator<Item = (&str, usize, u64)> {
+    /// Awaited places that must be empty at quiescence, with their records.
+    pub(super) fn transit(&self) -> impl Iterator<Item = (&str, &BTreeSet<u64>)> {
         let waiting = |place: &&Place| matches!(place.kind, PlaceKind::Staging | PlaceKind::Transit);
-        let held = |place| Place::first(place);
-        self.awaited().filter(waiting).filter_map(held)
+        self.awaited().filter(waiting).map(|place| (&*place.name, &place.ids))
     }
 
     /// Recounts all copies and compares.
@@ -274,11 +277,5 @@ impl Inventory {
     fn dropped(&self, place: usize, ids: Vec<u64>) -> Dropped {
         let Place { name, kind, phase, .. } = &self.places[place];
         Dropped { name: name.clone(), kind: *kind, phase: *phase, ids }
-    }
-}
-
-impl Place {
-    fn first(&self) -> Option<(&str, usize, u64)> {
-        self.ids.first().map(|&first| (&*self.name, self.ids.len(), first))
     }
 }

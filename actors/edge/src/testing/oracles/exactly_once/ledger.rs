@@ -1,4 +1,4 @@
-//! What is known of one ledger: its records and, as far as possible, their order.
+//! The oracle's model of one ledger: its records and, as far as possible, their order.
 
 use std::collections::BTreeMap;
 

@@ -71,7 +71,7 @@ struct Held {
     event: u64,
 }
 
-/// What an open operation asks for.
+/// The kind of an open operation.
 #[derive(Clone, Copy, Debug)]
 enum Asked {
     Ingest { id: u64 },
@@ -269,7 +269,8 @@ impl Judge for ExactlyOnce {
         let in_ledgers: usize = self.ledgers.values().map(Ledger::len).sum();
         assert!(held == in_ledgers, "{held} records know that they are held, and the ledgers hold {in_ledgers}");
         let Some(&id) = self.missing.first() else { return Ok(()) };
-        let (record, count) = (&self.records[&id], self.missing.len());
+        let record = &self.records[&id];
+        let count = self.missing.len();
         let facts = format!("{count} acknowledged records, the first {id}, are not in the ledger at the end");
         let events = [record.invoked, record.acked.unwrap_or(0)];
         Err(broken("acknowledged record not in the ledger", facts).seen_in(&events))

@@ -54,11 +54,11 @@ struct File {
     written: BTreeSet<(u64, u64)>,
     /// The acknowledged versions, each with its digest and event.
     acked: BTreeMap<u64, (u64, u64)>,
-    /// What no power loss can undo.
+    /// The floors that no power loss can undo.
     strong: Floors,
-    /// What holds now.
+    /// The floors in this boot.
     now: Floors,
-    /// What held when each reader began.
+    /// The floors when each reader began.
     began: BTreeMap<ProcessId, Floors>,
     /// The current boot of its machine.
     boot: u64,
@@ -67,8 +67,14 @@ struct File {
 /// The highest versions acknowledged and read, each with its event.
 #[derive(Clone, Copy, Debug, Default)]
 struct Floors {
-    acked: (u64, u64),
-    read: (u64, u64),
+    acked: Floor,
+    read: Floor,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Floor {
+    version: u64,
+    event: u64,
 }
 
 impl Files {
@@ -83,71 +89,68 @@ impl File {
         if std::mem::replace(&mut self.boot, boot) != boot {
             self.now = self.strong;
             self.began.clear();
-            drop(self.acked.split_off(&(self.strong.acked.0 + 1)));
+            self.acked.retain(|version, _| *version <= self.strong.acked.version);
         }
     }
 
     fn writing(&mut self, name: &str, version: u64, digest: u64, seen: &Observed) -> Result<(), Violation> {
         self.written.insert((version, digest));
-        let (acked, event) = self.now.acked;
+        let Floor { version: acked, event } = self.now.acked;
         if version > acked {
             return Ok(());
         }
         let facts = format!("version {version} of {name} is written at {} after version {acked}", seen.at);
-        Err(broken("A3", "version written after it was acknowledged", facts).seen_in(&[event]))
+        Err(Files::broken("A3", "version written after it was acknowledged", facts).seen_in(&[event]))
     }
 
     fn saved(&mut self, name: &str, version: u64, digest: u64, weak: bool, event: u64) -> Result<(), Violation> {
         let (known, first) = *self.acked.entry(version).or_insert((digest, event));
         if known != digest || !self.written.contains(&(version, digest)) {
             let facts = format!("version {version} of {name} was acknowledged as {known} and as {digest}");
-            return Err(broken("A3", "version acknowledged as something else", facts).seen_in(&[first]));
+            return Err(Files::broken("A3", "version acknowledged as something else", facts).seen_in(&[first]));
         }
-        self.now.acked = self.now.acked.max((version, event));
+        self.now.acked = self.now.acked.max(Floor { version, event });
         if !weak {
-            self.strong.acked = self.strong.acked.max((version, event));
+            self.strong.acked = self.strong.acked.max(Floor { version, event });
         }
         Ok(())
     }
 
     fn read(&mut self, name: &str, version: u64, digest: u64, weak: bool, seen: &Observed) -> Result<(), Violation> {
         let Floors { acked, read } = self.began.remove(&seen.process).unwrap_or_default();
-        if version < acked.0 {
-            let facts = format!("{name} was saved as version {}, and read as {version} at {}", acked.0, seen.at);
-            return Err(broken("A2", "acknowledged save not found", facts).of_loss().seen_in(&[acked.1]));
+        if version < acked.version {
+            let facts = format!("{name} was saved as version {}, and read as {version} at {}", acked.version, seen.at);
+            return Err(Files::broken("A2", "acknowledged save not found", facts).of_loss().seen_in(&[acked.event]));
         }
-        if version < read.0 {
-            let facts = format!("{name} was read as version {} and as {version} at {}", read.0, seen.at);
-            return Err(broken("A3", "file went back behind what was read", facts).seen_in(&[read.1]));
+        if version < read.version {
+            let facts = format!("{name} was read as version {} and as {version} at {}", read.version, seen.at);
+            return Err(Files::broken("A3", "file went back behind what was read", facts).seen_in(&[read.event]));
         }
         let acked = self.acked.get(&version).is_none_or(|(acked, _)| *acked == digest);
         if version > 0 && !(acked && self.written.contains(&(version, digest))) {
             let facts = format!("version {version} of {name} was read as {digest} at {}", seen.at);
-            return Err(broken("A1", "content read that nobody wrote as that version", facts));
+            return Err(Files::broken("A1", "content read that nobody wrote as that version", facts));
         }
-        self.now.read = self.now.read.max((version, seen.event));
+        self.now.read = self.now.read.max(Floor { version, event: seen.event });
         if !weak {
-            self.strong.read = self.strong.read.max((version, seen.event));
+            self.strong.read = self.strong.read.max(Floor { version, event: seen.event });
         }
         Ok(())
     }
 
-    /// An answer takes time, so its order among others is left to the general session oracle.
+    /// A reply takes time, so its order among others is left to the general session oracle.
     fn told(&mut self, name: &str, version: u64, digest: u64, kept: bool, seen: &Observed) -> Result<(), Violation> {
         if kept {
-            let acked = (version, seen.event);
-            (self.now.acked, self.strong.acked) = (self.now.acked.max(acked), self.strong.acked.max(acked));
+            let acked = Floor { version, event: seen.event };
+            self.now.acked = self.now.acked.max(acked);
+            self.strong.acked = self.strong.acked.max(acked);
         }
         if version == 0 || self.written.contains(&(version, digest)) {
             return Ok(());
         }
         let facts = format!("a client was told at {} that version {version} of {name} is {digest}", seen.at);
-        Err(broken("A1", "client told of a content that nobody wrote as that version", facts))
+        Err(Files::broken("A1", "client told of a content that nobody wrote as that version", facts))
     }
-}
-
-fn broken(invariant: &'static str, shape: &str, facts: String) -> Violation {
-    Files::broken(invariant, shape, facts)
 }
 
 impl Judge for Files {
@@ -180,7 +183,7 @@ impl Judge for Files {
             }
             Fact::Damaged { file } => {
                 let facts = format!("{file} was found damaged at {}", seen.at);
-                Err(broken("A1", "file holds no version of it", facts).of_loss())
+                Err(Files::broken("A1", "file holds no version of it", facts).of_loss())
             }
             Fact::Ticket { token } => {
                 self.residue.ticket(seen.process, token);
@@ -203,7 +206,7 @@ impl Judge for Files {
 
     fn at_rest(&mut self) -> Result<(), Violation> {
         let left = self.residue.pending();
-        left.map_or(Ok(()), |left| Err(broken("A4", "residue left in the end", left)))
+        left.map_or(Ok(()), |left| Err(Files::broken("A4", "residue left in the end", left)))
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -42,8 +42,8 @@ impl Residue {
     pub(super) fn look(&mut self, node: u64, names: &[String]) {
         let mut left = names.iter().filter_map(|path| self.residue(path));
         match left.next() {
-            Some(directory) => drop(self.left.insert(node, (directory.to_owned(), 1 + left.count()))),
-            None => drop(self.left.remove(&node)),
+            Some(directory) => _ = self.left.insert(node, (directory.to_owned(), 1 + left.count())),
+            None => _ = self.left.remove(&node),
         }
     }
 
