@@ -23,6 +23,7 @@ mod probe;
 pub mod status;
 
 pub use client::{Cluster, ClusterError};
+pub use cordon::CordonError;
 pub use edge::message::{Cordoned, Place};
 #[cfg(feature = "outbound")]
 pub use outbound_gateway as outbound;
@@ -32,7 +33,6 @@ use contract::calls::Retry;
 use contract::{Blob, Duration, Wall};
 use edge::message::{Ingest, Ingested, Record};
 use probe::Finding;
-use std::fmt;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -56,10 +56,11 @@ pub struct Client {
 }
 
 /// Why a record was not accepted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No edge has confirmed it in time. It may have been taken all the same: hand it in again with [`Client::put_as`]
     /// and this id, so that it is delivered once.
+    #[error("no edge has confirmed record {id:016x}: {why}")]
     Unconfirmed {
         /// The record's id.
         id: u64,
@@ -67,22 +68,12 @@ pub enum Error {
         why: String,
     },
     /// It is longer than the edges accept (the knob `record_bytes_max`). Split it.
+    #[error("a record of {bytes} bytes is longer than the edges accept")]
     TooLong {
         /// Its length.
         bytes: usize,
     },
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Unconfirmed { id, why } => write!(f, "no edge has confirmed record {id:016x}: {why}"),
-            Error::TooLong { bytes } => write!(f, "a record of {bytes} bytes is longer than the edges accept"),
-        }
-    }
-}
-
-impl std::error::Error for Error {}
 
 impl Client {
     /// A client of the edges in `cluster`. Must be called in a tokio runtime, like everything async here.
