@@ -21,7 +21,7 @@ component::config! {
         up: Duration = millis(5_000, 1_000..=60_000, "how long the uplink is up at a time, on average"),
         down: Duration = millis(1_000, 0..=10_000, "how long the uplink is down at a time, on average; 0 for never"),
         uplink_queue: usize = count(128, 1..=1_024, "submissions in flight on the uplink"),
-        uplink_timeout: Duration = millis(3_000, 500..=30_000, "after this the uplink forgets a submission"),
+        uplink_timeout: Duration = millis(3_000, 500..=30_000, "timeout after which the uplink drops a submission"),
     }
 }
 

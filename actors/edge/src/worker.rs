@@ -26,9 +26,9 @@ component::config! {
         window: usize = count(32, 1..=64, "submissions of a worker in flight"),
         submit_first: Duration = millis(200, 20..=1_000, "wait before a submission is repeated"),
         submit_longest: Duration = millis(1_000, 100..=5_000, "longest wait between two repetitions of a submission"),
-        submit_deadline: Duration = millis(3_000, 500..=30_000, "after this a submission has failed"),
-        ask_first: Duration = millis(500, 50..=2_000, "wait before a worker repeats a question to the buffer"),
-        ask_deadline: Duration = millis(5_000, 1_000..=30_000, "after this a worker gives its pass up"),
+        submit_deadline: Duration = millis(3_000, 500..=30_000, "timeout after which a submission has failed"),
+        ask_first: Duration = millis(500, 50..=2_000, "wait before a worker retries a request to the buffer"),
+        ask_deadline: Duration = millis(5_000, 1_000..=30_000, "timeout after which a worker abandons its pass"),
     }
 }
 

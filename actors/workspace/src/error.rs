@@ -26,7 +26,7 @@ pub enum Error {
     #[error("{0}")]
     Format(Status),
     /// There is already a workspace here.
-    #[error("here is a workspace already")]
+    #[error("this directory already has a workspace")]
     AlreadyThere,
     /// A line of an old ledger is unreadable or out of order: its number, counted from 1, and its byte offset.
     #[error("{LEDGER_DAMAGED}: line {0} at byte {1} is unreadable or out of order")]
@@ -76,11 +76,11 @@ pub enum Error {
     #[error("the thread that appended for this one panicked; the outcome is unknown")]
     Abandoned,
     /// The projection could not be updated; the text is SQLite's.
-    #[error("the projection: {0}")]
+    #[error("cannot update the projection: {0}")]
     Projection(String),
 
     /// That is not a valid snapshot name.
-    #[error("{0:?} is no name for a snapshot: 1 to 64 letters, digits, '-', '_' and '.'")]
+    #[error("{0:?} is not a valid snapshot name: use 1 to 64 letters, digits, '-', '_' and '.'")]
     SnapshotName(String),
     /// There is already a snapshot of that name.
     #[error("there is a snapshot {0} already")]
@@ -95,7 +95,7 @@ pub enum Error {
     #[error("snapshot {0} is damaged: {problems}", problems = .1.join("; "))]
     SnapshotDamaged(String, Vec<String>),
     /// A crash interrupted a restore; nothing may be changed until it is finished.
-    #[error("RESTORE_UNFINISHED: a restore was cut short and must be finished")]
+    #[error("RESTORE_UNFINISHED: a restore was interrupted and must be finished")]
     RestoreUnfinished,
 }
 

@@ -37,7 +37,8 @@ struct Committed {
 impl Judge for Agreement {
     type Fact = Fact;
     const NAME: &'static str = "agreement";
-    const ABOUT: &'static str = "no two replicas commit different entries at one index, and none changes its mind";
+    const ABOUT: &'static str =
+        "no two replicas commit different entries at one index, and none changes a committed entry";
     const INVARIANTS: &'static [&'static str] = &["Q1", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

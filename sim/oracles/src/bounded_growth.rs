@@ -70,7 +70,7 @@ impl BoundedGrowth {
 impl Judge for BoundedGrowth {
     type Fact = Fact;
     const NAME: &'static str = "bounded_growth";
-    const ABOUT: &'static str = "gauges stay within their limits, and at rest go back";
+    const ABOUT: &'static str = "gauges stay within their limits, and return to their resting levels";
     const INVARIANTS: &'static [&'static str] = &["BOUND", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

@@ -106,7 +106,7 @@ fn broken(shape: &str, facts: String) -> Violation {
 impl Judge for Durability {
     type Fact = Fact;
     const NAME: &'static str = "durability";
-    const ABOUT: &'static str = "an acknowledged entry stays readable, as what it was acknowledged for";
+    const ABOUT: &'static str = "an acknowledged entry stays readable and unchanged";
     const INVARIANTS: &'static [&'static str] = &["G1", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

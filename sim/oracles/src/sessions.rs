@@ -69,7 +69,7 @@ impl Peaks {
 impl Judge for Sessions {
     type Fact = Fact;
     const NAME: &'static str = "sessions";
-    const ABOUT: &'static str = "what a client session reads and writes never goes back behind what it saw or did";
+    const ABOUT: &'static str = "a client session never reads or writes an older version than it has seen or written";
     const INVARIANTS: &'static [&'static str] = &["RYW", "MR", "MW", "WFR", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {

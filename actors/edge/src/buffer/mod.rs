@@ -42,13 +42,13 @@ component::config! {
     pub struct Config {
         places: Places = node(),
         workers: Vec<Addr<Nudge>> = here("worker"),
-        segment_bytes: u64 = bytes(65_536, 1_024..=1 << 20, "size of active plus quarantine from which ingest waits"),
+        segment_bytes: u64 = bytes(65_536, 1_024..=1 << 20, "size of the active and quarantine logs at which new records wait"),
         record_bytes_max: usize = bytes(4_096, 1_024..=65_536, "longest payload of a record"),
-        records_max: usize = count(4_096, 64..=65_536, "records in custody from which ingest waits"),
-        volatile_max: usize = count(256, 1..=4_096, "records that only memory holds, at most"),
+        records_max: usize = count(4_096, 64..=65_536, "records in custody at which new records wait"),
+        volatile_max: usize = count(256, 1..=4_096, "most unacknowledged records that are kept in memory"),
         batch_records: usize = count(32, 1..=64, "records in a page of a pass"),
         batch_bytes: usize = bytes(65_536, 1_024..=262_144, "payload in a page of a pass; one record is always given"),
-        gate_timeout: Duration = millis(10_000, 500..=60_000, "silence after which another worker takes a pass over"),
+        gate_timeout: Duration = millis(10_000, 500..=60_000, "timeout after which another worker takes over a pass"),
         planted: Planted = planted(),
     }
 }

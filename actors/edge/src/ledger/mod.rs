@@ -42,9 +42,9 @@ component::config! {
         record_bytes_max: usize = bytes(65_536, 65_536..=262_144, "longest payload of a record"),
         group_wait: Duration = millis(0, 0..=50, "how long a submission waits for others to share its sync; 0 for not at all"),
         group_records: usize = count(64, 1..=1_024, "submissions that share a sync, at most"),
-        scan_records: usize = count(256, 1..=4_096, "rows in the answer to a scan, at most"),
-        scan_bytes: usize = bytes(262_144, 1_024..=524_288, "payload in the answer to a scan"),
-        file_bytes: u64 = bytes(16 << 20, 4_096..=1 << 30, "size from which the ledger begins another file"),
+        scan_records: usize = count(256, 1..=4_096, "rows in the reply to a scan, at most"),
+        scan_bytes: usize = bytes(262_144, 1_024..=524_288, "payload in the reply to a scan"),
+        file_bytes: u64 = bytes(16 << 20, 4_096..=1 << 30, "size at which the ledger starts a new file"),
         planted: Planted = planted(),
     }
 }

@@ -23,11 +23,11 @@ component::config! {
         rate: Duration = rate(50, 1..=10_000, "records a second that each client hands in"),
         window: usize = count(16, 1..=256, "records of a client that are not accepted yet, at most"),
         record_bytes: usize = bytes(64, 1..=1 << 20, "longest payload of a record"),
-        random_edge: bool = flag(true, "whether edges are drawn; else they take turns"),
-        retry_first: Duration = millis(250, 20..=2_000, "wait before a question is repeated"),
+        random_edge: bool = flag(true, "whether edges are chosen at random instead of in turn"),
+        retry_first: Duration = millis(250, 20..=2_000, "wait before a request is retried"),
         retry_longest: Duration = millis(2_000, 100..=10_000, "longest wait between two repetitions"),
-        scan_every: Duration = millis(500, 50..=5_000, "time between two readings of the ledger"),
-        scan_page: u64 = count(256, 1..=4_096, "rows that a reading asks for at a time"),
+        scan_every: Duration = millis(500, 50..=5_000, "time between two scans of the ledger"),
+        scan_page: u64 = count(256, 1..=4_096, "rows that a scan requests at a time"),
     }
 }
 

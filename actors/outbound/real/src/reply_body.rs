@@ -108,7 +108,7 @@ impl Body for ReplyBody {
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         while let Some(reading) = self.0.as_mut().filter(|reading| !reading.has_ended) {
             let bytes = ready!(reading.poll_step(cx)).inspect_err(|error| {
-                tracing::warn!("a reply is broken off: {error}");
+                tracing::warn!("a reply was aborted: {error}");
                 self.0 = None;
             })?;
             if !bytes.is_empty() {

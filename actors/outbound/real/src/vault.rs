@@ -116,7 +116,9 @@ impl Vault {
             }
             match skipped {
                 0 => Ok(()),
-                _ => Err(io::Error::new(ErrorKind::FileTooLarge, format!("{skipped} exceed the client's quota"))),
+                _ => {
+                    Err(io::Error::new(ErrorKind::FileTooLarge, format!("{skipped} values exceed the client's quota")))
+                }
             }
         })
     }

@@ -40,13 +40,13 @@ component::config! {
         reserve: To<Reserve> = at("purse", "purse"),
         settle: To<Settle> = at("purse", "purse"),
         cancel: To<Cancel> = at("purse", "purse"),
-        answer_within: Duration = millis(3_600_000, 50..=86_400_000, "wait for the end of an answer; after that, the outcome is unknown"),
-        budget_within: Duration = millis(3_000, 50..=60_000, "wait for the purse; after that, nothing leaves"),
+        answer_within: Duration = millis(3_600_000, 50..=86_400_000, "timeout for a complete reply; after that, the outcome is unknown"),
+        budget_within: Duration = millis(3_000, 50..=60_000, "timeout for the purse; after that, the request is refused"),
         open_max: usize = count(2_048, 1..=65_536, "transmissions without an outcome; further requests get no answer"),
         backlog_max: usize = count(200_000, 4..=10_000_000, "pieces of evidence that wait for custody; beyond that, nothing leaves"),
         custody_window: usize = count(64, 1..=256, "pieces of evidence on their way to custody"),
-        remembered: usize = count(10_000, 1..=1_000_000, "outcomes that are kept for senders who ask again"),
-        cut_entries: u64 = count(2_000, 4..=1_000_000, "entries that nobody needs, from which the log is cut"),
+        remembered: usize = count(10_000, 1..=1_000_000, "outcomes that are kept for senders that retry"),
+        cut_entries: u64 = count(2_000, 4..=1_000_000, "obsolete entries at which the log is trimmed"),
         planted: Planted = planted(),
     }
 }

@@ -126,7 +126,7 @@ impl Workspace {
         let path = std::fs::canonicalize(&absolute).unwrap_or(absolute);
         let name = path.file_name().and_then(|name| name.to_str());
         let (Some(name), Some(parent)) = (name, path.parent()) else {
-            return Err(unusable("it has no name that is a text".to_owned()));
+            return Err(unusable("its name is missing or not UTF-8".to_owned()));
         };
         let sessions = Sessions::new(parent, Paths::of(name), options.limits);
         Ok(Workspace { path: path.clone(), sessions, appender: Appender::new(options.pace) })

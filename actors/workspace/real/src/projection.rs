@@ -80,7 +80,7 @@ impl Workspace {
                 Err(Unfit::Stale) => self.drop_projection(),
             }
         }
-        Err(Error::Projection(format!("SQLite cannot keep {}", path.display())))
+        Err(Error::Projection(format!("SQLite cannot write {}", path.display())))
     }
 
     /// Applies the missing events; returns the last event's number, and how many were added.

@@ -45,7 +45,7 @@ pub struct Format {
 #[allow(missing_docs, reason = "the fields are those of `Format`")]
 pub enum Status {
     /// There is no workspace.
-    #[error("NO_WORKSPACE: here is none")]
+    #[error("NO_WORKSPACE: no workspace was found in this directory")]
     Missing,
     /// It may use the workspace.
     #[error("the workspace is up to date")]

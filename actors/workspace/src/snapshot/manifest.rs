@@ -79,17 +79,17 @@ impl Manifest {
     /// # Errors
     /// The problem, as a sentence.
     pub fn decode(bytes: &[u8]) -> Result<Manifest, String> {
-        let sealed: Sealed = serde_json::from_slice(bytes).map_err(|error| format!("it is no manifest: {error}"))?;
+        let sealed: Sealed = serde_json::from_slice(bytes).map_err(|error| format!("it is not a manifest: {error}"))?;
         let manifest = sealed.manifest;
         if manifest.digest() != sealed.blake3 {
-            return Err("its own hash does not fit it".to_owned());
+            return Err("its content does not match its hash".to_owned());
         }
         if manifest.snapshot_version != SNAPSHOT_VERSION {
             let found = manifest.snapshot_version;
             return Err(format!("it has version {found}, and this program reads version {SNAPSHOT_VERSION}"));
         }
         if let Some(entry) = manifest.files.iter().find(|entry| !in_scope(&entry.path)) {
-            return Err(format!("it names {:?}, which is no file of a workspace", entry.path));
+            return Err(format!("it names {:?}, which is not a file of a workspace", entry.path));
         }
         if !manifest.files.is_sorted_by(|a, b| a.path < b.path) {
             return Err("its files are not in order, or one is named twice".to_owned());

@@ -104,7 +104,7 @@ pub fn verify(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     for Entry { path, size, blake3 } in &manifest.files {
         match turn.sum(&format!("{}/{path}", paths.snapshot(id))).tried()? {
             Ok(sum) if sum.size != *size => problems.push(format!("{path}: {} bytes, not {size}", sum.size)),
-            Ok(sum) if sum.blake3 != *blake3 => problems.push(format!("{path}: other bytes")),
+            Ok(sum) if sum.blake3 != *blake3 => problems.push(format!("{path}: the hash does not match")),
             Ok(_) => {}
             Err(Failed { error: DiskError::NotFound, .. }) => problems.push(format!("{path}: missing")),
             Err(refused) => return Err(Error::Disk(refused).into()),

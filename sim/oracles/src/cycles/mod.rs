@@ -121,7 +121,7 @@ impl Cycles {
 impl Judge for Cycles {
     type Fact = History;
     const NAME: &'static str = "cycles";
-    const ABOUT: &'static str = "what list-append transactions read has no dependency cycle: they are serializable";
+    const ABOUT: &'static str = "list-append transactions are serializable: their dependencies have no cycle";
     const INVARIANTS: &'static [&'static str] = &[
         "PHANTOM",
         "DUPLICATE",

@@ -58,7 +58,7 @@ fn places(ids: &[u64], status: &Status) -> String {
         });
     }
     let silent = status.nodes.iter().filter_map(|Holder { node, held }| held.as_ref().err().map(|why| (node, why)));
-    lines.extend(silent.map(|(node, why)| format!("{} was not asked: {why}", node.name)));
+    lines.extend(silent.map(|(node, why)| format!("{} did not reply: {why}", node.name)));
     lines.join("\n")
 }
 

@@ -23,7 +23,7 @@ pub struct Intakes {
 impl Judge for Intakes {
     type Fact = Fact;
     const NAME: &'static str = "intakes";
-    const ABOUT: &'static str = "what edges have delivered gets into the graph (N1), once (N2)";
+    const ABOUT: &'static str = "each delivered record reaches the graph (N1), once (N2)";
     const INVARIANTS: &'static [&'static str] = &["N1", "N2", Violation::MARKS];
 
     fn counts(&self, fact: &Fact) -> bool {

@@ -66,7 +66,8 @@ impl Outbound {
 impl Judge for Outbound {
     type Fact = Fact;
     const NAME: &'static str = "outbound";
-    const ABOUT: &'static str = "what leaves has its evidence, which stays (O1-O3), and keeps to its budget (O4, O5)";
+    const ABOUT: &'static str =
+        "each request that leaves has durable evidence (O1-O3) and keeps to its budget (O4, O5)";
     const INVARIANTS: &'static [&'static str] = &["O1", "O2", "O3", "O4", "O5", Violation::MARKS];
 
     fn counts(&self, fact: &Fact) -> bool {

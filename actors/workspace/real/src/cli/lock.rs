@@ -23,7 +23,8 @@ pub struct LockArgs {
 /// Takes the lock, runs the command and releases the lock. Returns the command's exit code, or 128 plus the number of
 /// the signal that ended it, as shells do.
 pub(super) fn run(args: &LockArgs) -> Result<ExitCode, Error> {
-    let cannot_run = |error: io::Error| Error::Directory(args.job.program(), format!("it does not run: {error}"));
+    let cannot_run =
+        |error: io::Error| Error::Directory(args.job.program(), format!("the command cannot be started: {error}"));
     let file = lock_file(args);
     if let Some(watchdog) = Watchdog::of_this_process() {
         let watchdog = watchdog.sharing(&file).map_err(cannot_run)?;
@@ -34,7 +35,7 @@ pub(super) fn run(args: &LockArgs) -> Result<ExitCode, Error> {
     let workspace = args.common.open()?;
     let lock = workspace.lock(&args.domain)?;
     if lock.recovered() {
-        eprintln!("taken over from a process that died: what it was doing may be half done");
+        eprintln!("the lock was taken over from a dead process, whose work may be incomplete");
     }
     let inode = || file.metadata().map(|found| found.ino());
     let mine = inode().map_err(|error| Error::Directory(file.display().to_string(), error.to_string()))?;

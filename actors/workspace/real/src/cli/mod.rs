@@ -27,7 +27,7 @@ pub const ABOUT: &str = "A workspace on this machine's disk: event ledger, locks
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 damaged · 2 usage, or no such workspace or snapshot · 3 held by another process: ask again
-  4 this program may not use it: migrate it, or take the program that wrote it · 7 the disk refused
+  4 this program may not use it: migrate it, or use the program that wrote it · 7 the disk refused
   `lock` ends with the code of the command that it ran.";
 
 #[derive(Parser)]
@@ -62,7 +62,7 @@ Without --batches, the lines of one call are appended together, all or none.")]
     /// Runs a command while holding a lock.
     #[command(after_help = "Examples:
   stormproof workspace lock report accounts -- ./make-report.sh
-  stormproof workspace lock events accounts --patience 300 -- cp accounts/events.jsonl backup/
+  stormproof workspace lock events accounts --timeout 300 -- cp accounts/events.jsonl backup/
 The lock is held until the command and all processes that it started have ended. If this program is killed, so are they.")]
     Lock(lock::LockArgs),
     /// Checks every event, saved file and snapshot against its checksum; repairs nothing.

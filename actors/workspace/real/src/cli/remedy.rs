@@ -7,7 +7,7 @@ use contract::DiskError;
 use contract::host::{Identity, Liveness};
 use std::path::Path;
 
-pub(super) const SEE_THE_FORM: &str = "see the form:        stormproof workspace append --help";
+pub(super) const SEE_THE_FORM: &str = "see the format:      stormproof workspace append --help";
 
 /// The commands, each after its purpose. `again` is the command line that failed.
 pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
@@ -16,7 +16,7 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     match error {
         Error::Disk(failed) | Error::Unsafe(failed) => disk(failed.error, &here, &ask_again),
         Error::Directory(..) => vec![format!("look at it:          ls -ld {here}")],
-        Error::Name(_) => vec!["take another name out of a-z, 0-9, - and _".to_owned()],
+        Error::Name(_) => vec!["choose a name of a-z, 0-9, - and _".to_owned()],
         Error::Format(status) => vec![format(*status, &here)],
         Error::AlreadyThere => vec![format!("look at it:          stormproof workspace status {here}")],
         Error::OldLine(line, _) | Error::OldEvent(line) => {
@@ -30,7 +30,7 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
             format!("if nothing uses it:  rm {}", quoted(&shown(dir, path))),
         ],
         Error::Contention(_, holder) => vec![
-            format!("see who that is:     ps -o pid,lstart,args -p {}", holder.owner.pid.0),
+            format!("see the holder:      ps -o pid,lstart,args -p {}", holder.owner.pid.0),
             format!("wait longer:         {}", with_longer_timeout(&ask_again)),
             format!("end it:              kill {}", holder.owner.pid.0),
         ],
@@ -55,15 +55,15 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
         Error::LedgerReplaced(_) => vec![format!("ask again:           {ask_again}")],
         Error::Abandoned => vec![format!("see what is there:   stormproof workspace log {here}")],
         Error::Projection(_) => vec![
-            format!("make room or rights: df -h {here}; ls -l {here}/projection.sqlite"),
-            format!("build it anew:       rm -f {here}/projection.sqlite* && stormproof workspace project {here}"),
+            format!("check space, access: df -h {here}; ls -l {here}/projection.sqlite"),
+            format!("rebuild it:          rm -f {here}/projection.sqlite* && stormproof workspace project {here}"),
         ],
-        Error::SnapshotName(_) => vec![format!("let the date be it:  stormproof workspace snapshot {here}")],
+        Error::SnapshotName(_) => vec![format!("name it by the date: stormproof workspace snapshot {here}")],
         Error::SnapshotExists(id) => vec![
-            format!("let the date be it:  stormproof workspace snapshot {here}"),
+            format!("name it by the date: stormproof workspace snapshot {here}"),
             format!("remove the old one:  stormproof workspace snapshot {here} --remove {id}"),
         ],
-        Error::SnapshotUnknown(_) => vec![format!("see which there are: ls {here}/snapshots")],
+        Error::SnapshotUnknown(_) => vec![format!("list the snapshots:  ls {here}/snapshots")],
         Error::SnapshotInUse(_) | Error::RestoreUnfinished => {
             vec![format!("finish the restore:  stormproof workspace repair {here}")]
         }
@@ -98,10 +98,10 @@ fn format(status: Status, here: &str) -> String {
         Status::Missing => format!("make one:            stormproof workspace init {here}"),
         Status::NeedsMigration { .. } => format!("bring it up to date: stormproof workspace migrate {here}"),
         Status::Ready => format!("look at it:          stormproof workspace status {here}"),
-        Status::TooNew { .. } | Status::TooOld { .. } => format!("take that program:   grep tool {here}/format.json"),
+        Status::TooNew { .. } | Status::TooOld { .. } => format!("find its program:    grep tool {here}/format.json"),
         // The migration recognises lines of every format that it knows, whatever `format.json` said.
         Status::Unreadable => format!(
-            "write it anew:       mv {here}/format.json {here}/format.json.bad && stormproof workspace migrate {here}"
+            "recreate it:         mv {here}/format.json {here}/format.json.bad && stormproof workspace migrate {here}"
         ),
     }
 }
@@ -110,18 +110,18 @@ fn format(status: Status, here: &str) -> String {
 fn with_longer_timeout(again: &str) -> String {
     match again.split_once(" -- ") {
         _ if again.contains("--patience") || again.contains("--timeout") => again.to_owned(),
-        Some((ours, command)) => format!("{ours} --patience 300 -- {command}"),
-        None => format!("{again} --patience 300"),
+        Some((ours, command)) => format!("{ours} --timeout 300 -- {command}"),
+        None => format!("{again} --timeout 300"),
     }
 }
 
 fn disk(error: DiskError, here: &str, again: &str) -> Vec<String> {
     let look = match error {
         DiskError::NoSpace => format!("make room:           df -h {here}; df -i {here}; du -sh {here}/snapshots/*"),
-        DiskError::ReadOnly => format!("see how it mounted:  findmnt -T {here}"),
+        DiskError::ReadOnly => format!("check the mount:     findmnt -T {here}"),
         DiskError::TooManyOpen => "allow more files:    ulimit -n 4096".to_owned(),
         DiskError::Io => "see what the kernel says: dmesg | tail".to_owned(),
-        _ => format!("see the rights:      ls -la {here}"),
+        _ => format!("check permissions:   ls -la {here}"),
     };
     vec![look, format!("ask again:           {again}")]
 }

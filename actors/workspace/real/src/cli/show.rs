@@ -64,8 +64,10 @@ fn text(workspace: &Workspace, overview: &Overview) -> String {
     for lock in &overview.locks {
         let holder = match (lock.pid, lock.alive) {
             (Some(pid), true) => format!("held by process {pid}, which runs"),
-            (Some(pid), false) => format!("left by process {pid}, which is dead; the next who wants it takes it over"),
-            (None, _) => "its file does not say whose it is".to_owned(),
+            (Some(pid), false) => {
+                format!("left by process {pid}, which is dead; the next process that needs the lock takes it over")
+            }
+            (None, _) => "its file names no holder".to_owned(),
         };
         text += &format!("lock         {}: {holder}\n", lock.domain);
     }

@@ -42,7 +42,7 @@ impl FileProtocol for LockFiles {
     type Model = ();
 
     tells_boots_apart!();
-    about!("workspace-lock", "a lock of the workspace: taken, given back, taken over from the dead, swept");
+    about!("workspace-lock", "a lock of the workspace: acquire, release, takeover from a dead holder, sweep");
 
     fn operations(&self, _: usize) -> Vec<Op> {
         vec![Op::Acquire, Op::Release]

@@ -73,7 +73,7 @@ impl Locks {
 impl Judge for Locks {
     type Fact = Fact;
     const NAME: &'static str = "locks";
-    const ABOUT: &'static str = "a lock has one holder; one that runs is never broken, one that died does not block";
+    const ABOUT: &'static str = "a lock has one holder; a live holder keeps it, and a dead one blocks nobody";
     const INVARIANTS: &'static [&'static str] = &["L1", "L2", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
