@@ -154,7 +154,7 @@ impl Store {
 }
 
 /// Syncs the seals that the previous process left unsynced in the files of a log. Recovery does not rely on this, but a
-/// power loss during it then has far fewer outcomes, so that `stormproof crash-points` can try them all.
+/// power loss during it then has far fewer outcomes, so that `stormproof exhaust` can try them all.
 pub(crate) fn sync_seals(log: &'static str, disk: &mut Disk<'_>) {
     for name in Names::new(0).find(log, disk).unwrap_or_default() {
         if let Ok(file) = disk.open(&name.to_string(), Open::Write) {

@@ -125,7 +125,7 @@ impl Examined {
         let mut payload = reducer.payload(request.payload, rules)?;
         declared.url = url(rules, request.path, &mut reducer)?;
         check_part(request, &payload)?;
-        // The quote may change the payload, so the hash follows it. Its error waits, so that a refusal has the hash too.
+        // The quote may change the payload, so the hash follows it. Its error waits, so a refusal has the hash too.
         let quote = Quote::new(declared, rules, request.path, &mut payload, &accounts);
         let evident = if planted.has(Defect::HashesUnreduced) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();

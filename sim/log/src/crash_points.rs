@@ -1,4 +1,4 @@
-//! The log as a file protocol for `stormproof crash-points`, which tries every crash of every short sequence of operations.
+//! The log as a file protocol for `stormproof exhaust`, which tries every crash of every short sequence of operations.
 
 use crate::{Failure, Log};
 use contract::file_protocol::Event;

@@ -1,4 +1,4 @@
-//! A single process on its own machine, for tests and for file protocols run by `stormproof crash-points`.
+//! A single process on its own machine, for tests and for file protocols run by `stormproof exhaust`.
 
 use crate::stop::Step;
 use crate::turn::{Journal, Turn};

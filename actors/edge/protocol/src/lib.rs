@@ -1,4 +1,5 @@
-//! The messages and planted defects that edge custody shares with the outbound gateway. Programs use these modules through the crate `edge`.
+//! The messages and planted defects that edge custody shares with the outbound gateway. Programs use them
+//! through the crate `edge`.
 
 pub mod cursor;
 pub mod message;

@@ -1,5 +1,5 @@
 //! Test equipment: the [`oracles`], the simulated clients of the [`workload`], the simulated operator's `commands`, and
-//! the file protocols that [`crash_points`] interrupts at every disk call.
+//! the file protocols in [`crash_points`], for `stormproof exhaust`.
 
 pub(crate) mod commands;
 pub mod crash_points;

@@ -139,7 +139,7 @@ fn a_damaged_snapshot_is_found_and_not_restored() {
         let mut rotten = sound.clone();
         rotten[at] ^= 4;
         std::fs::write(&copy, rotten).unwrap();
-        let damaged = Error::SnapshotDamaged("s".to_owned(), vec!["events.jsonl: other bytes".to_owned()]);
+        let damaged = Error::SnapshotDamaged("s".to_owned(), vec!["events.jsonl: the hash does not match".to_owned()]);
         assert_eq!(workspace.restore("s").err(), Some(damaged), "byte {at}");
     }
     std::fs::remove_file(&copy).unwrap();

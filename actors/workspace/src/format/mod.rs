@@ -65,7 +65,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// The status that the two numbers give for a program that writes version `current` and can migrate from `oldest` on.
+    /// The status of these numbers for a program that writes version `current` and can migrate from `oldest` on.
     pub const fn of(format: u32, minimum: u32, current: u32, oldest: u32) -> Status {
         if minimum > current {
             Status::TooNew { minimum }

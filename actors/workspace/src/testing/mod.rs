@@ -1,5 +1,5 @@
-//! Test equipment: the [`oracles`], the simulated editors of the [`workload`], and the file protocols that
-//! [`crash_points`] interrupts at every disk call.
+//! Test equipment: the [`oracles`], the simulated editors of the [`workload`], and the file protocols in
+//! [`crash_points`], for `stormproof exhaust`.
 
 pub mod crash_points;
 pub mod oracles;

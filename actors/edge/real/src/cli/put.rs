@@ -62,7 +62,7 @@ fn failure(number: usize, error: &Error) -> Failure {
         Error::Unconfirmed { id, .. } => (
             3,
             format!(
-                "an edge may have accepted it: stormproof edge status {id:016x}\n  the records after it may be missing, too"
+                "it may have been accepted: stormproof edge status {id:016x}\n  the records after it may be missing, too"
             ),
         ),
         Error::TooLong { .. } => (5, "split it; the records after it may be missing, too".to_owned()),

@@ -1,4 +1,4 @@
-//! The edge's file protocols for `stormproof crash-points`: the real actors, each on a disk of its own.
+//! The edge's file protocols for `stormproof exhaust`: the real actors, each on a disk of its own.
 //!
 //! | protocol | code under test | promise |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! The workspace's file protocols for `stormproof crash-points`: the real operations, each on a disk of its own.
+//! The workspace's file protocols for `stormproof exhaust`: the real operations, each on a disk of its own.
 //!
 //! | protocol | code under test | promise |
 //! |---|---|---|
