@@ -59,7 +59,7 @@ fn a_quiet_run_obeys_the_sequential_model_and_ends() {
 }
 
 #[test]
-fn stormy_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
+fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     rig().storms(100, &["lock.broken", "lock.refused", "program.not_started"], &[]);
 }
 

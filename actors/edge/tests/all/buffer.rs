@@ -65,7 +65,7 @@ impl Rig {
         self.ask(worker, 0, Drain::Turn { pass, from })?
     }
     pub fn rest_of(&mut self, worker: u32, page: Page) -> (PassId, Vec<u64>) {
-        let mut ids: Vec<u64> = page.records.iter().map(|record| record.id).collect();
+        let mut ids: Vec<u64> = page.records.into_iter().map(|record| record.id).collect();
         let (pass, mut next) = (page.pass, page.next);
         while let Some(from) = next {
             let page = self.turn(worker, pass, from).expect("the pass holds the gate");

@@ -52,7 +52,7 @@ fn a_quiet_run_obeys_the_sequential_model_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn stormy_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
+fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     // An inexact commit would mean that a worker lost count.
     rig().storms(400, &RARE, &["edge.commit_inexact"]);
 }
