@@ -110,7 +110,7 @@ fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
     }
 }
 
-fn explain_cordon(reply: Result<Cordoned, String>) -> Answer {
+fn explain_cordon(reply: Result<Cordoned, custody::CordonError>) -> Answer {
     match reply {
         Ok(Cordoned::Empty(lasts)) => {
             Ok(format!("it has delivered all records, and accepts no new ones for {} s", lasts.as_secs()))

@@ -89,7 +89,7 @@ fn a_lock_is_held_while_its_command_runs_and_its_code_is_passed_on() {
     let said = String::from_utf8_lossy(&outer.stderr);
     assert_eq!(outer.status.code(), Some(3), "{said}");
     let advice: Vec<&str> = said.lines().map(|line| line.split(": ").next().unwrap_or_default()).collect();
-    assert_eq!(advice, ["error", "  see who that is", "  wait longer", "  end it"], "{said}");
+    assert_eq!(advice, ["error", "  see the holder", "  wait longer", "  end it"], "{said}");
     assert!(said.contains("LOCK_CONTENTION") && said.contains("which runs"), "{said}");
 }
 
@@ -105,9 +105,9 @@ fn a_lock_of_a_killed_command_is_taken_over() {
     assert!(status.contains(&format!("report: held by process {}, which runs", holder.id())), "{status}");
     holder.kill().unwrap();
     holder.wait().unwrap();
-    let is_dead = || here.run("status w").contains("which is dead; the next who wants it takes it over");
+    let is_dead = || here.run("status w").contains("which is dead; the next process that needs the lock takes it over");
     crate::service::until("the end of the command", || is_dead().then_some(()));
-    let taken = "taken over from a process that died: what it was doing may be half done\nexit 0";
+    let taken = "the lock was taken over from a dead process, whose work may be incomplete\nexit 0";
     here.expect("lock report w -- true", taken);
 }
 
@@ -116,26 +116,26 @@ fn every_failure_says_what_resolves_it() {
     let here = Scratch::new();
     here.expect(
         "append w --domain tx --payload 1",
-        "error: NO_WORKSPACE: here is none\n  make one:            stormproof workspace init w\nexit 2",
+        "error: NO_WORKSPACE: no workspace was found in this directory\n  make one:            stormproof workspace init w\nexit 2",
     );
     here.run("init w");
     here.expect(
         "init w",
-        "error: here is a workspace already\n  look at it:          stormproof workspace status w\nexit 2",
+        "error: this directory already has a workspace\n  look at it:          stormproof workspace status w\nexit 2",
     );
     here.expect(
         "append w --domain tx --payload {",
-        "error: the payload is not JSON\n  see the form:        stormproof workspace append --help\nexit 2",
+        "error: the payload is not JSON\n  see the format:      stormproof workspace append --help\nexit 2",
     );
     here.expect(
         "restore nothing w",
-        "error: NO_WORKSPACE: here is none\n  make one:            stormproof workspace init w\nexit 2",
+        "error: NO_WORKSPACE: no workspace was found in this directory\n  make one:            stormproof workspace init w\nexit 2",
     );
     here.run("append w --domain tx --payload 1");
     here.run("snapshot w --name s");
     here.expect(
         "snapshot w --name s",
-        "error: there is a snapshot s already\n  let the date be it:  stormproof workspace snapshot w\n  \
+        "error: there is a snapshot s already\n  name it by the date: stormproof workspace snapshot w\n  \
          remove the old one:  stormproof workspace snapshot w --remove s\nexit 2",
     );
     std::fs::write(here.file("locks/report.lock"), "what is this").unwrap();
@@ -172,7 +172,7 @@ fn damage_is_reported_with_the_way_back() {
     flip(&here.file("snapshots/s/events.jsonl"));
     here.expect(
         "restore s w",
-        "error: snapshot s is damaged: events.jsonl: other bytes\n  restore another one: ls w/snapshots\n  \
+        "error: snapshot s is damaged: events.jsonl: the hash does not match\n  restore another one: ls w/snapshots\n  \
          remove it:           stormproof workspace snapshot w --remove s\nexit 1",
     );
 }
@@ -193,7 +193,7 @@ fn formats_are_migrated_or_refused() {
     here.expect(
         "log w",
         "error: TOO_NEW: the workspace needs a program that knows format 9; this one knows 2\n  \
-         take that program:   grep tool w/format.json\nexit 4",
+         find its program:    grep tool w/format.json\nexit 4",
     );
 }
 

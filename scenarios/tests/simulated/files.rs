@@ -8,11 +8,11 @@ use contract::disk::{Stat, Storage};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
 use dss::files::StoreFiles;
-use edge::files::{BufferFiles, LedgerFiles};
-use journal::files::LogFiles;
+use edge::testing::crash_points::{BufferFiles, LedgerFiles};
+use journal::crash_points::LogFiles;
 use kernel::Profile;
 use runner::exhaust::{Options, Report, explore};
-use workspace::files as shared;
+use workspace::testing::crash_points as shared;
 
 /// Above the default, because a torn append whose repair is itself interrupted leads to many states.
 const STATES_MAX: usize = 300_000;

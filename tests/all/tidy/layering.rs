@@ -35,7 +35,7 @@ const LAYERS: &[Layer] = &[
     Layer { folder: "sim/log", may_know: &["contract"], tests_may_know: &["kit"], real: false },
     Layer { folder: "sim/shared", may_know: &["contract"], tests_may_know: &["kit"], real: false },
     Layer { folder: "sim/kernel", may_know: &["contract"], tests_may_know: &["conformance"], real: false },
-    Layer { folder: "sim/oracles", may_know: &["component", "contract"], tests_may_know: &[], real: false },
+    Layer { folder: "sim/oracles", may_know: &["component", "contract", "journal"], tests_may_know: &[], real: false },
     Layer { folder: "sim/kit", may_know: &["contract", "kernel", "oracles"], tests_may_know: &[], real: false },
     Layer {
         folder: "sim/guest",
