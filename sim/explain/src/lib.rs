@@ -9,7 +9,7 @@
 
 pub mod causes;
 pub mod changes;
-mod cohort;
+mod compat;
 mod course;
 pub mod debug;
 pub mod deciding;
@@ -17,29 +17,26 @@ pub mod deciding;
 pub mod determinism;
 pub mod difference;
 pub mod faults;
+pub mod locate;
 pub mod model;
 pub mod nearest;
 pub mod page;
 pub mod perfetto;
-mod recent;
 pub mod record;
 pub mod recording;
 pub mod report;
 mod significance;
 pub mod sites;
-mod source;
-pub mod spectrum;
-pub mod spots;
 pub mod story;
 #[doc(hidden)]
 pub mod summary;
-pub mod suspects;
 mod touched;
-pub mod twin;
 
 pub use causes::{Near, Slice};
+#[doc(hidden)]
+pub use compat::{spectrum, spots, suspects, twin};
+pub use locate::Spot;
+pub use locate::tracee::{Tracee, Twin};
 pub use model::Run;
 pub use report::{Passing, Report};
 pub use sites::Site;
-pub use spots::Spot;
-pub use twin::Twin;

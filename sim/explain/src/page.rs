@@ -2,10 +2,10 @@
 
 use crate::causes::{Because, Slice};
 use crate::difference::{Difference, phrase};
+use crate::locate::{self, Spot};
 use crate::model::{Deed, Effect, Event, Run, Window};
 use crate::report::Report;
 use crate::sites::Site;
-use crate::spots::{self, Spot};
 use crate::summary;
 use kernel::{Family, What};
 use scenario::places::Place;
@@ -110,10 +110,10 @@ pub fn data(report: &Report) -> Value {
 /// A place to look at, with the code around it.
 pub fn spot(it: &Spot, run: &Run) -> Value {
     let Place { file, line, function } = &it.place;
-    let code = it.place.around(spots::NEAR);
+    let code = it.place.around(locate::NEAR);
     json!({
         "file": file, "line": line, "function": function, "code": code, "ran": it.ran, "event": it.event,
-        "decides": matches!(it.reason, spots::Reason::Decides(_)), "why": it.why(run),
+        "decides": matches!(it.reason, locate::Reason::Decides(_)), "why": it.why(run),
     })
 }
 

@@ -5,12 +5,12 @@ use crate::course::Course;
 use crate::deciding::Curve;
 use crate::difference::{self, Difference};
 use crate::faults::{self, Fault};
+use crate::locate::tracee::Twin;
+use crate::locate::{self, Search, Spot};
 use crate::model::{Run, is_hosted};
 use crate::nearest::{self, Change};
 use crate::record;
 use crate::sites::{self, Site};
-use crate::spots::{self, Search, Spot};
-use crate::twin::Twin;
 use contract::Time;
 use contract::plan::Plan;
 use scenario::draw::Drawn;
@@ -77,13 +77,13 @@ impl Report {
         report
     }
 
-    /// Adds the places in the code that experiments on `twin` set apart, or why there are none.
-    pub fn with_spots(self, twin: Option<&Twin>) -> Report {
+    /// Adds the places in the code that experiments on `tracee` set apart, or why there are none.
+    pub fn with_spots(self, tracee: Option<&Twin>) -> Report {
         if !self.failing.verdict.failed() {
             return self;
         }
-        let twin = twin.ok_or_else(|| std::io::Error::other("the program does not know its own file"));
-        let why = match twin.and_then(|twin| spots::search(&self.failing, twin)) {
+        let tracee = tracee.ok_or_else(|| std::io::Error::other("the program does not know its own file"));
+        let why = match tracee.and_then(|tracee| locate::search(&self.failing, tracee)) {
             Ok(Search::Found(spots)) => return Report { spots, ..self },
             Ok(Search::Nothing(why)) => why,
             Err(why) => format!("The code could not be traced line by line: {why}."),

@@ -2,9 +2,9 @@
 
 use crate::causes::{Near, Slice};
 use crate::difference::phrase;
+use crate::locate::Spot;
 use crate::model::{Run, matters};
 use crate::report::Report;
-use crate::spots::Spot;
 use crate::summary;
 use contract::Time;
 use kernel::What;

@@ -21,7 +21,8 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read their variables and write reports")]
 
 use contract::time::Duration;
-use explain::{Twin, twin};
+use explain::Tracee;
+use explain::locate::tracee;
 use scenario::file::{LoadError, Scenario};
 use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
@@ -108,9 +109,9 @@ impl<'r> Test<'r> {
             text.parse().map_err(|_| format!("`{text}` is no seed: write a number, such as 17"))
         })?;
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
-        if twin::is_asked() {
+        if tracee::is_asked() {
             let drawn = draw::draw(&scenario, one.unwrap_or(0), Keep::ALL.trace, true);
-            let exit = twin::be_in_test(&scenario, registry, &drawn.map_err(|error| error.to_string())?, written);
+            let exit = tracee::be_in_test(&scenario, registry, &drawn.map_err(|error| error.to_string())?, written);
             std::process::exit(exit.unwrap_or(Exit::Infrastructure).code().into());
         }
         program::is_called("cargo run --");
@@ -147,9 +148,9 @@ fn explain(failure: &Finding<'_>, registry: &Registry, options: &shrink::Options
     // Another version of the program wrote it.
     let _ = std::fs::remove_dir_all(&kept);
     let minimal = failure.minimal(None, registry, options);
-    let twin = |file: String| minimal.as_ref().ok().and_then(|_| Twin::of_test(&name, (SCENARIO, file)));
+    let tracee = |file: String| minimal.as_ref().ok().and_then(|_| Tracee::of_test(&name, (SCENARIO, file)));
     std::fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
-    let mut lines = failure.write(&folder, &minimal, registry, &twin)?;
+    let mut lines = failure.write(&folder, &minimal, registry, &tracee)?;
     if failure.repeats() {
         lines.push(format!("the whole story: {}", kept.join("report.html").display()));
     }

@@ -2,7 +2,7 @@
 
 use super::Session;
 use clap::ArgMatches;
-use explain::twin;
+use explain::locate::tracee;
 use scenario::{Exit, Scenario};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub fn files(command: &str, args: &ArgMatches) -> Vec<PathBuf> {
         _ => &[],
     };
     let named: Vec<PathBuf> = flags.iter().filter_map(|flag| args.get_one(flag).cloned()).collect();
-    let only_prints = || is_on(args, "text") || is_on(args, "json") || twin::is_asked();
+    let only_prints = || is_on(args, "text") || is_on(args, "json") || tracee::is_asked();
     if command == "explain" && named.is_empty() && !only_prints() { vec!["explain.html".into()] } else { named }
 }
 

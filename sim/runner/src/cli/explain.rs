@@ -6,7 +6,8 @@ use super::{ChosenRun, Outcome, Session};
 use crate::console::Tone;
 use crate::show;
 use clap::Args;
-use explain::{Report, Twin, page, perfetto, story, summary, twin};
+use explain::locate::tracee;
+use explain::{Report, Tracee, page, perfetto, story, summary};
 use scenario::run::Keep;
 use scenario::{Exit, draw};
 use search::checkout;
@@ -38,9 +39,9 @@ pub struct ExplainArgs {
 
 impl ExplainArgs {
     /// The same run as a command for a child process.
-    fn as_twin(&self) -> Option<Twin> {
+    fn tracee(&self) -> Option<Tracee> {
         let seed = self.run.seed.iter().flat_map(|seed| ["--seed".to_owned(), seed.to_string()]);
-        Twin::of_this([self.run.file_or_token.clone()].into_iter().chain(seed).collect())
+        Tracee::of_this([self.run.file_or_token.clone()].into_iter().chain(seed).collect())
     }
 }
 
@@ -48,12 +49,12 @@ impl ExplainArgs {
 pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(|error| session.refused(error))?;
-    if twin::is_asked() {
-        let twin = twin::be(&scenario, session.registry, &drawn);
-        return twin.map_err(|error| session.broken(format!("cannot be followed: {error}")));
+    if tracee::is_asked() {
+        let tracee = tracee::be(&scenario, session.registry, &drawn);
+        return tracee.map_err(|error| session.broken(format!("cannot be followed: {error}")));
     }
     let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(|why| session.refused(why))?;
-    let twin = args.as_twin().map(|twin| twin.with_changes(changes.unwrap_or_default()));
+    let tracee = args.tracee().map(|tracee| tracee.with_changes(changes.unwrap_or_default()));
     let report = {
         let console = &mut *session.console;
         let mut tick = |nth: u64| {
@@ -63,7 +64,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         };
         Report::new(&scenario, session.registry, &drawn, &mut tick)
             .with_curve(&scenario, session.registry, &drawn)
-            .with_spots(twin.as_ref())
+            .with_spots(tracee.as_ref())
     };
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {

@@ -6,7 +6,7 @@ use crate::console::{Console, Tone};
 use crate::show;
 use clap::Args;
 use contract::time::Duration;
-use explain::Twin;
+use explain::Tracee;
 use scenario::exit::Exit;
 use scenario::file::Scenario;
 use scenario::program;
@@ -182,7 +182,7 @@ fn keep(
         session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
         let minimal = finding.minimal(folder.as_deref(), session.registry, &options);
         if let Some(folder) = &folder {
-            finding.write(folder, &minimal, session.registry, &|subject| Twin::of_this(vec![subject]))?;
+            finding.write(folder, &minimal, session.registry, &|subject| Tracee::of_this(vec![subject]))?;
             session.console.note(format!("kept in {}", folder.join(finding.name()).display()));
         }
         let Some(folder) = wanted else { continue };

@@ -18,12 +18,12 @@
 mod comment;
 mod control;
 mod dimension;
-mod elsewhere;
 mod envelope;
 mod explicit;
 mod failure;
 mod knobs;
 mod redraw;
+mod restart;
 mod script;
 mod search;
 mod size;

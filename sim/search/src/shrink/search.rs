@@ -3,7 +3,7 @@
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Bench, Failing, Found, Strike};
-use super::{Progress, elsewhere, knobs, redraw, script};
+use super::{Progress, knobs, redraw, restart, script};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -165,7 +165,7 @@ impl<'a> Search<'a> {
     /// Takes the first steps of a route. Returns `false` if no further storm fails.
     fn set_out(&mut self, route: Route, start: &Scenario) -> bool {
         if route == Route::Elsewhere {
-            return self.told("elsewhere", events, |search| elsewhere::restart(search, start));
+            return self.told("elsewhere", events, |search| restart::restart(search, start));
         }
         if route != Route::Redrawn {
             for dimension in &COARSE {

@@ -96,13 +96,13 @@ impl Finding<'_> {
     }
 
     /// Writes the finding's folder below `folder`, atomically, and returns its facts. Does nothing if the folder is
-    /// complete already. `twin` repeats the run of a file or token for the explanation.
+    /// complete already. `tracee` repeats the run of a file or token for the explanation.
     pub fn write(
         &self,
         folder: &Path,
         minimal: &Result<String, String>,
         registry: &Registry,
-        twin: &dyn Fn(String) -> Option<Twin>,
+        tracee: &dyn Fn(String) -> Option<Twin>,
     ) -> Result<Vec<String>, String> {
         let (path, temporary) = (folder.join(self.name()), folder.join(format!(".{}", self.name())));
         if path.join(FACTS).exists() {
@@ -117,7 +117,7 @@ impl Finding<'_> {
             if let Ok(text) = minimal {
                 std::fs::write(temporary.join(MINIMAL), text)?;
             }
-            let report = self.report((&path, &temporary), minimal.as_ref().ok(), registry, twin);
+            let report = self.report((&path, &temporary), minimal.as_ref().ok(), registry, tracee);
             let facts = self.facts(minimal.as_ref().err(), report.as_ref());
             let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
             std::fs::write(temporary.join(FACTS), text)?;
@@ -163,7 +163,7 @@ impl Finding<'_> {
         (path, now): (&Path, &Path),
         minimal: Option<&String>,
         registry: &Registry,
-        twin: &dyn Fn(String) -> Option<Twin>,
+        tracee: &dyn Fn(String) -> Option<Twin>,
     ) -> Option<Report> {
         if !self.repeats() {
             return None;
@@ -181,7 +181,7 @@ impl Finding<'_> {
         Some(
             Report::new(scenario, registry, &drawn, |_| {})
                 .with_curve(scenario, registry, &drawn)
-                .with_spots(twin(subject).as_ref()),
+                .with_spots(tracee(subject).as_ref()),
         )
     }
 

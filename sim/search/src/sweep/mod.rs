@@ -19,18 +19,18 @@ pub mod reach;
 #[doc(hidden)]
 pub mod recipe;
 pub mod reports;
-mod source;
+mod schedule;
 pub mod tally;
 
 pub use options::Options;
-pub use source::{CHUNK, Shard};
+pub use schedule::{CHUNK, Shard};
 
 use contract::time::Duration;
 use journal::Past;
 use recipe::Recipe;
 use scenario::verdict::Verdict;
 use scenario::{Registry, Scenario, parallel};
-use source::Source;
+use schedule::Schedule;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
@@ -49,7 +49,7 @@ pub trait Watcher {
 /// What the workers of a sweep share.
 struct Sweep<'a> {
     recipes: Vec<Recipe<'a>>,
-    source: Source,
+    schedule: Schedule,
     interrupted: &'a AtomicBool,
     /// Scenarios that need no more runs.
     closed: Vec<AtomicBool>,
@@ -89,9 +89,9 @@ impl Sweep<'_> {
 
     /// The chunks from a position on, until there are no more or time is up.
     fn chunks(&self, start: Position) -> impl Iterator<Item = Chunk> {
-        let numbers = (start.chunk..).take_while(|_| !self.is_interrupted() && !self.source.time_is_up());
+        let numbers = (start.chunk..).take_while(|_| !self.is_interrupted() && !self.schedule.time_is_up());
         numbers.map_while(move |number| {
-            let (file, seeds) = self.source.chunk(number)?;
+            let (file, seeds) = self.schedule.chunk(number)?;
             let first = if number == start.chunk { start.seed } else { 0 };
             Some(Chunk { number, file, seeds: seeds.collect(), first })
         })
@@ -120,7 +120,7 @@ pub fn sweep(
     let recipe = |scenario: &Scenario| Recipe::new(scenario.clone(), registry, options);
     let sweep = Sweep {
         recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>()?,
-        source: Source::new(scenarios, options),
+        schedule: Schedule::new(scenarios, options),
         interrupted: &options.interrupted,
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
@@ -167,7 +167,7 @@ impl Sums<'_> {
             Ok(false) => Some(Ok(())),
             Err(why) => Some(Err(why)),
         };
-        watcher.tick(self.runs, self.sweep.source.planned(), self.failed);
+        watcher.tick(self.runs, self.sweep.schedule.planned(), self.failed);
         if self.end.is_some() {
             self.sweep.closed.iter().for_each(|closed| closed.store(true, Relaxed));
         }
@@ -211,7 +211,7 @@ impl Sums<'_> {
     /// Adds the runs from before the sweep was resumed. Returns where to continue, or `None` if all is done.
     fn recall(&mut self, mut past: Past) -> Result<Option<Position>, String> {
         for number in 0.. {
-            let Some((file, seeds)) = self.sweep.source.chunk(number) else { break };
+            let Some((file, seeds)) = self.sweep.schedule.chunk(number) else { break };
             for seed in seeds {
                 if self.tallies[file].is_over() {
                     break;

@@ -1,23 +1,29 @@
 //! Finds the places in the code that evidence sets apart, by repeating the failure and tracing it line by line.
 //!
-//! There are two experiments, and each names at most one place. The [suspects](crate::suspects) are conditions and constants
-//! that remove the failure when they are changed. The [spectrum](crate::spectrum) finds a line that only failing runs reach.
-//! Neither knows what is correct. If the twin knows recent changes, those are examined first.
+//! There are two experiments, and each names at most one place. The [suspects](switching) are conditions and constants
+//! that remove the failure when they are changed. The [spectrum](spectrum) finds a line that only failing runs reach.
+//! Neither knows what is correct. If the tracee knows recent changes, those are examined first.
 
-pub use crate::source::NEAR;
+mod cohort;
+mod recent;
+mod source;
+pub mod spectrum;
+pub mod switching;
+pub mod tracee;
+
+pub use source::NEAR;
 
 use crate::causes::Slice;
-use crate::cohort::Cohort;
 use crate::model::Run;
-use crate::recent;
-use crate::source::Sources;
-use crate::spectrum::{Spectrum, Telltale, telltale};
-use crate::suspects::{Case, Edits, Similar, Suspect, suspect};
-use crate::twin::Twin;
+use cohort::Cohort;
 use scenario::places::{Place, named, shown};
+use source::Sources;
+use spectrum::{Spectrum, Telltale, telltale};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use switching::{Case, Edits, Similar, Suspect, suspect};
+use tracee::Twin;
 use trail::Line;
 
 /// A place to look at.
@@ -78,21 +84,21 @@ struct Lead {
 }
 
 /// The places to look at first. Empty if the run passed or no place stands out. Fails if the program cannot be traced.
-pub fn spots(run: &Run, _slice: &Slice, twin: &Twin) -> io::Result<Vec<Spot>> {
-    match run.verdict.failed().then(|| search(run, twin)).transpose()? {
+pub fn spots(run: &Run, _slice: &Slice, tracee: &Twin) -> io::Result<Vec<Spot>> {
+    match run.verdict.failed().then(|| search(run, tracee)).transpose()? {
         Some(Search::Found(spots)) => Ok(spots),
         _ => Ok(Vec::new()),
     }
 }
 
 /// Runs both experiments on a failure.
-pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
-    let program = twin.program()?;
-    let Some(cohort) = Cohort::of(&mut twin.lab(&program)) else {
+pub(crate) fn search(run: &Run, tracee: &Twin) -> io::Result<Search> {
+    let program = tracee.program()?;
+    let Some(cohort) = Cohort::of(&mut tracee.lab(&program)) else {
         let why = "The failure did not recur in a second process, which allows at least a minute to converge.";
         return Ok(Search::Nothing(why.to_owned()));
     };
-    let (case, mut sources) = (Case { run, twin, program: &program, cohort: &cohort }, Sources::default());
+    let (case, mut sources) = (Case { run, tracee, program: &program, cohort: &cohort }, Sources::default());
     let mut leads = among_changes(&case, &mut sources);
     if leads.is_empty() {
         leads = match anywhere(&case, &mut sources) {
@@ -107,7 +113,7 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
         };
     }
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
-    let trails = twin.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
+    let trails = tracee.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
     let spot = |Lead { line, event, reason }| {
         let file = Path::new(&line.file);
         let place = Place { file: shown(file), line: line.line, function: named(&line.function, file, line.line) };
@@ -120,9 +126,9 @@ pub(crate) fn search(run: &Run, twin: &Twin) -> io::Result<Search> {
 
 /// The recent change that an edit repairs, or else those that go best with the failure.
 fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
-    let changes = &case.twin.changes;
+    let changes = &case.tracee.changes;
     let mut typical =
-        if changes.is_empty() { Vec::new() } else { recent::suspects(case.twin, case.program, case.cohort, sources) };
+        if changes.is_empty() { Vec::new() } else { recent::suspects(case.tracee, case.program, case.cohort, sources) };
     if typical.len() > 1
         && let Ok(repaired) = edited(case, &|line, sources| recent::is_changed(changes, line, sources), sources)
     {
@@ -132,7 +138,7 @@ fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
 }
 
 fn anywhere(case: &Case<'_>, sources: &mut Sources) -> Result<Vec<Lead>, String> {
-    match (edited(case, &|_, _| true, sources), telltale(case.run, case.twin, case.program, case.cohort, sources)) {
+    match (edited(case, &|_, _| true, sources), telltale(case.run, case.tracee, case.program, case.cohort, sources)) {
         (Err(forced), Err(typical)) => Err(format!("{forced} {typical}")),
         (edited, typical) => Ok(edited.map(Lead::from).into_iter().chain(typical.map(Lead::from)).collect()),
     }

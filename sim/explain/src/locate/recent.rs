@@ -3,10 +3,10 @@
 //! Unlike an edit of the running code, this also finds a call that was removed. A change is cleared if a run fails in the same way
 //! without reaching it. Of the others, the fewer passing runs reach one, the more suspect it is.
 
-use crate::cohort::Cohort;
-use crate::source::{NEAR, Sources};
-use crate::spectrum::{self, Spectrum, Telltale};
-use crate::twin::{Changes, Twin};
+use super::cohort::Cohort;
+use super::source::{NEAR, Sources};
+use super::spectrum::{self, Spectrum, Telltale};
+use super::tracee::{Changes, Tracee};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
@@ -38,11 +38,12 @@ pub(crate) fn is_changed(changes: &Changes, line: &Line, sources: &mut Sources) 
 }
 
 /// The changes that every failing run reaches, the most suspect first.
-pub(crate) fn suspects(twin: &Twin, program: &Program, cohort: &Cohort, sources: &mut Sources) -> Vec<Telltale> {
+pub(crate) fn suspects(tracee: &Tracee, program: &Program, cohort: &Cohort, sources: &mut Sources) -> Vec<Telltale> {
     let mut ran: BTreeMap<Hunk, Vec<(u32, Telltale)>> = BTreeMap::new();
-    for statement in twin.statements(program).unwrap_or_default() {
+    for statement in tracee.statements(program).unwrap_or_default() {
         let mut lines = statement.lines.iter();
-        if let Some((line, (hunk, distance))) = lines.find_map(|it| Some((it, nearest(&twin.changes, it, sources)?))) {
+        if let Some((line, (hunk, distance))) = lines.find_map(|it| Some((it, nearest(&tracee.changes, it, sources)?)))
+        {
             let line = Line { line: if distance == 0 { line.line } else { hunk.first }, ..line.clone() };
             ran.entry(hunk).or_default().push((distance, Telltale::new(line, &statement)));
         }
@@ -52,7 +53,7 @@ pub(crate) fn suspects(twin: &Twin, program: &Program, cohort: &Cohort, sources:
         lines.into_iter().filter(move |(distance, _)| Some(*distance) == least).map(|(_, it)| it)
     };
     let mut all: Vec<Telltale> = ran.into_values().flat_map(nearest_only).collect();
-    spectrum::measure(&mut all, twin, program, cohort, |Spectrum { failing: (hits, runs), .. }| hits == runs);
+    spectrum::measure(&mut all, tracee, program, cohort, |Spectrum { failing: (hits, runs), .. }| hits == runs);
     // Among equals, the one that first ran last: the run had been sound for longer.
     all.sort_by_key(|it| (it.spectrum.passing.0, std::cmp::Reverse(it.event)));
     let mut best: Vec<Telltale> = Vec::new();

@@ -43,7 +43,7 @@ impl Shard {
 }
 
 /// Hands out chunks.
-pub struct Source {
+pub struct Schedule {
     ranges: Vec<Range<u64>>,
     shard: Shard,
     /// Seeds of the shard in a chunk.
@@ -54,9 +54,9 @@ pub struct Source {
     deadline: Option<Instant>,
 }
 
-impl Source {
+impl Schedule {
     /// The chunks of a sweep.
-    pub fn new(scenarios: &[Scenario], options: &Options) -> Source {
+    pub fn new(scenarios: &[Scenario], options: &Options) -> Schedule {
         let range = |scenario: &Scenario| {
             let of_file = || scenario.seeds.clone().or_else(|| scenario.saved_seed().map(|seed| seed..seed + 1));
             let range = options.seeds.clone().or_else(of_file).unwrap_or(USUAL_SEEDS);
@@ -70,7 +70,7 @@ impl Source {
             }
             if endless { range.start..u64::MAX } else { range }
         };
-        Source {
+        Schedule {
             ranges: scenarios.iter().map(range).collect(),
             shard: options.shard,
             chunk: options.chunk(),
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn the_chunks_of_a_shard_are_its_seeds_in_order() {
-        let source = Source {
+        let schedule = Schedule {
             ranges: vec![3..1_000, 0..5],
             shard: Shard { index: 1, count: 3 },
             chunk: CHUNK,
@@ -154,20 +154,25 @@ mod tests {
             deadline: None,
         };
         let mut seen = [Vec::new(), Vec::new()];
-        for (file, seeds) in (0..).map_while(|number| source.chunk(number)) {
+        for (file, seeds) in (0..).map_while(|number| schedule.chunk(number)) {
             seen[file].extend(seeds);
         }
         assert_eq!(seen[0], (3..1_000).filter(|seed| seed % 3 == 1).collect::<Vec<_>>());
         assert_eq!(seen[1], [1, 4]);
-        assert_eq!(source.planned(), Some((seen[0].len() + seen[1].len()) as u64));
+        assert_eq!(schedule.planned(), Some((seen[0].len() + seen[1].len()) as u64));
     }
 
     #[test]
     fn going_round_ends_with_the_longest_range() {
-        let source =
-            Source { ranges: vec![0..40, 0..5], shard: Shard::WHOLE, chunk: CHUNK, round: vec![0, 1], deadline: None };
+        let schedule = Schedule {
+            ranges: vec![0..40, 0..5],
+            shard: Shard::WHOLE,
+            chunk: CHUNK,
+            round: vec![0, 1],
+            deadline: None,
+        };
         let chunks: Vec<(usize, Vec<u64>)> =
-            (0..).map_while(|number| source.chunk(number)).map(|(file, seeds)| (file, seeds.collect())).collect();
+            (0..).map_while(|number| schedule.chunk(number)).map(|(file, seeds)| (file, seeds.collect())).collect();
         assert_eq!(chunks.iter().map(|(file, _)| *file).collect::<Vec<_>>(), [0, 1, 0, 1, 0, 1]);
         let of = |file| chunks.iter().filter(move |chunk| chunk.0 == file).flat_map(|chunk| chunk.1.clone());
         assert!(of(0).eq(0..40) && of(1).eq(0..5));

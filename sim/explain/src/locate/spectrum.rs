@@ -1,13 +1,13 @@
 //! Finds a line that runs in the failing runs of a cohort and hardly ever in the passing ones.
 //!
-//! This is spectrum-based fault localisation. Unlike [forcing](crate::suspects), it also finds a wrong
+//! This is spectrum-based fault localisation. Unlike [forcing](super::switching), it also finds a wrong
 //! value or call, provided that the line is on a rare path.
 
-use crate::cohort::Cohort;
+use super::cohort::Cohort;
+use super::source::Sources;
+use super::tracee::Tracee;
 use crate::model::Run;
 use crate::significance::Share;
-use crate::source::Sources;
-use crate::twin::Twin;
 use contract::Duration;
 use std::collections::BTreeSet;
 use trail::{Line, Program, Statement};
@@ -60,13 +60,13 @@ impl Spectrum {
 /// The line that stands out, or a sentence on why none does.
 pub(crate) fn telltale(
     run: &Run,
-    twin: &Twin,
+    tracee: &Tracee,
     program: &Program,
     cohort: &Cohort,
     sources: &mut Sources,
 ) -> Result<Telltale, String> {
     let mut all = Vec::new();
-    for statement in twin.statements(program).map_err(|why| format!("The lines could not be traced: {why}."))? {
+    for statement in tracee.statements(program).map_err(|why| format!("The lines could not be traced: {why}."))? {
         let line = statement.lines.iter().find(|line| sources.is_own(line));
         all.extend(line.map(|line| Telltale::new(line.clone(), &statement)).filter(|it| !run.is_in_client(it.event)));
     }
@@ -78,19 +78,19 @@ pub(crate) fn telltale(
             "There are too few similar runs to compare their lines: {failing} failing, {passing} passing."
         ));
     }
-    measure(&mut all, twin, program, cohort, |Spectrum { passing: (hits, runs), .. }| hits <= 1 + runs / RARE);
+    measure(&mut all, tracee, program, cohort, |Spectrum { passing: (hits, runs), .. }| hits <= 1 + runs / RARE);
     best(all, lines, sources)
 }
 
 /// Counts the runs of the cohort that reach each line, and drops a line as soon as it is not worth keeping.
 pub(crate) fn measure(
     all: &mut Vec<Telltale>,
-    twin: &Twin,
+    tracee: &Tracee,
     program: &Program,
     cohort: &Cohort,
     is_kept: fn(Spectrum) -> bool,
 ) {
-    let mut lab = twin.lab(program);
+    let mut lab = tracee.lab(program);
     // The passing runs first: they rule out most lines, and each line that is left costs a breakpoint in every run.
     for fails in [false, true] {
         let kinds = [&cohort.near, &cohort.origin].map(|runs| if fails { &runs.failing } else { &runs.passing });

@@ -1,16 +1,16 @@
 //! Finds the condition that decides a failure, by experiment.
 //!
-//! Each condition that the failing run evaluates is forced to hold, and not to, in a [twin](crate::twin). Many of these
+//! Each condition that the failing run evaluates is forced to hold, and not to, in a [tracee](super::tracee). Many of these
 //! changes let that one run pass: they move its timing, or switch off something that the failure needs. So they compete on
 //! similar runs, round by round. The change that mends the bug fails none of those, and alters little in the sound ones.
 //! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
 //!
 //! If none is named, the same is tried with the repairs of common slips: a reversed comparison, a boundary, a small constant.
 
-use crate::cohort::{Cohort, Runs};
+use super::cohort::{Cohort, Runs};
+use super::source::Sources;
+use super::tracee::{Lab, Tracee, Trial, Variant};
 use crate::model::Run;
-use crate::source::Sources;
-use crate::twin::{Lab, Trial, Twin, Variant};
 use contract::Duration;
 use scenario::parallel;
 use scenario::places::is_supervision;
@@ -34,7 +34,7 @@ const OUTSIDE: u64 = 50;
 const MUCH: u64 = 100;
 /// How many failing and passing runs of each kind are rounds.
 const ROUNDS: (usize, usize) = (8, 4);
-/// The most trials in one twin. A forced condition may leave its memory damaged.
+/// The most trials in one tracee. A forced condition may leave its memory damaged.
 const BATCH: usize = 64;
 
 /// Which edits to try.
@@ -62,7 +62,7 @@ const REPAIRS: [Edit; 4] = [Edit::Boundary, Edit::Negated, Edit::Decreased, Edit
 /// The failure that is examined.
 pub(crate) struct Case<'a> {
     pub run: &'a Run,
-    pub twin: &'a Twin,
+    pub tracee: &'a Tracee,
     pub program: &'a Program,
     pub cohort: &'a Cohort,
 }
@@ -135,7 +135,7 @@ pub(crate) fn suspect(
     wanted: &dyn Fn(&Line, &mut Sources) -> bool,
     sources: &mut Sources,
 ) -> Result<Suspect, String> {
-    let &Case { run, twin, program, cohort } = case;
+    let &Case { run, tracee, program, cohort } = case;
     let failing = cohort.near.failing.len() + cohort.origin.failing.len();
     if (failing as u64) < CURES_MIN {
         return Err(format!(
@@ -149,7 +149,7 @@ pub(crate) fn suspect(
     let own = Round { variant: Variant::Own, events_max, slice_max: timeout(plain.took), plain };
     let mut all = candidates(case, edits, sources)?;
     all.retain(|it| wanted(&it.line, sources));
-    own.play(twin, program, all.iter_mut().collect(), &mut Duration::default());
+    own.play(tracee, program, all.iter_mut().collect(), &mut Duration::default());
     let coverage = Coverage { tried: all.iter().filter(|it| it.similar.tried == 1).count(), all: all.len() };
     all.retain(|it| it.similar.tried == 1 && it.similar.failed == 0);
     for it in &mut all {
@@ -167,7 +167,7 @@ pub(crate) fn suspect(
             let Some(best) = all.first().cloned() else { return };
             let left = all.iter_mut().enumerate().filter(|(_, it)| it.similar.failed == 0);
             let left = left.filter(|(nth, it)| *nth < field || it.rivals(&best));
-            round.play(twin, program, left.map(|(_, it)| it).collect(), &mut spent);
+            round.play(tracee, program, left.map(|(_, it)| it).collect(), &mut spent);
         }
     };
     play(&mut first.iter().map(|round| (round, usize::MAX)));
@@ -177,11 +177,12 @@ pub(crate) fn suspect(
 
 /// All edits of the code that ran, in the order in which to try them.
 fn candidates(
-    &Case { run, twin, program, .. }: &Case<'_>,
+    &Case { run, tracee, program, .. }: &Case<'_>,
     edits: Edits,
     sources: &mut Sources,
 ) -> Result<Vec<Suspect>, String> {
-    let conditions = if edits == Edits::Forcing { twin.conditions(program) } else { twin.editable(program, &REPAIRS) };
+    let conditions =
+        if edits == Edits::Forcing { tracee.conditions(program) } else { tracee.editable(program, &REPAIRS) };
     let conditions = conditions.map_err(|why| format!("The conditions could not be traced: {why}."))?;
     let mut all = Vec::new();
     // The latest first: if the budget ends, what remains is what every run does.
@@ -264,7 +265,7 @@ impl Suspect {
 
 impl Round {
     /// Tries the suspects in order and counts the results, until too much time is `spent`.
-    fn play(&self, twin: &Twin, program: &Program, mut suspects: Vec<&mut Suspect>, spent: &mut Duration) {
+    fn play(&self, tracee: &Tracee, program: &Program, mut suspects: Vec<&mut Suspect>, spent: &mut Duration) {
         let total = Mutex::new(*spent);
         let spend = |took: Duration| {
             let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
@@ -272,7 +273,7 @@ impl Round {
             *total
         };
         let batch = |suspects: &[&mut Suspect]| {
-            let mut lab = twin.lab(program);
+            let mut lab = tracee.lab(program);
             let trial = |it: &&mut Suspect| {
                 (spend(Duration::ZERO) < TIME_MAX).then(|| {
                     let trial = self.trial(&mut lab, it);
@@ -304,11 +305,11 @@ impl Round {
         }
     }
 
-    /// `None` if the twin crashes or loops.
+    /// `None` if the tracee crashes or loops.
     fn trial(&self, lab: &mut Lab<'_>, suspect: &Suspect) -> Option<Trial> {
         let mut trial =
             || lab.edited((&suspect.condition, suspect.edit), self.variant, self.events_max, self.slice_max);
-        // A condition that has once mended a run gets a new twin: an earlier trial may have damaged this one.
+        // A condition that has once mended a run gets a new tracee: an earlier trial may have damaged this one.
         trial().or_else(|| (self.variant != Variant::Own).then(trial)?)
     }
 }

@@ -1,6 +1,6 @@
 //! Runs that resemble a failing one. What holds in all of them that fail, and in none that pass, is no accident of one seed.
 
-use crate::twin::{Lab, Trial, Variant};
+use super::tracee::{Lab, Trial, Variant};
 use contract::Duration;
 
 /// The processor time for finding the runs of one kind.
@@ -34,7 +34,7 @@ pub struct Runs {
 }
 
 impl Cohort {
-    /// `None` if the twin does not fail.
+    /// `None` if the tracee does not fail.
     pub fn of(lab: &mut Lab<'_>) -> Option<Cohort> {
         let own = lab.plain(Variant::Own, u64::MAX).filter(|own| own.signature.is_some())?;
         let near = Runs::like(&own, lab, |nth| Variant::Near(nth + 1));

@@ -25,7 +25,9 @@ const LIVENESS_MIN: Duration = Duration::from_secs(60);
 /// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
 pub type Changes = BTreeMap<PathBuf, Vec<std::ops::Range<u32>>>;
 
-/// How to start the process.
+pub use Twin as Tracee;
+
+/// How to start a tracee. The type is also exported as `Tracee`.
 pub struct Twin {
     program: PathBuf,
     arguments: Vec<String>,
@@ -34,7 +36,7 @@ pub struct Twin {
     pub(crate) changes: Changes,
 }
 
-/// What a twin is told to do.
+/// What a tracee is told to do.
 #[derive(Serialize, Deserialize)]
 enum Order {
     /// Repeat the run with a moment before each event, and one before each effect or else before the oracles.
@@ -43,7 +45,7 @@ enum Order {
     Try { variant: Variant, events_max: u64, slice_max: Duration },
 }
 
-/// A run that a twin can try.
+/// A run that a tracee can try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Variant {
     /// The run that is explained.
@@ -54,7 +56,7 @@ pub enum Variant {
     Origin(u64),
 }
 
-/// How a run of a twin ended.
+/// How a run of a tracee ended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Trial {
     /// What kind of failure it had, if any.
@@ -73,7 +75,7 @@ pub struct Trial {
 pub type Trails = BTreeMap<u64, Vec<Vec<Line>>>;
 
 impl Twin {
-    /// A twin of the run that this program explains when given these arguments.
+    /// A tracee of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Twin> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
         program::FILE.get().map(|program| Twin {
@@ -84,7 +86,7 @@ impl Twin {
         })
     }
 
-    /// A twin of a run that a test makes: the test program with this test alone, and with a variable that names the run.
+    /// A tracee of a run that a test makes: the test program with this test alone, and with a variable that names the run.
     pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Twin> {
         let arguments = [name, "--exact", "--nocapture", "--include-ignored"].map(str::to_owned).to_vec();
         std::env::current_exe().ok().map(|program| Twin {
@@ -95,7 +97,7 @@ impl Twin {
         })
     }
 
-    /// The same twin, with the lines that have changed since the run passed. They are suspected first.
+    /// The same tracee, with the lines that have changed since the run passed. They are suspected first.
     #[must_use]
     pub fn with_changes(self, changes: Changes) -> Twin {
         Twin { changes, ..self }
@@ -150,7 +152,7 @@ impl Twin {
 
     /// A place for trials on this thread.
     pub fn lab<'t>(&'t self, program: &'t Program) -> Lab<'t> {
-        Lab { twin: self, program, child: None }
+        Lab { tracee: self, program, child: None }
     }
 }
 
@@ -160,9 +162,9 @@ impl Order {
     }
 }
 
-/// Runs trials in one twin, and starts another when that has crashed.
+/// Runs trials in one tracee, and starts another when that has crashed.
 pub struct Lab<'t> {
-    twin: &'t Twin,
+    tracee: &'t Twin,
     program: &'t Program,
     child: Option<Traced<'t>>,
 }
@@ -173,7 +175,7 @@ impl Lab<'_> {
         self.ask(&Order::Try { variant, events_max, slice_max: Duration::ZERO }, None)
     }
 
-    /// Runs a variant with a condition forced; `None` if the twin crashes, or a slice of its time takes more than `slice_max`.
+    /// Runs a variant with a condition forced; `None` if the tracee crashes, or a slice of its time takes more than `slice_max`.
     /// A run that takes many times that as a whole is ended, and counts as stalled.
     pub fn forced(
         &mut self,
@@ -206,21 +208,21 @@ impl Lab<'_> {
         self.with_child(|child| serde_json::from_str(&child.ask_edited(&order.line(), edited).ok()?).ok())?
     }
 
-    /// A twin that gives no result is not used again.
+    /// A tracee that gives no result is not used again.
     fn with_child<T>(&mut self, work: impl FnOnce(&mut Traced<'_>) -> Option<T>) -> Option<T> {
-        let mut child = self.child.take().or_else(|| self.program.start(&mut self.twin.command()).ok())?;
+        let mut child = self.child.take().or_else(|| self.program.start(&mut self.tracee.command()).ok())?;
         let result = work(&mut child)?;
         self.child = Some(child);
         Some(result)
     }
 }
 
-/// Whether this process is a twin.
+/// Whether this process is a tracee.
 pub fn is_asked() -> bool {
     program::is_twin()
 }
 
-/// Carries out the orders of the process that has started this twin.
+/// Carries out the orders of the process that has started this tracee.
 pub fn be(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result<Exit> {
     be_in_test(scenario, registry, drawn, None)
 }
