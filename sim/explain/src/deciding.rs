@@ -45,7 +45,7 @@ fn ending(engine: &Engine) -> Ending {
 struct Prober<'c> {
     check: Option<&'c Check>,
     failure: Ending,
-    storm_end: Time,
+    safety_end: Time,
     /// How many events the run has.
     events: u64,
     seed: u64,
@@ -65,8 +65,8 @@ impl Prober<'_> {
         let before = fork.world().events();
         fork.calm(!self.seed ^ nth, self.check);
         // A healed run ends as soon as no oracle waits, which may be before its clients got as far as in the failure.
-        if fork.world().now() < self.storm_end {
-            fork.run_to(self.storm_end);
+        if fork.world().now() < self.safety_end {
+            fork.run_to(self.safety_end);
         }
         while !is_over(&fork) && fork.world().events() < self.horizon {
             fork.advance();
@@ -128,9 +128,9 @@ impl Curve {
     /// The same for a known course. `start` is the run before its first event.
     pub(crate) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
         let (end, all) = (&course.end, course.end.world().events());
-        let storm_end = end.healed_at().unwrap_or(end.world().now());
+        let safety_end = end.healed_at().unwrap_or(end.world().now());
         let full =
-            Prober { check: course.check(), failure: ending(end), storm_end, events: all, seed, horizon: u64::MAX };
+            Prober { check: course.check(), failure: ending(end), safety_end, events: all, seed, horizon: u64::MAX };
         let first = full.fork(start.clone(), 0);
         // A fork that converges has at most the work of a whole run left.
         let horizon = 2 * (course.last + if first.failed == 0 { first.events } else { 0 });

@@ -46,10 +46,10 @@ fn sentence(run: &Run, index: usize) -> String {
     if !ended.is_empty() {
         did.push(format!("ended {}", listed(&ended)));
     }
-    let struck = events.iter().filter(|event| event.message.is_none() || is_local(window.kind));
-    let struck: Vec<&Event> = struck.filter(|event| event.what != What::Crash).copied().collect();
-    if let Some(first) = struck.first() {
-        did.push(local(run, window, first, &struck));
+    let affected = events.iter().filter(|event| event.message.is_none() || is_local(window.kind));
+    let affected: Vec<&Event> = affected.filter(|event| event.what != What::Crash).copied().collect();
+    if let Some(first) = affected.first() {
+        did.push(local(run, window, first, &affected));
     }
     if did.is_empty() {
         did.push("never took effect".to_owned());
@@ -143,7 +143,7 @@ fn counted(run: &Run, met: &[Met], towards: &str) -> String {
 }
 
 /// What a fault did to its nodes, illustrated by one disk call if there is one.
-fn local(run: &Run, window: &Window, first: &Event, struck: &[&Event]) -> String {
+fn local(run: &Run, window: &Window, first: &Event, affected: &[&Event]) -> String {
     use FaultKind as F;
     let whom = run.place(first);
     match window.kind {
@@ -155,7 +155,8 @@ fn local(run: &Run, window: &Window, first: &Event, struck: &[&Event]) -> String
         _ => {}
     }
     let failed = |effect: &&Effect| effect.error().is_some();
-    let calls = struck.iter().flat_map(|event| event.effects.iter().filter(failed).map(move |effect| (event, effect)));
+    let calls =
+        affected.iter().flat_map(|event| event.effects.iter().filter(failed).map(move |effect| (event, effect)));
     let calls: Vec<(&&Event, &Effect)> = calls.collect();
     if let Some((event, effect)) = calls.first() {
         let count = if calls.len() == 1 { String::new() } else { format!(" (the first of {})", calls.len()) };
@@ -163,7 +164,7 @@ fn local(run: &Run, window: &Window, first: &Event, struck: &[&Event]) -> String
         let lie = if window.kind == F::FsyncLie { lie(run, window, event) } else { None };
         return failed + &lie.unwrap_or_default();
     }
-    let all = struck.iter().flat_map(|event| event.effects.iter().map(move |effect| (event, effect)));
+    let all = affected.iter().flat_map(|event| event.effects.iter().map(move |effect| (event, effect)));
     let slowest = all.max_by_key(|(_, effect)| effect.until - effect.at);
     match slowest.filter(|_| matches!(window.kind, F::SlowDisk | F::HungDisk)) {
         Some((event, effect)) => {

@@ -127,8 +127,8 @@ fn candidates(drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Change> {
             .map(|window| Change::Occurrence { slot: window.slot, occurrence: window.occurrence })
             .take(OCCURRENCES_MAX),
     );
-    let struck: BTreeSet<usize> = run.windows.iter().map(|window| window.slot).collect();
-    found.extend(struck.into_iter().map(Change::Slot));
+    let slots: BTreeSet<usize> = run.windows.iter().map(|window| window.slot).collect();
+    found.extend(slots.into_iter().map(Change::Slot));
     if !run.windows.is_empty() {
         found.push(Change::Quiet);
     }

@@ -174,11 +174,11 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             continue;
         }
         run.events[at].text.extend(drawn.settings.faults[slot as usize].action());
-        let struck = happening.notes.iter().find_map(|note| match note {
+        let affected = happening.notes.iter().find_map(|note| match note {
             Note::Struck(nodes) => Some(nodes.iter().map(|node| node.0 as usize).collect()),
             _ => None,
         });
-        let nodes = struck.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
+        let nodes = affected.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
         let kind = drawn.settings.faults[slot as usize].kind;
         let (from, to) = (happening.at.0, limit.max(happening.at.0));
         open.insert(slot, run.windows.len());

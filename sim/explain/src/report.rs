@@ -5,7 +5,7 @@ use crate::course::Course;
 use crate::deciding::Curve;
 use crate::difference::{self, Difference};
 use crate::faults::{self, Fault};
-use crate::locate::tracee::Twin;
+use crate::locate::tracee::Tracee;
 use crate::locate::{self, Search, Spot};
 use crate::model::{Run, is_hosted};
 use crate::nearest::{self, Change};
@@ -78,7 +78,7 @@ impl Report {
     }
 
     /// Adds the places in the code that experiments on `tracee` set apart, or why there are none.
-    pub fn with_spots(self, tracee: Option<&Twin>) -> Report {
+    pub fn with_spots(self, tracee: Option<&Tracee>) -> Report {
         if !self.failing.verdict.failed() {
             return self;
         }

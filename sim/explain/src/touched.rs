@@ -104,8 +104,8 @@ fn touched(run: &Run, first: usize, last: usize, window: usize) -> Vec<usize> {
     if !matches!(run.events[first].what, What::Strike | What::Relief) {
         return vec![first];
     }
-    let struck = &run.windows[window].nodes;
-    let of_them = (0..run.processes.len()).filter(|process| struck.contains(&run.processes[*process].node));
+    let affected = &run.windows[window].nodes;
+    let of_them = (0..run.processes.len()).filter(|process| affected.contains(&run.processes[*process].node));
     let next = |process| (last + 1..run.events.len()).find(|event| run.events[*event].process == Some(process));
     of_them.filter_map(next).collect()
 }

@@ -17,7 +17,7 @@ use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
-pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, judges: &[&str]) {
+pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracles: &[&str]) {
     console.row("scenario", format!("{}  {}", scenario.path, scenario.title));
     console.row("seed", drawn.seed);
     console.row("nodes", scenario.node_names().join(" "));
@@ -42,7 +42,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, judge
     );
     console.row("limits", limits);
     console.row("hardware", hardware_line(scenario, &drawn.settings));
-    console.row("oracles", judges.join(" "));
+    console.row("oracles", oracles.join(" "));
     if let (Some(defect), Some(catcher)) = (scenario.expect.defect, scenario.expect.caught_by) {
         console.row("planted", format!("defect {defect}, to be caught by {catcher}"));
     }

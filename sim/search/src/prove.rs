@@ -73,7 +73,7 @@ impl Proof {
         let (check, (verdict, says)) = match self.checks.len() {
             _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
             0 => ("replay", claim.replay()),
-            1 => ("judges", claim.judges()?),
+            1 => ("judges", claim.oracles()?),
             2 => ("schedules", claim.schedules(tell)?),
             3 => ("seeds", claim.seeds(tell, Strategy::Uniform, "fresh seeds")?),
             4 => ("biased", claim.seeds(tell, Strategy::Biased, "seeds of the strategy `biased`")?),
@@ -116,7 +116,7 @@ impl Claim<'_> {
     }
 
     /// Whether a change makes an oracle weaker cannot be computed, so every change needs a person's word.
-    fn judges(&self) -> Checked {
+    fn oracles(&self) -> Checked {
         let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", "--diff-filter=MD", &self.before])?;
         let mut doubtful = Vec::new();
         for file in changed.iter().filter(|file| !self.reviewed.contains(file)) {
@@ -144,9 +144,9 @@ impl Claim<'_> {
 
     /// The run itself, with new timing from moments all over its storm.
     fn schedules(&self, tell: Tell<'_>) -> Checked {
-        let storm = self.own.virtual_time.min(contract::time::nanos(self.scenario.limits.safety));
+        let safety = self.own.virtual_time.min(contract::time::nanos(self.scenario.limits.safety));
         self.all(tell, "other schedules of that run", |nth| {
-            let fork = Fork { at: Time(storm / self.runs * nth), seed: nth };
+            let fork = Fork { at: Time(safety / self.runs * nth), seed: nth };
             let mut scenario = self.scenario.clone();
             scenario.forks.retain(|earlier| earlier.at < fork.at);
             scenario.forks.push(fork);
@@ -169,20 +169,20 @@ impl Claim<'_> {
             let (scenario, seed) = plan(nth);
             (nth, run::run(&scenario, registry, seed, Keep::LITTLE).map(|finished| finished.verdict))
         };
-        let (mut end, mut struck, mut distinct) = (None, false, BTreeSet::new());
+        let (mut end, mut has_fired, mut distinct) = (None, false, BTreeSet::new());
         parallel::in_order(parallel::threads(self.crashes.jobs), 0..runs, one, |(nth, verdict)| {
             tell(Progress::Running { what, done: nth, of: runs });
             match verdict {
                 Ok(it) if it.failed() => end = Some(Ok(failure(&it, &it.replay()))),
                 Ok(it) => {
-                    struck |= it.faults.iter().any(|(_, count)| count.fired > 0);
+                    has_fired |= it.faults.iter().any(|(_, count)| count.fired > 0);
                     distinct.insert(it.fingerprint);
                 }
                 Err(PlanError(why)) => end = Some(Err(why)),
             }
             end.is_none()
         });
-        end.unwrap_or(Ok(match struck || self.scenario.faults.is_empty() {
+        end.unwrap_or(Ok(match has_fired || self.scenario.faults.is_empty() {
             true => (Exit::Passed, format!("{runs} {what} pass ({} distinct)", distinct.len())),
             false => (Exit::Vacuous, format!("{runs} {what} pass, but no fault fires any more")),
         }))

@@ -34,12 +34,12 @@ pub fn act(words: &[&str], engine: &mut Engine) -> Result<(), String> {
             let seed = seed.parse().map_err(|_| format!("`{seed}` is no seed; write a whole number"))?;
             engine.world_mut().reseed(seed);
         }
-        ["pause", rest @ ..] => return strike(engine, FaultKind::Pause, rest),
-        ["cut", rest @ ..] => return strike(engine, FaultKind::Partition, rest),
+        ["pause", rest @ ..] => return inject(engine, FaultKind::Pause, rest),
+        ["cut", rest @ ..] => return inject(engine, FaultKind::Partition, rest),
         ["strike", name, rest @ ..] => {
             let kind = FaultKind::from_name(name)
                 .ok_or_else(|| format!("there is no fault `{name}`; `stormproof list` shows all kinds"))?;
-            return strike(engine, kind, rest);
+            return inject(engine, kind, rest);
         }
         _ => return Err(format!("`{}` does nothing to a run", words.join(" "))),
     }
@@ -51,7 +51,7 @@ fn lasts(words: &[&str]) -> Result<Duration, String> {
 }
 
 /// Injects a fault of the usual strength into the node named by the first word.
-fn strike(engine: &mut Engine, kind: FaultKind, words: &[&str]) -> Result<(), String> {
+fn inject(engine: &mut Engine, kind: FaultKind, words: &[&str]) -> Result<(), String> {
     let node = node(engine.world().plan(), words[0])?;
     let spec = FaultSpec { lasts: Span::exactly(lasts(&words[1..])?), ..kind.usual(vec![node]) };
     if engine.world_mut().inject(spec) {

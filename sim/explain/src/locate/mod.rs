@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use switching::{Case, Edits, Similar, Suspect, suspect};
-use tracee::Twin;
+use tracee::Tracee;
 use trail::Line;
 
 /// A place to look at.
@@ -84,7 +84,7 @@ struct Lead {
 }
 
 /// The places to look at first. Empty if the run passed or no place stands out. Fails if the program cannot be traced.
-pub fn spots(run: &Run, _slice: &Slice, tracee: &Twin) -> io::Result<Vec<Spot>> {
+pub fn spots(run: &Run, _slice: &Slice, tracee: &Tracee) -> io::Result<Vec<Spot>> {
     match run.verdict.failed().then(|| search(run, tracee)).transpose()? {
         Some(Search::Found(spots)) => Ok(spots),
         _ => Ok(Vec::new()),
@@ -92,7 +92,7 @@ pub fn spots(run: &Run, _slice: &Slice, tracee: &Twin) -> io::Result<Vec<Spot>> 
 }
 
 /// Runs both experiments on a failure.
-pub(crate) fn search(run: &Run, tracee: &Twin) -> io::Result<Search> {
+pub(crate) fn search(run: &Run, tracee: &Tracee) -> io::Result<Search> {
     let program = tracee.program()?;
     let Some(cohort) = Cohort::of(&mut tracee.lab(&program)) else {
         let why = "The failure did not recur in a second process, which allows at least a minute to converge.";

@@ -74,11 +74,11 @@ pub struct Trial {
 /// By event, the lines that ran before each effect and after the last one.
 pub type Trails = BTreeMap<u64, Vec<Vec<Line>>>;
 
-impl Twin {
+impl Tracee {
     /// A tracee of the run that this program explains when given these arguments.
-    pub fn of_this(subject: Vec<String>) -> Option<Twin> {
+    pub fn of_this(subject: Vec<String>) -> Option<Tracee> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
-        program::FILE.get().map(|program| Twin {
+        program::FILE.get().map(|program| Tracee {
             program: program.clone(),
             arguments,
             environment: None,
@@ -87,9 +87,9 @@ impl Twin {
     }
 
     /// A tracee of a run that a test makes: the test program with this test alone, and with a variable that names the run.
-    pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Twin> {
+    pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Tracee> {
         let arguments = [name, "--exact", "--nocapture", "--include-ignored"].map(str::to_owned).to_vec();
-        std::env::current_exe().ok().map(|program| Twin {
+        std::env::current_exe().ok().map(|program| Tracee {
             program,
             arguments,
             environment: Some(subject),
@@ -99,8 +99,8 @@ impl Twin {
 
     /// The same tracee, with the lines that have changed since the run passed. They are suspected first.
     #[must_use]
-    pub fn with_changes(self, changes: Changes) -> Twin {
-        Twin { changes, ..self }
+    pub fn with_changes(self, changes: Changes) -> Tracee {
+        Tracee { changes, ..self }
     }
 
     fn command(&self) -> Command {
@@ -164,7 +164,7 @@ impl Order {
 
 /// Runs trials in one tracee, and starts another when that has crashed.
 pub struct Lab<'t> {
-    tracee: &'t Twin,
+    tracee: &'t Tracee,
     program: &'t Program,
     child: Option<Traced<'t>>,
 }

@@ -95,14 +95,14 @@ function drawBands(pen, made, ink, first, last, marked) {
   }
 }
 
-/// Draws each fault as a bar over the lanes of the nodes it strikes.
+/// Draws each fault as a bar over the lanes of the nodes it affects.
 function drawWindows(pen, made, pane, ink, top, bottom) {
   const depth = new Map();
   pane.run.windows.forEach((window) => {
     const begins = heightAt(made, window.from);
     const ends = Math.max(begins + 2, heightAt(made, window.to));
-    const strike = pane.run.events[window.event];
-    const near = pane.run.name === "failing" && strike.z > 0;
+    const onset = pane.run.events[window.event];
+    const near = pane.run.name === "failing" && onset.z > 0;
     if (state.scope > 0 && !near && pane.run.name === "failing") return;
     window.nodes.forEach((node) => {
       const lanes = made.lanes.filter((process) => DATA.processes[process].node === node).map((process) => made.laneOf.get(process));

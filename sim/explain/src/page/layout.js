@@ -35,9 +35,9 @@ function mergedRows(shown) {
   let open = [];
   for (const item of items) {
     if (open.length && open[0].t !== item.event.t) open = [];
-    const twin = open.find((row) => row.key === item.key && row.events[item.pane] === undefined);
-    if (twin) {
-      twin.events[item.pane] = item.event;
+    const match = open.find((row) => row.key === item.key && row.events[item.pane] === undefined);
+    if (match) {
+      match.events[item.pane] = item.event;
       continue;
     }
     const row = { t: item.event.t, key: item.key, events: [] };

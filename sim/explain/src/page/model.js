@@ -89,8 +89,8 @@ function prepare(run, name) {
     if ((event.w === "crash" || event.w === "halt") && lives.length) lives[lives.length - 1].to = event.t;
   });
   run.events.forEach((event) => (event.h || []).forEach((window) => {
-    const struck = run.leads[run.windows[window].event];
-    if (!struck.includes(event.i)) struck.push(event.i);
+    const affected = run.leads[run.windows[window].event];
+    if (!affected.includes(event.i)) affected.push(event.i);
   }));
   return run;
 }

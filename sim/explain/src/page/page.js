@@ -129,7 +129,7 @@ function fillHead() {
   by("verdict").classList.add(DATA.failed ? "bad" : DATA.verdict === "vacuous" ? "warn" : "good");
   by("title").textContent = DATA.title;
   by("sentence").textContent = DATA.sentence;
-  by("facts").classList.toggle("calm", !DATA.failed);
+  by("facts").classList.toggle("passed", !DATA.failed);
   by("facts").replaceChildren(...DATA.facts.map((fact) => element("li", {}, fact)));
   if (DATA.about) by("about").textContent = "The oracle " + DATA.oracle + " checks: " + DATA.about + ".";
   by("replay").textContent = DATA.replay;

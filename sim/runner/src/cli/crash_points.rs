@@ -41,13 +41,13 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
     let subject = Subject { scenario, registry: session.registry, seed, background };
     let base = Base::new(subject, Keep::LITTLE).map_err(|error| session.refused(error))?;
     if let Some(token) = &args.at {
-        return strike_one(session, &base, token, args.json);
+        return replay_crashes(session, &base, token, args.json);
     }
     if !args.json {
         report::head(session.console, &base);
     }
     if base.verdict.failed() || !base.verdict.idle.is_empty() || base.boundaries.list.is_empty() {
-        return Ok(report::not_struck(session, &base, args.json));
+        return Ok(report::uncertifiable(session, &base, args.json));
     }
     let mut pace = Pace::start();
     let certificate = certify(&base, &args.options, &mut |what, done, of| {
@@ -57,18 +57,18 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
 }
 
 /// Repeats the crashes of a token and shows the events around them.
-fn strike_one(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, json: bool) -> Outcome {
+fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, json: bool) -> Outcome {
     let points = CrashPoint::read_all(token, &base.drawn.plan).map_err(|why| session.refused(why))?;
-    let struck = replay(base.subject, &points).map_err(|error| session.refused(error))?;
-    let verdict = &struck.finished.verdict;
+    let replayed = replay(base.subject, &points).map_err(|error| session.refused(error))?;
+    let verdict = &replayed.finished.verdict;
     if json {
         session.console.say(verdict.object());
         return Ok(verdict.exit);
     }
-    let trace = struck.finished.world.trace();
-    around(&trace, &struck.events).iter().for_each(|line| session.console.say(determinism::line(line)));
+    let trace = replayed.finished.world.trace();
+    around(&trace, &replayed.events).iter().for_each(|line| session.console.say(determinism::line(line)));
     session.console.say("");
-    for (point, met) in points.iter().zip(&struck.met) {
+    for (point, met) in points.iter().zip(&replayed.met) {
         let line = match met {
             Some(boundary) => report::in_words(boundary, point, base),
             None => format!("{} meets no boundary any more: file or code have changed", point.moment),

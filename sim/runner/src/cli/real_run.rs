@@ -54,8 +54,8 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
     let ready = prepare(session, args)?;
     let Ready { args, scenario, drawn, .. } = &ready;
     if !json {
-        let judges = Judge::new(scenario, &drawn.plan, session.registry).panel.names();
-        show::plan(session.console, scenario, drawn, &judges);
+        let oracles = Judge::new(scenario, &drawn.plan, session.registry).panel.names();
+        show::plan(session.console, scenario, drawn, &oracles);
     }
     let (verdict, report) = ready.run(session)?;
     if json {

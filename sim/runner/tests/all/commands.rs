@@ -1,13 +1,13 @@
 //! Exit codes, JSON and reports of the commands, through the library's entry.
 
-use crate::fixture::{CALM, Folder, UNRELATED, command, planted, registry};
+use crate::fixture::{Folder, PASSING, UNRELATED, command, planted, registry};
 use runner::Exit;
 use serde_json::Value;
 
 #[test]
 fn a_run_that_passes_shows_its_plan_first_and_its_replay_line_last() {
     let folder = Folder::new("passes");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let printed = command(&registry(), &["run", &file, "--seed", "3"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
     let lines: Vec<&str> = printed.out.lines().collect();
@@ -22,7 +22,7 @@ fn a_run_that_passes_shows_its_plan_first_and_its_replay_line_last() {
 #[test]
 fn json_has_exactly_the_published_keys() {
     let folder = Folder::new("json");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let printed = command(&registry(), &["run", &file, "--seed", "3", "--json"]);
     let object: Value = serde_json::from_str(&printed.out).unwrap();
     let keys: Vec<&String> = object.as_object().unwrap().keys().collect();
@@ -138,8 +138,8 @@ fn an_actor_with_state_outside_the_world_exits_5_and_the_first_difference_is_nam
     assert_eq!(printed.exit, Exit::NotDeterministic, "{}", printed.out);
     assert!(printed.out.contains("fixture.rs:") && printed.out.contains("in on_message"), "{}", printed.out);
     assert!(printed.out.contains("likely: the order of a HashMap or HashSet"), "{}", printed.out);
-    let calm = folder.write("calm.toml", CALM);
-    let printed = command(&registry(), &["run", &calm, "--check-determinism"]);
+    let passing = folder.write("passing.toml", PASSING);
+    let printed = command(&registry(), &["run", &passing, "--check-determinism"]);
     assert_eq!(printed.exit, Exit::Passed);
     assert!(printed.out.contains("went the same way, event by event"), "{}", printed.out);
 }
@@ -151,7 +151,7 @@ fn a_fault_that_meets_nobody_exits_6() {
     let fault = "[[fault]]\nkind = \"loss\"\nchance = 0.000001\nevery = \"0s..1ms\"\nlasts = \"1ms\"\nlimit = 3\n[swarm]\nfaults = false\n";
     let file = folder.write(
         "v.toml",
-        &CALM.replace("[expect]", &format!("{fault}[expect]")).replace("chance = 0.1", "chance = 0.000001"),
+        &PASSING.replace("[expect]", &format!("{fault}[expect]")).replace("chance = 0.1", "chance = 0.000001"),
     );
     let printed = command(&registry(), &["run", &file]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
@@ -161,7 +161,7 @@ fn a_fault_that_meets_nobody_exits_6() {
 #[test]
 fn an_oracle_that_is_named_and_judges_nothing_exits_6() {
     let folder = Folder::new("idle");
-    let file = folder.write("idle.toml", &CALM.replace("\"answered\"]", "\"answered\", \"idle\"]"));
+    let file = folder.write("idle.toml", &PASSING.replace("\"answered\"]", "\"answered\", \"idle\"]"));
     let printed = command(&registry(), &["run", &file, "--seed", "3"]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
     assert!(printed.out.contains("oracle idle judged nothing"), "{}", printed.out);
@@ -170,7 +170,7 @@ fn an_oracle_that_is_named_and_judges_nothing_exits_6() {
 #[test]
 fn usage_errors_exit_2() {
     let folder = Folder::new("usage");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     for (args, why) in [
         (vec!["run"], "required arguments"),
         (vec!["rnu"], "unrecognized subcommand"),
@@ -203,7 +203,7 @@ fn help_is_a_result_and_shows_examples() {
 #[test]
 fn an_unrelated_role_in_the_registry_changes_no_fingerprint() {
     let folder = Folder::new("unrelated");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let mut more = registry();
     more.roles.insert(0, UNRELATED);
     for seed in ["1", "2", "3"] {

@@ -107,7 +107,7 @@ fn what_only_a_second_crash_shows_is_found_in_the_recovery() {
 }
 
 #[test]
-fn the_replay_line_of_a_failure_strikes_the_same_place_and_shows_the_trace_around_it() {
+fn the_replay_line_of_a_failure_crashes_at_the_same_place_and_shows_the_trace_around_it() {
     for (defect, exit) in [("T01", Exit::Violated), ("T04", Exit::NotConverged), ("T05", Exit::Violated)] {
         let folder = Folder::new(&format!("replay-{defect}"));
         let file = folder.write("tiny.toml", &tiny(3, &format!("defect = \"{defect}\"")));

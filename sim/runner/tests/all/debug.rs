@@ -1,7 +1,7 @@
 //! The debugger: stepping forward gives the same run, stepping back restores the earlier state and undoes manual acts,
 //! and the screen shows it all.
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use contract::{ProcessId, Time};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
@@ -34,8 +34,8 @@ fn open(test: &str, text: &str, seed: u64) -> (Scenario, Debugger) {
 }
 
 /// A run with a few thousand moves.
-fn calm(test: &str, seed: u64) -> Debugger {
-    let long = CALM.replace("requests = 40", "requests = 600").replace("safety = \"20s\"", "safety = \"120s\"");
+fn passing(test: &str, seed: u64) -> Debugger {
+    let long = PASSING.replace("requests = 40", "requests = 600").replace("safety = \"20s\"", "safety = \"120s\"");
     open(test, &format!("{long}[swarm]\nsafety = false\n"), seed).1
 }
 
@@ -56,7 +56,7 @@ fn seed_that_ends(text: &str, exit: Exit) -> u64 {
 #[test]
 fn steps_to_the_end_are_the_run() {
     for seed in 0..6 {
-        let (scenario, mut debugger) = open("end", CALM, seed);
+        let (scenario, mut debugger) = open("end", PASSING, seed);
         check(&mut debugger, "run");
         let finished = run::run(&scenario, &registry(), seed, Keep::LITTLE).unwrap();
         let world = debugger.timeline.here.engine.world();
@@ -70,7 +70,7 @@ fn steps_to_the_end_are_the_run() {
 
 #[test]
 fn a_step_back_is_the_state_before() {
-    let mut debugger = calm("back", 3);
+    let mut debugger = passing("back", 3);
     let mut states = vec![state(&debugger)];
     for _ in 0..2_500 {
         check(&mut debugger, "next");
@@ -98,7 +98,7 @@ fn stepping_back_over_an_act_undoes_it() {
         "fork 9",
         "heal",
     ] {
-        let mut debugger = calm("undo", 2);
+        let mut debugger = passing("undo", 2);
         check(&mut debugger, "goto 60");
         let before = state(&debugger);
         check(&mut debugger, "next 300");
@@ -122,12 +122,12 @@ fn stepping_back_over_an_act_undoes_it() {
 
 #[test]
 fn what_was_done_by_hand_is_a_script_that_does_it_again() {
-    let mut debugger = calm("script", 4);
+    let mut debugger = passing("script", 4);
     for line in ["goto 80", "crash teller-0/main 500ms", "next 20", "strike clock_drift teller-1 3s", "next 30", "heal"]
     {
         check(&mut debugger, line);
     }
-    let mut again = calm("script", 4);
+    let mut again = passing("script", 4);
     for line in debugger.script() {
         check(&mut again, &line);
     }
@@ -137,7 +137,7 @@ fn what_was_done_by_hand_is_a_script_that_does_it_again() {
 
 #[test]
 fn it_goes_to_events_times_and_marks_in_both_directions() {
-    let mut debugger = calm("goto", 5);
+    let mut debugger = passing("goto", 5);
     check(&mut debugger, "goto 500");
     let at_500 = state(&debugger);
     check(&mut debugger, "goto 3s");
@@ -162,7 +162,7 @@ fn it_goes_to_events_times_and_marks_in_both_directions() {
 
 #[test]
 fn a_cut_an_unsynced_write_and_a_drifting_clock_are_seen() {
-    let mut debugger = calm("views", 1);
+    let mut debugger = passing("views", 1);
     check(&mut debugger, "goto 40");
     check(&mut debugger, "cut teller-0 1s");
     check(&mut debugger, "strike clock_drift teller-1 1s");
@@ -188,7 +188,7 @@ fn a_cut_an_unsynced_write_and_a_drifting_clock_are_seen() {
 
 #[test]
 fn checkpoints_are_few() {
-    let long = CALM.replace("requests = 40", "requests = 4000").replace("safety = \"20s\"", "safety = \"300s\"");
+    let long = PASSING.replace("requests = 40", "requests = 4000").replace("safety = \"20s\"", "safety = \"300s\"");
     let mut debugger = open("few", &long, 0).1;
     check(&mut debugger, "run");
     let (moves, kept) = (debugger.timeline.here.moves, debugger.timeline.checkpoints.len());
@@ -223,7 +223,7 @@ fn a_script_ends_with_the_exit_of_the_run_and_names_a_wrong_line() {
 
 #[test]
 fn every_wrong_line_is_refused_and_changes_nothing() {
-    let mut debugger = calm("wrong", 0);
+    let mut debugger = passing("wrong", 0);
     check(&mut debugger, "next 30");
     let before = state(&debugger);
     for line in [
@@ -275,7 +275,7 @@ fn expect(name: &str, picture: &str) {
 
 #[test]
 fn the_picture_at_two_sizes() {
-    let mut screen = Screen::new(calm("picture", 3), false);
+    let mut screen = Screen::new(passing("picture", 3), false);
     press(&mut screen, ":next 40\n");
     expect("state_80x24", &picture(&screen, 80, 24));
     expect("state_120x40", &picture(&screen, 120, 40));
@@ -289,7 +289,7 @@ fn the_picture_at_two_sizes() {
 
 #[test]
 fn keys_are_commands_and_no_size_is_too_small() {
-    let mut screen = Screen::new(calm("keys", 3), true);
+    let mut screen = Screen::new(passing("keys", 3), true);
     press(&mut screen, "NnnBb");
     assert_eq!(screen.debugger.timeline.here.moves, 1);
     press(&mut screen, "h\n");
@@ -306,7 +306,7 @@ fn keys_are_commands_and_no_size_is_too_small() {
 
 #[test]
 fn a_target_that_is_where_it_stands_goes_nowhere() {
-    let mut debugger = calm("here", 3);
+    let mut debugger = passing("here", 3);
     check(&mut debugger, "goto 77");
     let before = state(&debugger);
     check(&mut debugger, "goto 77");

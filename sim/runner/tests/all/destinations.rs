@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_types, reason = "a test sets the time of a file")]
 
-use crate::fixture::{CALM, Folder, Printed, command, planted, registry};
+use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use runner::{Console, Exit};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
@@ -33,7 +33,7 @@ fn assert_refused_at_once(args: &[&str], exit: Exit, why: &str) {
 #[test]
 fn an_unwritable_output_is_refused_before_the_work() {
     let folder = Folder::new("unwritable");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let below = format!("{file}/out");
     for [name, flag] in OUTPUTS.into_iter().chain([["compare", "--out"], ["defects", "--keep"]]) {
         assert_refused_at_once(&[name, &file, flag, &below], Exit::Infrastructure, "cannot write");
@@ -46,13 +46,13 @@ fn an_unwritable_output_is_refused_before_the_work() {
 #[test]
 fn an_output_replaces_neither_an_input_nor_another_output() {
     let folder = Folder::new("clobber");
-    let file = folder.write("calm.toml", CALM);
-    let like =
-        folder.write("like.toml", "title = 't'\nlike = 'calm.toml'\n[expect]\ndefect = 'T01'\ncaught_by = 'promise'");
+    let file = folder.write("passing.toml", PASSING);
+    let like = folder
+        .write("like.toml", "title = 't'\nlike = 'passing.toml'\n[expect]\ndefect = 'T01'\ncaught_by = 'promise'");
     for [name, flag] in OUTPUTS {
         for input in [&file, &like] {
             assert_refused_at_once(
-                &[name, input, flag, &folder.path("x/../calm.toml")],
+                &[name, input, flag, &folder.path("x/../passing.toml")],
                 Exit::Usage,
                 "overwrite the input",
             );
@@ -60,14 +60,14 @@ fn an_output_replaces_neither_an_input_nor_another_output() {
     }
     let out = folder.path("out");
     assert_refused_at_once(&["shrink", &file, "--out", &out, "--record", &out], Exit::Usage, "two outputs");
-    assert_eq!(read(&file), CALM);
+    assert_eq!(read(&file), PASSING);
 }
 
 #[test]
 fn a_sweep_refuses_a_folder_in_which_its_names_are_taken() {
     for name in ["index.html", "summary.json", "results.jsonl", "sweep.json"] {
         let folder = Folder::new("taken");
-        let (file, mine) = (folder.write("calm.toml", CALM), folder.write(name, "{}"));
+        let (file, mine) = (folder.write("passing.toml", PASSING), folder.write(name, "{}"));
         assert_refused_at_once(&["sweep", &file, "--out", &folder.path("")], Exit::Usage, name);
         assert_refused_at_once(&["sweep", &file, "--out", &folder.path(""), "--resume"], Exit::Usage, name);
         assert_eq!(read(&mine), "{}");
@@ -77,13 +77,13 @@ fn a_sweep_refuses_a_folder_in_which_its_names_are_taken() {
 #[test]
 fn a_sweep_deletes_only_what_a_sweep_wrote() {
     let folder = Folder::new("resweep");
-    let (file, out) = (folder.write("calm.toml", CALM), folder.path("out"));
+    let (file, out) = (folder.write("passing.toml", PASSING), folder.path("out"));
     let sweep = |limit| command(&registry(), &["sweep", &file, "--seeds", "0..1", "--out", &out, "--run-limit", limit]);
     assert_eq!(sweep("1ns").exit, Exit::NotConverged);
     let failure = std::fs::read_dir(format!("{out}/failures")).unwrap().next().unwrap().unwrap().path();
     let inside = |name: &str| failure.join(name).to_str().unwrap().to_owned();
     let notes = [folder.write("out/failures/notes.md", "mine"), folder.write(&inside("notes.md"), "mine")];
-    let edited = folder.write(&inside("minimal.toml"), CALM);
+    let edited = folder.write(&inside("minimal.toml"), PASSING);
     std::fs::File::open(inside("facts.txt")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
     assert_refused_at_once(&["sweep", &edited, "--out", &out], Exit::Usage, "would delete its input");
 
@@ -92,7 +92,7 @@ fn a_sweep_deletes_only_what_a_sweep_wrote() {
     assert!(failure.join("facts.txt").exists() && !Path::new(&edited).exists());
     sweep("0");
     assert!(!failure.join("facts.txt").exists() && !failure.join("token").exists());
-    assert_eq!([read(&notes[0]), read(&notes[1]), read(&inside("edited-1.toml"))], ["mine", "mine", CALM]);
+    assert_eq!([read(&notes[0]), read(&notes[1]), read(&inside("edited-1.toml"))], ["mine", "mine", PASSING]);
 }
 
 struct Failing(ErrorKind);
@@ -114,7 +114,7 @@ fn with_failing_output(kind: ErrorKind, args: &[&str]) -> Exit {
 #[test]
 fn lost_output_fails_the_command_but_its_files_are_written() {
     let folder = Folder::new("full");
-    let (file, junit) = (folder.write("calm.toml", CALM), folder.path("new/folder/junit.xml"));
+    let (file, junit) = (folder.write("passing.toml", PASSING), folder.path("new/folder/junit.xml"));
     for args in [&["--help"][..], &["list"], &["schema"], &["check", &file], &["history", &file]] {
         assert_eq!(with_failing_output(ErrorKind::StorageFull, args), Exit::Infrastructure, "{args:?}");
         assert_eq!(with_failing_output(ErrorKind::BrokenPipe, args), Exit::Passed, "{args:?}");
@@ -140,7 +140,7 @@ fn titles_and_paths_stay_text_on_github() {
 #[test]
 fn files_of_another_version_are_refused_as_such() {
     let folder = Folder::new("versions");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     folder.write("sweep.json", r#"{"format": 1}"#);
     assert_refused_at_once(&["sweep", &file, "--out", &folder.path(""), "--resume"], Exit::Usage, "another version");
     let mut bytes = runner::recording::MAGIC.to_vec();

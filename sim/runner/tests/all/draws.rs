@@ -138,11 +138,11 @@ fn damage_never_goes_beyond_the_budget_and_reaches_every_node() {
     let scenario = scenario(&format!("[budget]\ndamage = {{ teller = 2 }}\n{DAMAGE}"));
     let mut ever = BTreeSet::new();
     for drawn in thousand(&scenario) {
-        let struck: BTreeSet<NodeId> = damaging(&drawn).flat_map(|spec| spec.targets.iter().copied()).collect();
-        assert_eq!(struck.len(), 2, "seed {}: all faults share the nodes: {struck:?}", drawn.seed);
-        assert!(!scenario.is_beyond_budget(&struck));
+        let affected: BTreeSet<NodeId> = damaging(&drawn).flat_map(|spec| spec.targets.iter().copied()).collect();
+        assert_eq!(affected.len(), 2, "seed {}: all faults share the nodes: {affected:?}", drawn.seed);
+        assert!(!scenario.is_beyond_budget(&affected));
         assert_eq!(drawn.settings.faults[2].targets.len(), 4, "a pause may strike everybody");
-        ever.insert(struck);
+        ever.insert(affected);
     }
     assert_eq!(ever.len(), 6, "every pair of the four nodes");
     assert!(scenario.is_beyond_budget(&(0..3).map(NodeId).collect()));

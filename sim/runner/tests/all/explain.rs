@@ -104,9 +104,9 @@ fn the_cone_holds_its_evidence_is_closed_under_causes_and_is_not_everything() {
         }
         let (direct, cone, all) = (slice.count(Near::Direct), slice.count(Near::Before), report.failing.events.len());
         assert!(direct <= cone && cone <= all && direct < all, "{direct} of {cone} of {all}");
-        let strike =
+        let occurrence =
             &report.failing.windows.iter().find(|window| window.kind == FaultKind::PowerLoss).expect("the power went");
-        assert!(slice.near[strike.event] >= Near::Direct, "the power loss is a direct cause of the loss");
+        assert!(slice.near[occurrence.event] >= Near::Direct, "the power loss is a direct cause of the loss");
     }
 }
 
@@ -168,9 +168,9 @@ fn the_nearest_passing_run_is_one_fault_away_and_the_first_difference_is_real() 
         let (a, b) = (&report.failing.events[index], &passing.run.events[index]);
         a.at == b.at && a.what == b.what && a.process == b.process && a.digest == b.digest
     };
-    let strike = report.failing.windows[0].event;
-    assert!((0..strike).all(alike), "until the fault both runs are the same");
-    assert!(here >= strike && there.is_none_or(|there| there >= strike));
+    let occurrence = report.failing.windows[0].event;
+    assert!((0..occurrence).all(alike), "until the fault both runs are the same");
+    assert!(here >= occurrence && there.is_none_or(|there| there >= occurrence));
     assert_ne!(difference.here_says, difference.there_says);
 }
 
@@ -191,9 +191,9 @@ fn where_two_runs_part_in_a_timer_the_next_difference_is_told_that_explains_some
 
 #[test]
 fn where_no_run_passes_the_report_says_why() {
-    let hopeless = TINY.replace("requests = 3,", "requests = 200,").replace("10.0", "1000.0");
-    let hopeless = hopeless.replace("defect = \"T01\"", "defect = \"T02\"\ncaught_by = \"promise\"");
-    let (_folder, report) = report("explain-alone", &hopeless);
+    let always_failing = TINY.replace("requests = 3,", "requests = 200,").replace("10.0", "1000.0");
+    let always_failing = always_failing.replace("defect = \"T01\"", "defect = \"T02\"\ncaught_by = \"promise\"");
+    let (_folder, report) = report("explain-alone", &always_failing);
     assert!(report.passing.is_none());
     let why = report.alone.expect("somebody asks why");
     assert!(

@@ -1,7 +1,7 @@
 //! Exploration strategies: each finds the planted defect, each failure can be replayed from its token, and results do
 //! not depend on the number of threads.
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use runner::engine::Phase;
 use runner::explore::{again, lessons};
 use runner::run::{self, Keep};
@@ -10,8 +10,8 @@ use runner::verdict::Verdict;
 use runner::{Exit, Scenario, draw};
 use serde_json::Value;
 
-fn calm() -> Scenario {
-    Scenario::parse("calm.toml", CALM, &registry()).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+fn passing() -> Scenario {
+    Scenario::parse("passing.toml", PASSING, &registry()).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 /// A scenario whose defect rarely shows: there is one power loss per run, at a random time.
@@ -94,14 +94,14 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
 #[test]
 fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
     let registry = registry();
-    let mut scenario = calm();
+    let mut scenario = passing();
     let at = contract::Time(1_500_000_000);
     scenario.forks = vec![Fork { at, seed: 77 }, Fork { at: contract::Time(2_500_000_000), seed: 78 }];
     let (mut parted, mut forked) = (0, 0);
     for seed in 0..20 {
         let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).unwrap();
         let mut forks = run::checked(&scenario, &registry, &drawn);
-        let mut root = run::checked(&calm(), &registry, &drawn);
+        let mut root = run::checked(&passing(), &registry, &drawn);
         while root.world().now() < at && !matches!(root.phase(), Phase::Over(_)) {
             assert_eq!(root.world().fingerprint(), forks.world().fingerprint());
             root.advance();
@@ -113,7 +113,7 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
         }
         let (one, other) = (forks.run().world, steps.run().world);
         assert_eq!(one.fingerprint(), other.fingerprint(), "seed {seed}");
-        let plain = run::run(&calm(), &registry, seed, Keep::LITTLE).unwrap().verdict;
+        let plain = run::run(&passing(), &registry, seed, Keep::LITTLE).unwrap().verdict;
         forked += u64::from(plain.virtual_time > at.0);
         parted += u64::from(plain.fingerprint != Some(one.fingerprint()));
     }
@@ -122,7 +122,7 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
 
 #[test]
 fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
-    let (scenario, registry) = (calm(), registry());
+    let (scenario, registry) = (passing(), registry());
     let lessons = lessons::learn(&scenario, &registry).unwrap();
     let plan = |seed| Strategy::Biased.plan(&scenario, seed, &lessons).into_owned();
     let mut waits = std::collections::BTreeMap::new();
@@ -140,9 +140,9 @@ fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
 
 #[test]
 fn a_priority_schedule_is_late_messages_and_nothing_else() {
-    let (scenario, registry) = (calm(), registry());
+    let (scenario, registry) = (passing(), registry());
     let lessons = lessons::learn(&scenario, &registry).unwrap();
-    let mut struck = 0;
+    let mut affected = 0;
     for seed in 0..20 {
         let planned = again(&scenario, &registry, seed, Strategy::Pct, None, &[]).unwrap();
         let quick = Strategy::Pct.plan(&scenario, seed, &lessons);
@@ -155,9 +155,9 @@ fn a_priority_schedule_is_late_messages_and_nothing_else() {
         let verdict = run::run(&planned, &registry, seed, Keep::LITTLE).unwrap().verdict;
         assert!(!verdict.failed(), "{:?}", verdict.signature);
         let fired = |(kind, count): &(kernel::FaultKind, kernel::FaultCount)| *kind == added[0].kind && count.fired > 0;
-        struck += u64::from(verdict.faults.iter().any(fired));
+        affected += u64::from(verdict.faults.iter().any(fired));
     }
-    assert!(struck >= 18, "messages were late in {struck} of 20 runs");
+    assert!(affected >= 18, "messages were late in {affected} of 20 runs");
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn a_sweep_by_a_strategy_is_the_same_on_any_threads_and_goes_on() {
 #[test]
 fn forks_in_a_file_are_checked() {
     let folder = Folder::new("explore-file");
-    let wrong = folder.write("wrong.toml", &format!("forks = \"7\"\n{CALM}"));
+    let wrong = folder.write("wrong.toml", &format!("forks = \"7\"\n{PASSING}"));
     let printed = command(&registry(), &["check", &wrong]);
     assert_eq!(printed.exit, Exit::Usage);
     assert!(printed.err.contains("`7` is not a fork"), "{}", printed.err);

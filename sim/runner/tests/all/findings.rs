@@ -1,6 +1,6 @@
 //! What a sweep saves about its failures, and when it ends early.
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use runner::Exit;
 use serde_json::Value;
 
@@ -10,7 +10,7 @@ fn read(path: &std::path::Path) -> String {
 
 /// A scenario that cannot converge, because it gets only 1 ns for that.
 fn late() -> String {
-    CALM.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 4000")
+    PASSING.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 4000")
 }
 
 fn entries(folder: &str) -> Vec<std::path::PathBuf> {
@@ -65,16 +65,16 @@ fn a_regression_is_saved_once_and_swept_with_its_own_seed() {
     let summary: Value = serde_json::from_str(again.out.lines().last().unwrap()).unwrap();
     assert_eq!((again.exit, &summary["runs"]), (Exit::NotConverged, &1.into()), "{}", again.out);
     // If another file has the name already, the next failure gets a different one.
-    folder.write("regress/other.toml", CALM);
+    folder.write("regress/other.toml", PASSING);
     std::fs::rename(folder.path("regress/other.toml"), &files[0]).unwrap();
     command(&registry(), &sweep);
-    assert_eq!((entries(&saved).len(), read(&files[0]) == CALM), (2, true));
+    assert_eq!((entries(&saved).len(), read(&files[0]) == PASSING), (2, true));
 }
 
 #[test]
 fn a_run_that_takes_too_long_is_a_failure() {
     let folder = Folder::new("slow");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let out = folder.path("out");
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..8", "--run-limit", "1ns", "--out", &out]);
     assert_eq!(printed.exit, Exit::NotConverged, "{}", printed.out);
@@ -89,7 +89,7 @@ fn a_run_that_takes_too_long_is_a_failure() {
 #[test]
 fn a_sweep_ends_once_new_behaviour_is_rare_whatever_the_number_of_threads() {
     let folder = Folder::new("quiet");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let sweep = |jobs: &str| {
         let printed = command(&registry(), &["sweep", &file, "--until-quiet=4e-3", "--jobs", jobs, "--json"]);
         assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);

@@ -456,7 +456,7 @@ impl Drop for Folder {
 }
 
 /// A scenario that passes, with faults that each fire in most seeds.
-pub const CALM: &str = r#"
+pub const PASSING: &str = r#"
 title  = "numbers are kept through crashes and losses"
 nodes  = { teller = 2 }
 limits = { requests = 40, safety = "20s", liveness = "30s" }
@@ -476,10 +476,10 @@ lasts  = "500ms..2s"
 oracles = ["promise", "answered"]
 "#;
 
-/// `CALM` with a planted defect, and with power loss as its only fault.
+/// `PASSING` with a planted defect, and with power loss as its only fault.
 pub fn planted(defect: &str, caught_by: &str) -> String {
-    let calm = CALM.split("[[fault]]\nkind   = \"loss\"").next().unwrap();
+    let passing = PASSING.split("[[fault]]\nkind   = \"loss\"").next().unwrap();
     format!(
-        "{calm}[swarm]\nfaults = false\nsafety = false\n[expect]\noracles = [\"promise\", \"answered\"]\ndefect = \"{defect}\"\n{caught_by}\n"
+        "{passing}[swarm]\nfaults = false\nsafety = false\n[expect]\noracles = [\"promise\", \"answered\"]\ndefect = \"{defect}\"\n{caught_by}\n"
     )
 }

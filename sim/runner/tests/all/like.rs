@@ -3,7 +3,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a test makes its own files")]
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use runner::draw::draw;
 use runner::{Exit, Scenario};
 
@@ -18,7 +18,7 @@ caught_by = "promise"
 /// A folder with the sound scenario and one that is `like` it, and the paths of both.
 fn pair(test: &str, like: &str) -> (Folder, String, String) {
     let folder = Folder::new(test);
-    let (sound, like) = (folder.write("sound.toml", CALM), folder.write("like.toml", like));
+    let (sound, like) = (folder.write("sound.toml", PASSING), folder.write("like.toml", like));
     (folder, sound, like)
 }
 
@@ -54,7 +54,7 @@ fn a_failure_comes_back_by_token_recording_and_shrunk_file_and_each_file_is_part
     }
     let warned = || command(&registry(), &["replay", &token]).err.contains("has changed since the token was made");
     assert!(!warned());
-    for (file, text) in [(&sound, CALM), (&like, LIKE)] {
+    for (file, text) in [(&sound, PASSING), (&like, LIKE)] {
         std::fs::write(file, format!("{text}# another line\n")).unwrap();
         assert!(warned(), "{file} is part of the scenario");
         std::fs::write(file, text).unwrap();

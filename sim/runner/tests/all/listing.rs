@@ -1,7 +1,7 @@
 //! File listings of the disks: they are shown to oracles that ask for them, once the system is healed, and do not
 //! affect the run.
 
-use crate::fixture::{CALM, Folder, command, registry};
+use crate::fixture::{Folder, PASSING, command, registry};
 use contract::{Observed, Value};
 use oracles::{Oracle, OracleKind, Violation};
 use runner::{Exit, Registry};
@@ -60,8 +60,8 @@ fn run(registry: &Registry, file: &str, seed: u64) -> (Exit, serde_json::Value) 
 #[test]
 fn a_look_at_the_disks_changes_nothing() {
     let folder = Folder::new("look");
-    let blind = folder.write("blind.toml", CALM);
-    let file = folder.write("looks.toml", &CALM.replace("\"answered\"]", "\"answered\", \"inspector\"]"));
+    let blind = folder.write("blind.toml", PASSING);
+    let file = folder.write("looks.toml", &PASSING.replace("\"answered\"]", "\"answered\", \"inspector\"]"));
     let registry = with(|| Box::new(Inspector { left: 1, judged: 0 }));
     for seed in 0..10 {
         assert_eq!(run(&registry, &file, seed), run(&registry, &blind, seed), "seed {seed}");
@@ -75,7 +75,7 @@ fn a_look_at_the_disks_changes_nothing() {
 #[test]
 fn who_is_not_satisfied_is_shown_the_disks_as_long_as_anything_may_change() {
     let folder = Folder::new("looks");
-    let file = folder.write("looks.toml", &CALM.replace("\"answered\"]", "\"answered\", \"inspector\"]"));
+    let file = folder.write("looks.toml", &PASSING.replace("\"answered\"]", "\"answered\", \"inspector\"]"));
     let (exit, verdict) = run(&with(|| Box::new(Inspector { left: 10, judged: 0 })), &file, 0);
     assert_ne!(exit, Exit::NotConverged, "{verdict}");
     let (exit, verdict) = run(&with(|| Box::new(Inspector { left: 100_000, judged: 0 })), &file, 0);

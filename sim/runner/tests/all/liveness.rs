@@ -98,8 +98,8 @@ fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the
     let mut registry = quorum_registry();
     let make = || -> Box<dyn Oracle> { Box::new(Unforgiving::default()) };
     registry.oracles.push(OracleKind { name: "unforgiving", about: "needs two keepers", invariants: &["U1"], make });
-    let (calm, _) = QUORUM.split_once("[[fault]]").expect("it has faults");
-    let text = format!("{calm}[expect]\noracles = ['convergence', 'unforgiving']\n");
+    let (passing, _) = QUORUM.split_once("[[fault]]").expect("it has faults");
+    let text = format!("{passing}[expect]\noracles = ['convergence', 'unforgiving']\n");
     let scenario = Scenario::parse("a.toml", &text, &registry).expect("the scenario is right");
     let mut exits = Vec::new();
     for seed in 0..40 {
@@ -156,7 +156,7 @@ fn nothing_stays_broken_from_before_the_first_fault_on() {
 }
 
 #[test]
-fn a_core_leaves_out_what_is_broken_and_a_run_is_hopeless_only_beyond_the_budget_or_with_too_few_whole_nodes_in_its_core()
+fn a_core_leaves_out_what_is_broken_and_a_run_is_unrecoverable_only_beyond_the_budget_or_with_too_few_whole_nodes_in_its_core()
  {
     let mut scenario = scenario(QUORUM);
     let core = |stricken, damaged| leave_out(&scenario, &nodes(&[0, 1, 3]), &nodes(stricken), &nodes(damaged));
@@ -221,8 +221,8 @@ fn a_run_that_nothing_could_repair_passes_with_a_warning() {
 
 #[test]
 fn a_run_beyond_its_budget_is_given_up_when_nothing_moves() {
-    let patient = scenario(&SINGLE.replace(r#"liveness = "20s""#, r#"liveness = "600s""#));
-    let verdict = runner::run::run(&patient, &quorum_registry(), 0, runner::run::Keep::LITTLE).unwrap().verdict;
+    let extended = scenario(&SINGLE.replace(r#"liveness = "20s""#, r#"liveness = "600s""#));
+    let verdict = runner::run::run(&extended, &quorum_registry(), 0, runner::run::Keep::LITTLE).unwrap().verdict;
     assert!(verdict.warnings[0].starts_with("hopeless: not converged"), "{verdict:?}");
     assert!((50..90).contains(&(verdict.virtual_time / 1_000_000_000)), "{verdict:?}");
 }

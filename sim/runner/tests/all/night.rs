@@ -1,6 +1,6 @@
 //! A night's sweeps: what they must reach, their page, and the issues that they become.
 
-use crate::fixture::{CALM, Folder, Printed, command, planted, registry};
+use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use contract::Observed;
 use oracles::{Oracle, OracleKind, Violation};
 use runner::{Exit, Registry};
@@ -59,7 +59,7 @@ fn ten_thousand_red_seeds_with_three_causes_and_a_broken_build_are_four_issues()
     let sweep = |registry: Registry, out: &str, arguments: &[&str]| {
         command(&registry, &[&["sweep", "--shrink-time", "300ms", "--out", &folder.path(out)], arguments].concat()).exit
     };
-    let red = folder.write("red.toml", &CALM.replace("\"promise\"", "\"picky\""));
+    let red = folder.write("red.toml", &PASSING.replace("\"promise\"", "\"picky\""));
     let negative = folder.write("T01.toml", &planted("T01", ""));
     assert_eq!(sweep(picky::<false>(), "b", &[&red, &negative, "--seeds", "0..10000"]), Exit::Violated);
     let night = Night::read("1", &[folder.path("b").into()], None);
@@ -86,7 +86,7 @@ fn ten_thousand_red_seeds_with_three_causes_and_a_broken_build_are_four_issues()
 #[test]
 fn the_page_has_one_night_for_each_sweep_however_often_it_was_resumed() {
     let folder = Folder::new("nights");
-    let (file, out) = (folder.write("<script>.toml", CALM), folder.path("out"));
+    let (file, out) = (folder.write("<script>.toml", PASSING), folder.path("out"));
     for (more, nights) in [("--all", 1), ("--json", 2), ("--resume", 2)] {
         assert_eq!(command(&registry(), &["sweep", &file, "--seeds", "0..30", "--out", &out, more]).exit, Exit::Passed);
         let page = read_to_string(folder.path("out/index.html")).unwrap();
@@ -98,7 +98,7 @@ fn the_page_has_one_night_for_each_sweep_however_often_it_was_resumed() {
 fn a_mark_that_is_demanded_must_be_reached() {
     let folder = Folder::new("reached");
     let sweep = |marks: &str| {
-        let file = folder.write("calm.toml", &format!("{CALM}reached = {marks}"));
+        let file = folder.write("passing.toml", &format!("{PASSING}reached = {marks}"));
         command(&registry(), &["sweep", &file, "--seeds", "0..30"])
     };
     assert_eq!(sweep("\"system.exit\"").exit, Exit::Passed);
@@ -110,10 +110,10 @@ fn a_mark_that_is_demanded_must_be_reached() {
 #[test]
 fn a_mark_that_falls_silent_is_missed_until_that_is_learned() {
     let folder = Folder::new("reach");
-    let (file, out) = (folder.write("calm.toml", CALM), folder.path("out"));
+    let (file, out) = (folder.write("passing.toml", PASSING), folder.path("out"));
     let sweep = |more: &str| command(&registry(), &["sweep", &file, "--seeds", "0..100", more]);
     assert_eq!((sweep("--learn").exit, sweep("--all").exit), (Exit::Passed, Exit::Passed));
-    folder.write("calm.toml", &CALM.replace("power_loss", "pause"));
+    folder.write("passing.toml", &PASSING.replace("power_loss", "pause"));
     let printed = sweep(&format!("--out={out}"));
     assert!(printed.exit == Exit::Vacuous && printed.out.contains("system.exit has fallen silent"), "{}", printed.out);
     let causes: Vec<_> = Night::read("1", &[out.into()], None).causes.into_values().collect();
@@ -126,7 +126,7 @@ fn a_mark_that_falls_silent_is_missed_until_that_is_learned() {
 #[test]
 fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
     let folder = Folder::new("changed");
-    let (near, far) = (folder.write("near.toml", &planted("T01", "")), folder.write("far.toml", CALM));
+    let (near, far) = (folder.write("near.toml", &planted("T01", "")), folder.write("far.toml", PASSING));
     let source = folder.write("src.rs", "");
     let sweep = |source: &str| {
         let limits = ["--time", "60s", "--all", "--events", "60000", "--json"];
@@ -139,7 +139,7 @@ fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
     std::fs::create_dir(folder.path("src")).unwrap();
     let Printed { out, err, .. } = sweep(&folder.write("src/teller.rs", "mark!(\"fixture.kept\")"));
     assert!(err.contains("near.toml, with faults after fixture.kept") && !err.contains("far.toml"), "{err}");
-    let (teller, new) = (folder.path("src/teller.rs"), folder.write("new.toml", &format!("seed = 1\n{CALM}")));
+    let (teller, new) = (folder.path("src/teller.rs"), folder.write("new.toml", &format!("seed = 1\n{PASSING}")));
     std::fs::create_dir_all(folder.path("library/src")).unwrap();
     folder.write("library/Cargo.toml", "");
     let library = folder.write("library/src/lib.rs", "");

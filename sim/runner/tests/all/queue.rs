@@ -5,7 +5,7 @@
 
 #![allow(clippy::disallowed_types, reason = "workers are threads")]
 
-use crate::fixture::{CALM, Folder, planted, registry};
+use crate::fixture::{Folder, PASSING, planted, registry};
 use contract::Duration;
 use runner::Scenario;
 use runner::scenario::LoadError;
@@ -207,10 +207,10 @@ fn load(files: &[&str], registry: &Registry) -> Vec<Scenario> {
 #[test]
 fn workers_find_what_threads_find() {
     let folder = Folder::new("queue");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let defect = folder.write("T01.toml", &planted("T01", ""));
     let registry = registry();
-    let scenarios = load(&[&calm, &defect], &registry);
+    let scenarios = load(&[&passing, &defect], &registry);
     let local = found(&scenarios, &registry, &options()).unwrap();
     assert!(local.0.len() > 50, "50 runs of the first file, and some of the second");
     for lost in [0, 3] {
@@ -228,12 +228,12 @@ fn workers_find_what_threads_find() {
 #[test]
 fn a_range_that_was_taken_too_often_and_one_that_does_not_fit_end_the_sweep_by_name() {
     let folder = Folder::new("queue-ends");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let registry = registry();
-    let scenarios = load(&[&calm], &registry);
+    let scenarios = load(&[&passing], &registry);
     let queue = Arc::new(Fake { room: 100, ..Fake::default() });
     let why = over(&queue, &scenarios, &registry).0.unwrap_err();
-    assert!(why.contains("calm.toml: worker 1 says: its results are "), "{why}");
+    assert!(why.contains("passing.toml: worker 1 says: its results are "), "{why}");
     assert!(why.ends_with("the queue takes 100: sweep with a smaller --range"), "{why}");
     let body = |seeds: &str| format!("{{\"number\":0,\"scenario\":\"x\",\"hash\":\"0\",{seeds}}}").into_bytes();
     let row = Row { body: body("\"first\":1,\"step\":2,\"count\":2"), attempts: ATTEMPTS_MAX, held: false };
@@ -246,9 +246,9 @@ fn a_range_that_was_taken_too_often_and_one_that_does_not_fit_end_the_sweep_by_n
 #[test]
 fn another_build_and_another_text_are_refused_and_run_nothing() {
     let folder = Folder::new("queue-refused");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let registry = registry();
-    let scenarios = load(&[&calm], &registry);
+    let scenarios = load(&[&passing], &registry);
     let header = journal::header(&scenarios, &options(), true);
     let refused = |header: Value| {
         let (queue, never) = (Fake::new(0), AtomicBool::new(false));
@@ -263,9 +263,9 @@ fn another_build_and_another_text_are_refused_and_run_nothing() {
     let mut other = header.clone();
     other["build"] = "0123".into();
     assert!(refused(other).contains("the sweep on the queue is of build 0123, this worker is of build "));
-    folder.write("calm.toml", &format!("{CALM}# changed\n"));
+    folder.write("passing.toml", &format!("{PASSING}# changed\n"));
     assert!(refused(header.clone()).contains("has the hash "));
-    std::fs::remove_file(&calm).unwrap();
+    std::fs::remove_file(&passing).unwrap();
     assert!(refused(header).contains("cannot be read"));
     assert!(refused(Value::Null).contains("a sweep of another version"));
 }

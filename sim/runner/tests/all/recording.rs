@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a test makes its own files")]
 
-use crate::fixture::{CALM, Folder, command, planted, registry, teller_padded, teller_without_defects};
+use crate::fixture::{Folder, PASSING, command, planted, registry, teller_padded, teller_without_defects};
 use proptest::prelude::*;
 use runner::recording::{Deeds, MAGIC, Recording, Refused, SAMPLES_MAX, Sample, Samples};
 use runner::{Exit, Registry};
@@ -132,7 +132,7 @@ fn a_sweep_and_a_search_for_the_smallest_record_as_well() {
 #[test]
 fn a_long_run_is_sampled_and_still_compared() {
     let folder = Folder::new("record-long");
-    let late = CALM.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 90000");
+    let late = PASSING.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 90000");
     let fast = late.replace("count = 2", "count = 2\nrate = 200");
     let file = folder.write("late.toml", &format!("{fast}[swarm]\nsafety = false\n"));
     let recording = folder.path("late.recording");

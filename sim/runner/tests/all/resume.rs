@@ -7,7 +7,7 @@
     reason = "a process of the real machine is killed at moments of the machine's time"
 )]
 
-use crate::fixture::{CALM, Folder, Printed, command, planted, registry};
+use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use runner::Exit;
 use serde_json::Value;
 use std::process::{Child, Command, Stdio};
@@ -59,10 +59,10 @@ fn a_sweep_that_is_killed_again_and_again_ends_like_one_that_is_not() {
         return run_as_child(&arguments);
     }
     let folder = Folder::new("killed");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let defect = folder.write("T01.toml", &planted("T01", ""));
     let (whole, parts) = (folder.path("whole"), folder.path("parts"));
-    let sweep = ["sweep", &calm, &defect, "--seeds", "0..4000", "--json", "--shrink-time", "0", "--jobs", "2"];
+    let sweep = ["sweep", &passing, &defect, "--seeds", "0..4000", "--json", "--shrink-time", "0", "--jobs", "2"];
     let expected = command(&registry(), &[&sweep[..], &["--out", &whole]].concat());
     let resumed = [&sweep[..], &["--out", &parts, "--resume"]].concat();
     let results = format!("{parts}/results.jsonl");
@@ -85,15 +85,15 @@ fn a_sweep_that_is_killed_again_and_again_ends_like_one_that_is_not() {
 #[test]
 fn ctrl_c_ends_a_sweep_with_its_sums_and_how_to_go_on() {
     let folder = Folder::new("interrupted");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let (whole, parts) = (folder.path("whole"), folder.path("parts"));
-    let sweep = ["sweep", &calm, "--seeds", "0..3000"];
+    let sweep = ["sweep", &passing, "--seeds", "0..3000"];
     let interrupted = [&sweep[..], &["--out", &parts]].concat();
     let mut child = child(&interrupted);
     assert!(wait_for(&mut child, &format!("{parts}/results.jsonl"), 1), "it ended before it was interrupted");
     assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success());
     child.wait().unwrap();
-    let printed = read(&format!("{calm}.printed"));
+    let printed = read(&format!("{passing}.printed"));
     assert!(printed.starts_with("Vacuous\n") && printed.contains("interrupted after "), "{printed}");
     let line = printed.lines().find(|line| line.starts_with("interrupted; go on with: ")).unwrap();
     let words: Vec<&str> = line.split(' ').skip_while(|word| *word != "sweep").collect();
@@ -106,9 +106,9 @@ fn ctrl_c_ends_a_sweep_with_its_sums_and_how_to_go_on() {
 #[test]
 fn a_torn_line_is_run_again() {
     let folder = Folder::new("torn");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let out = folder.path("out");
-    let sweep = ["sweep", &calm, "--seeds", "0..20", "--out", &out, "--resume"];
+    let sweep = ["sweep", &passing, "--seeds", "0..20", "--out", &out, "--resume"];
     assert_eq!(command(&registry(), &sweep).exit, Exit::Passed, "there is nothing to go on with: it begins");
     let results = format!("{out}/results.jsonl");
     let all = read(&results);
@@ -124,17 +124,17 @@ fn a_torn_line_is_run_again() {
 #[test]
 fn only_the_same_sweep_goes_on() {
     let folder = Folder::new("other");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let out = folder.path("out");
-    let sweep = |seeds: &str| command(&registry(), &["sweep", &calm, "--seeds", seeds, "--out", &out, "--resume"]);
+    let sweep = |seeds: &str| command(&registry(), &["sweep", &passing, "--seeds", seeds, "--out", &out, "--resume"]);
     assert_eq!(sweep("0..20").exit, Exit::Passed);
     let other = sweep("0..30");
     assert_eq!(other.exit, Exit::Usage);
     assert!(other.err.contains("had `seeds` \"0..20\", this one has \"0..30\": go on with"), "{}", other.err);
-    folder.write("calm.toml", &format!("{CALM}# changed\n"));
+    folder.write("passing.toml", &format!("{PASSING}# changed\n"));
     let other = sweep("0..20");
     assert!(other.exit == Exit::Usage && other.err.contains("had `scenarios`"), "{}", other.err);
-    folder.write("calm.toml", CALM);
+    folder.write("passing.toml", PASSING);
     let results = format!("{out}/results.jsonl");
     let damaged = read(&results).replacen("\"seed\":7,", "\"seed\":8,", 1);
     std::fs::write(&results, damaged).unwrap();

@@ -1,7 +1,7 @@
 //! Shrinking: the result fails the same way, documents that, and cannot be reduced further. Written scenario files can
 //! be read back.
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use runner::run::{self, Keep};
 use runner::scenario::write::{Comments, write};
 use runner::{Exit, Scenario, draw, units};
@@ -121,7 +121,7 @@ fn when_the_time_is_up_the_best_so_far_is_written_and_not_certified() {
 #[test]
 fn a_run_that_passes_has_nothing_to_shrink() {
     let folder = Folder::new("sound");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let printed = command(&registry(), &["shrink", &file, "--seed", "3"]);
     assert_eq!(printed.exit, Exit::Usage);
     assert!(printed.err.contains("seed 3 of") && printed.err.contains("nothing to shrink"), "{}", printed.err);
@@ -209,7 +209,7 @@ signature = "a \"quoted\" line"
 #[test]
 fn what_the_writer_writes_reads_back_the_same() {
     let open = FULL.split("[swarm]").next().unwrap();
-    for text in [FULL, open, CALM] {
+    for text in [FULL, open, PASSING] {
         let read = Scenario::parse("a.toml", text, &registry()).map_err(|errors| errors.render(false)).unwrap();
         let written = write(&read, &Comments::default());
         let again = Scenario::parse("a.toml", &written, &registry());
@@ -229,25 +229,25 @@ fn what_the_writer_writes_reads_back_the_same() {
 }
 
 #[test]
-fn a_named_occurrence_strikes_when_it_would_have_struck_among_the_others() {
-    let fixed = format!("{CALM}[swarm]\nfaults = false\nknobs = false\nsafety = false\n");
+fn a_named_occurrence_keeps_the_time_that_it_had_among_the_others() {
+    let fixed = format!("{PASSING}[swarm]\nfaults = false\nknobs = false\nsafety = false\n");
     let second = fixed.replace("kind  = \"power_loss\"", "kind  = \"power_loss\"\noccurrences = [2]");
-    let strikes = |text: &str, seed: u64| {
+    let occurrences = |text: &str, seed: u64| {
         let scenario = Scenario::parse("a.toml", text, &registry()).unwrap();
         let finished = run::run(&scenario, &registry(), seed, Keep::LITTLE).unwrap();
         let decisions = finished.world.decisions().iter().filter(|decision| !decision.message && decision.slot == 0);
         decisions.map(|decision| (decision.key, decision.at, decision.node)).collect::<Vec<_>>()
     };
     // Two strikes early enough that the clients are certainly still working.
-    let early = |strikes: &Vec<(u64, u64, _)>| strikes.get(1).is_some_and(|(_, at, _)| *at < 1_500_000_000);
-    let (seed, full) = (0..50).map(|seed| (seed, strikes(&fixed, seed))).find(|(_, full)| early(full)).unwrap();
-    assert_eq!(strikes(&second, seed), [full[1]]);
+    let early = |occurrences: &Vec<(u64, u64, _)>| occurrences.get(1).is_some_and(|(_, at, _)| *at < 1_500_000_000);
+    let (seed, full) = (0..50).map(|seed| (seed, occurrences(&fixed, seed))).find(|(_, full)| early(full)).unwrap();
+    assert_eq!(occurrences(&second, seed), [full[1]]);
 }
 
 #[test]
 fn a_key_keeps_what_a_fault_draws_when_it_moves_in_the_file() {
     let fault = "[[fault]]\nkind = \"pause\"\nlimit = 1\nevery = \"1ms\"\nlasts = \"1ms\"\n";
-    let keyed = CALM.replace("kind  = \"power_loss\"", "kind  = \"power_loss\"\nkey = 0");
+    let keyed = PASSING.replace("kind  = \"power_loss\"", "kind  = \"power_loss\"\nkey = 0");
     let moved = keyed.replacen("[[fault]]", &format!("{fault}[[fault]]"), 1);
     let first = |text: &str, slot: u32| {
         let scenario = Scenario::parse("a.toml", &format!("{text}[swarm]\nfaults = false\n"), &registry()).unwrap();
@@ -270,7 +270,7 @@ fn only_faults_of_messages_name_messages_and_what_they_name_are_identities() {
         ("kind = \"loss\"\noccurrences = 3", "`occurrences` must be a list of whole numbers from 1"),
         ("kind = \"loss\"\nat = \"1s\"\noccurrences = [1]", "both `occurrences` and `at`"),
     ] {
-        let text = CALM.replacen("[expect]", &format!("[[fault]]\n{line}\n[expect]"), 1);
+        let text = PASSING.replacen("[expect]", &format!("[[fault]]\n{line}\n[expect]"), 1);
         let errors = Scenario::parse("a.toml", &text, &registry()).map(|_| ()).unwrap_err();
         assert!(errors.render(false).contains(why), "{}", errors.render(false));
     }
@@ -300,8 +300,8 @@ fn removals(whole: &Table) -> Vec<(String, Table)> {
     if whole["limits"]["requests"].as_integer() > Some(1) {
         without("one request".into(), &|table| lower(part(table, "limits"), "requests"));
     }
-    let storm = units::duration(whole["limits"]["safety"].as_str().unwrap()).unwrap();
-    if let Some(shorter) = storm.checked_sub(Duration::from_millis(100)).filter(|time| !time.is_zero()) {
+    let safety = units::duration(whole["limits"]["safety"].as_str().unwrap()).unwrap();
+    if let Some(shorter) = safety.checked_sub(Duration::from_millis(100)).filter(|time| !time.is_zero()) {
         let shorter = units::show_nanos(shorter.as_nanos() as u64);
         without("100ms of the storm".into(), &|table| {
             part(table, "limits").insert("safety".into(), Value::String(shorter.clone()));

@@ -1,6 +1,6 @@
 //! Sweeps: independent of threads, sharded, grouped by signature, and with machine-readable reports.
 
-use crate::fixture::{CALM, Folder, command, planted, registry};
+use crate::fixture::{Folder, PASSING, command, planted, registry};
 use runner::Exit;
 use serde_json::Value;
 
@@ -11,11 +11,11 @@ fn read(path: &str) -> String {
 #[test]
 fn a_sweep_gives_the_same_bytes_with_1_and_with_8_threads() {
     let folder = Folder::new("threads");
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let faulty = folder.write("faulty.toml", &planted("T01", "").replace("defect = \"T01\"", ""));
     let sweep = |jobs: &str| {
         let out = folder.path(jobs);
-        let args = ["sweep", &calm, &faulty, "--seeds", "0..100", "--jobs", jobs, "--out", &out, "--recheck", "10"];
+        let args = ["sweep", &passing, &faulty, "--seeds", "0..100", "--jobs", jobs, "--out", &out, "--recheck", "10"];
         let printed = command(&registry(), &args);
         assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
         read(&format!("{out}/results.jsonl"))
@@ -35,7 +35,7 @@ fn seed(line: &str) -> u64 {
 #[test]
 fn shards_together_are_the_whole() {
     let folder = Folder::new("shards");
-    let file = folder.write("calm.toml", CALM);
+    let file = folder.write("passing.toml", PASSING);
     let sweep = |shard: &str, name: &str| {
         let out = folder.path(name);
         command(&registry(), &["sweep", &file, "--seeds", "5..60", "--shard", shard, "--out", &out]);
@@ -88,7 +88,7 @@ fn a_negative_scenario_passes_when_its_oracle_catches_it_first() {
 fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
     let folder = Folder::new("never");
     let never = "[[fault]]\nkind = \"late_replay\"\nevery = \"10h\"\n[expect]";
-    let file = folder.write("never.toml", &CALM.replace("[expect]", never));
+    let file = folder.write("never.toml", &PASSING.replace("[expect]", never));
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..30"]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
     assert!(printed.out.contains("fault late_replay never took effect in 30 runs"), "{}", printed.out);
@@ -98,11 +98,11 @@ fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
 #[test]
 fn a_sweep_with_hardly_any_faults_says_what_to_change() {
     let folder = Folder::new("mild");
-    let mild = CALM.replace("200ms..2s", "1s..10s").replace("0s..500ms", "1s..10s");
+    let mild = PASSING.replace("200ms..2s", "1s..10s").replace("0s..500ms", "1s..10s");
     let printed = command(&registry(), &["sweep", &folder.write("mild.toml", &mild), "--seeds", "0..100"]);
     assert!(printed.out.contains(" % of it under faults, 0."), "{}", printed.out);
     assert!(printed.out.contains(" faults a run; the work was done after "), "{}", printed.out);
-    let printed = command(&registry(), &["sweep", &folder.write("calm.toml", CALM), "--seeds", "0..100"]);
+    let printed = command(&registry(), &["sweep", &folder.write("passing.toml", PASSING), "--seeds", "0..100"]);
     assert!(!printed.out.contains("the work was done after"), "{}", printed.out);
 }
 
@@ -121,7 +121,7 @@ fn stopping_after_failures_does_not_depend_on_threads() {
     // The run cannot converge, because it gets only 1 ns for that.
     let file = folder.write(
         "late.toml",
-        &CALM.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 4000"),
+        &PASSING.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 4000"),
     );
     let sweep = |jobs: &str| {
         let out = folder.path(jobs);
@@ -140,9 +140,10 @@ fn stopping_after_failures_does_not_depend_on_threads() {
 fn junit_and_github_show_each_failure_with_its_replay_line() {
     let folder = Folder::new("reports");
     let file = folder.write("a&b.toml", &planted("T01", "caught_by = \"promise\"").replace("power_loss", "pause"));
-    let calm = folder.write("calm.toml", CALM);
+    let passing = folder.write("passing.toml", PASSING);
     let (junit, summary) = (folder.path("junit.xml"), folder.path("summary.md"));
-    let args = ["sweep", &file, &calm, "--seeds", "0..40", "--junit", &junit, "--github", "--github-summary", &summary];
+    let args =
+        ["sweep", &file, &passing, "--seeds", "0..40", "--junit", &junit, "--github", "--github-summary", &summary];
     let printed = command(&registry(), &args);
     assert_eq!(printed.exit, Exit::Violated, "{}", printed.out);
     let xml = read(&junit);

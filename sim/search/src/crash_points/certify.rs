@@ -65,7 +65,7 @@ pub type Tick<'t> = &'t mut dyn FnMut(&str, u64, u64);
 
 /// The results of crashes at one boundary, or of second crashes after them.
 #[derive(Default)]
-struct Struck {
+struct BoundaryResult {
     boundary: usize,
     runs: u64,
     recoveries: Vec<Recovery>,
@@ -103,23 +103,23 @@ impl Run<'_> {
         parallel::in_order(
             parallel::threads(self.options.jobs),
             self.base.walk(list.iter().map(|it| it.moment)).take_while(|_| !self.time_is_up()).zip(0..),
-            |(copy, index)| self.strike(index, &copy),
-            |struck| {
-                tick("boundaries", struck.boundary as u64 + 1, list.len() as u64);
-                if struck.runs == 0 {
+            |(copy, index)| self.crash_at(index, &copy),
+            |result| {
+                tick("boundaries", result.boundary as u64 + 1, list.len() as u64);
+                if result.runs == 0 {
                     certificate.gone += 1;
                     return true;
                 }
                 certificate.struck += 1;
-                certificate.runs += struck.runs;
-                recoveries.extend(struck.recoveries);
-                let (boundary, failure) = (&list[struck.boundary], &struck.failure);
+                certificate.runs += result.runs;
+                recoveries.extend(result.recoveries);
+                let (boundary, failure) = (&list[result.boundary], &result.failure);
                 let failed_by = failure.as_ref().map(|failure| failure.struck[0].1.kind);
                 certificate.tally.first(boundary, plan, CrashKind::Process, failed_by != Some(CrashKind::Process));
                 if boundary.first_on_node && failed_by != Some(CrashKind::Process) {
                     certificate.tally.first(boundary, plan, CrashKind::PowerLoss(0), failed_by.is_none());
                 }
-                certificate.failure = struck.failure;
+                certificate.failure = result.failure;
                 certificate.failure.is_none()
             },
         );
@@ -129,11 +129,11 @@ impl Run<'_> {
     }
 
     /// Tries every kind of crash at one boundary, on copies of `copy`, which has reached it.
-    fn strike(&self, index: usize, copy: &Engine) -> Struck {
+    fn crash_at(&self, index: usize, copy: &Engine) -> BoundaryResult {
         let boundary = &self.base.boundaries.list[index];
-        let mut struck = Struck { boundary: index, ..Struck::default() };
+        let mut result = BoundaryResult { boundary: index, ..BoundaryResult::default() };
         if !copy.world().is_running(boundary.effect.process) {
-            return struck; // A drawn crash or a halt undid this effect.
+            return result; // A drawn crash or a halt undid this effect.
         }
         let wanted = if boundary.first_on_node { self.options.variants } else { 0 };
         let powers = (0..self.base.variants(copy, boundary, wanted)).map(CrashKind::PowerLoss);
@@ -143,20 +143,20 @@ impl Run<'_> {
             self.base.hit(&mut engine, point);
             let places = self.base.recover(&mut engine, point).len() as u32;
             let verdict = self.base.end(engine).verdict;
-            struck.runs += 1;
+            result.runs += 1;
             if verdict.failed() {
-                struck.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict });
+                result.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict });
                 break;
             }
-            struck.recoveries.push(Recovery { boundary: index, kind, places });
+            result.recoveries.push(Recovery { boundary: index, kind, places });
         }
-        struck
+        result
     }
 
     /// Tries a sample of the possible second crashes.
     fn second_crashes(&self, recoveries: &[Recovery], certificate: &mut Certificate, tick: Tick<'_>) {
         let (list, plan) = (&self.base.boundaries.list, &self.base.drawn.plan);
-        let total = sample::square(recoveries);
+        let total = sample::possible(recoveries);
         let numbers = self.options.second.of(total, self.base.drawn.seed);
         let picks = sample::picks(recoveries, &numbers);
         let moments = picks.iter().map(|(index, _)| list[*index].moment);
@@ -164,16 +164,16 @@ impl Run<'_> {
         parallel::in_order(
             parallel::threads(self.options.jobs),
             self.base.walk(moments).take_while(|_| !self.time_is_up()).zip(&picks),
-            |(copy, (index, picks))| self.strike_recoveries(*index, picks, &copy),
-            |struck| {
-                certificate.second.0 += struck.seconds;
-                certificate.runs += struck.runs;
-                let boundary = &list[struck.boundary];
-                let failed = u64::from(struck.failure.is_some());
-                for number in 0..struck.seconds {
-                    certificate.tally.second(boundary, plan, number + failed < struck.seconds);
+            |(copy, (index, picks))| self.crash_recoveries(*index, picks, &copy),
+            |result| {
+                certificate.second.0 += result.seconds;
+                certificate.runs += result.runs;
+                let boundary = &list[result.boundary];
+                let failed = u64::from(result.failure.is_some());
+                for number in 0..result.seconds {
+                    certificate.tally.second(boundary, plan, number + failed < result.seconds);
                 }
-                certificate.failure = struck.failure;
+                certificate.failure = result.failure;
                 tick("second crashes", certificate.second.0, numbers.len() as u64);
                 certificate.failure.is_none()
             },
@@ -182,9 +182,9 @@ impl Run<'_> {
     }
 
     /// Tries second crashes after crashes at one boundary.
-    fn strike_recoveries(&self, index: usize, picks: &[Pick], copy: &Engine) -> Struck {
+    fn crash_recoveries(&self, index: usize, picks: &[Pick], copy: &Engine) -> BoundaryResult {
         let first = &self.base.boundaries.list[index];
-        let mut struck = Struck { boundary: index, ..Struck::default() };
+        let mut result = BoundaryResult { boundary: index, ..BoundaryResult::default() };
         for alike in picks.chunk_by(|one, other| one.first == other.first) {
             let point = first.crash(alike[0].first);
             let mut engine = copy.clone();
@@ -197,15 +197,15 @@ impl Run<'_> {
                 self.base.hit(&mut engine, again);
                 self.base.recover(&mut engine, again);
                 let verdict = self.base.end(engine).verdict;
-                struck.runs += 1;
-                struck.seconds += 1;
+                result.runs += 1;
+                result.seconds += 1;
                 if verdict.failed() {
                     let points = vec![(first.clone(), point), (second.clone(), again)];
-                    struck.failure = Some(Failure { struck: points, verdict });
-                    return struck;
+                    result.failure = Some(Failure { struck: points, verdict });
+                    return result;
                 }
             }
         }
-        struck
+        result
     }
 }

@@ -19,7 +19,9 @@ pub use base::{Background, Base, Subject};
 pub use boundary::{Boundary, CrashKind, CrashPoint};
 pub use certify::{Certificate, Failure, Options, certify};
 pub use crash::replay;
-pub use tally::{Count, Group, STRIKES};
+#[doc(hidden)]
+pub use tally::CRASH_KINDS as STRIKES;
+pub use tally::{CRASH_KINDS, Count, Group};
 
 use clap::ValueEnum;
 use scenario::token::quoted_for_shell;

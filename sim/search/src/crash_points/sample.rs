@@ -55,7 +55,7 @@ pub struct Pick {
 const KINDS: [CrashKind; 2] = [CrashKind::Process, CrashKind::PowerLoss(0)];
 
 /// The number of possible second crashes.
-pub fn square(recoveries: &[Recovery]) -> u64 {
+pub fn possible(recoveries: &[Recovery]) -> u64 {
     recoveries.iter().map(|recovery| u64::from(recovery.places) * KINDS.len() as u64).sum()
 }
 
@@ -100,7 +100,7 @@ mod tests {
             Recovery { boundary: 4, kind: CrashKind::Process, places: 0 },
             Recovery { boundary: 6, kind: power, places: 1 },
         ];
-        assert_eq!(square(&recoveries), 8);
+        assert_eq!(possible(&recoveries), 8);
         let pick = |first, place, second| Pick { first, place, second };
         let whole = picks(&recoveries, &Second::All.of(8, 0));
         assert_eq!(

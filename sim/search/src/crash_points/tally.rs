@@ -14,7 +14,7 @@ pub struct Count {
 }
 
 /// The kinds of crashes: the JSON key and a description.
-pub const STRIKES: [(&str, &str); 5] = [
+pub const CRASH_KINDS: [(&str, &str); 5] = [
     ("crash_before", "process crash before"),
     ("crash_after", "process crash after"),
     ("power_before", "power loss before"),
@@ -22,8 +22,8 @@ pub const STRIKES: [(&str, &str); 5] = [
     ("second", "second crash"),
 ];
 
-/// A count for each of [`STRIKES`].
-pub type Group = [Count; STRIKES.len()];
+/// A count for each of [`CRASH_KINDS`].
+pub type Group = [Count; CRASH_KINDS.len()];
 
 /// Counts by the effect's kind and its process's role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,17 +34,17 @@ pub struct Tally {
 impl Tally {
     /// Counts a boundary at which all variants of a kind of crash were tried.
     pub fn first(&mut self, boundary: &Boundary, plan: &Plan, kind: CrashKind, recovered: bool) {
-        let strike = usize::from(boundary.side == Side::After) + if kind == CrashKind::Process { 0 } else { 2 };
-        self.add(boundary, plan, strike, recovered);
+        let kind_index = usize::from(boundary.side == Side::After) + if kind == CrashKind::Process { 0 } else { 2 };
+        self.add(boundary, plan, kind_index, recovered);
     }
 
     /// Counts a second crash after a first one at that boundary.
     pub fn second(&mut self, boundary: &Boundary, plan: &Plan, recovered: bool) {
-        self.add(boundary, plan, STRIKES.len() - 1, recovered);
+        self.add(boundary, plan, CRASH_KINDS.len() - 1, recovered);
     }
 
-    fn add(&mut self, boundary: &Boundary, plan: &Plan, strike: usize, recovered: bool) {
-        let count = &mut self.groups.entry(boundary.group(plan)).or_default()[strike];
+    fn add(&mut self, boundary: &Boundary, plan: &Plan, kind_index: usize, recovered: bool) {
+        let count = &mut self.groups.entry(boundary.group(plan)).or_default()[kind_index];
         count.of += 1;
         count.recovered += u64::from(recovered);
     }

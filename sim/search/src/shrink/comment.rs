@@ -1,7 +1,7 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
 use super::Shrunk;
-use super::failure::PATIENCE;
+use super::failure::STALL_FACTOR;
 use contract::time::nanos;
 use kernel::Decision;
 use scenario::Scenario;
@@ -21,7 +21,7 @@ pub fn comments(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Opti
 
 /// What the longer limit has shown about a stall.
 pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
-    let longer = seconds(nanos(origin.limits.liveness).saturating_mul(PATIENCE.into()));
+    let longer = seconds(nanos(origin.limits.liveness).saturating_mul(STALL_FACTOR.into()));
     if is_stuck {
         format!("Stuck, not slow: it also fails with {longer} to converge.")
     } else {

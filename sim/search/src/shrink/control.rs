@@ -26,7 +26,7 @@ struct Work {
 pub struct Controls<'a> {
     registry: &'a Registry,
     /// The failing run without its faults.
-    calm: Scenario,
+    fault_free: Scenario,
     /// From when on the original scenario heals some of its runs anyway.
     healed_from: Duration,
     passed: Mutex<BTreeMap<Work, bool>>,
@@ -35,17 +35,17 @@ pub struct Controls<'a> {
 impl<'a> Controls<'a> {
     /// Controls for a run of `origin` whose draws are written out in `start`.
     pub fn new(origin: &Scenario, start: &Scenario, registry: &'a Registry) -> Self {
-        let mut calm = Scenario { faults: Vec::new(), forks: Vec::new(), ..start.clone() };
-        calm.swarm.liveness = false;
+        let mut fault_free = Scenario { faults: Vec::new(), forks: Vec::new(), ..start.clone() };
+        fault_free.swarm.liveness = false;
         // The search moves to the very edge of what is accepted, so the edge needs a margin.
-        calm.limits.liveness /= 2;
+        fault_free.limits.liveness /= 2;
         let healed_from = if origin.swarm.liveness { origin.quiet() } else { start.limits.safety };
-        Controls { registry, calm, healed_from, passed: Mutex::default() }
+        Controls { registry, fault_free, healed_from, passed: Mutex::default() }
     }
 
     /// Whether there is evidence that the candidate's work can be finished.
     pub fn vouch_for(&self, candidate: &Scenario) -> bool {
-        let (work, whole) = (self.work(candidate), self.work(&self.calm));
+        let (work, whole) = (self.work(candidate), self.work(&self.fault_free));
         let unhurried = Work { safety: whole.safety, ..work.clone() };
         if work == whole {
             return true;
@@ -60,7 +60,7 @@ impl<'a> Controls<'a> {
         Work {
             requests: scenario.limits.requests,
             counts: scenario.groups.iter().map(|group| group.count).collect(),
-            safety: if is_hurried { scenario.limits.safety } else { self.calm.limits.safety },
+            safety: if is_hurried { scenario.limits.safety } else { self.fault_free.limits.safety },
         }
     }
 
@@ -76,7 +76,7 @@ impl<'a> Controls<'a> {
         if let Some(passed) = known().get(work) {
             return *passed;
         }
-        let mut control = self.calm.clone();
+        let mut control = self.fault_free.clone();
         (control.limits.requests, control.limits.safety) = (work.requests, work.safety);
         for (group, count) in control.groups.iter_mut().zip(&work.counts) {
             group.count = *count;

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The storm is shortened in steps of this many nanoseconds.
-const STORM_STEP: u64 = 100_000_000;
+const SAFETY_STEP: u64 = 100_000_000;
 
 /// One kind of item that can be removed from a scenario.
 #[derive(Clone, Copy)]
@@ -45,7 +45,8 @@ pub enum Shape {
 }
 
 /// The dimensions that every scenario has, coarsest first.
-pub const DIMENSIONS: [Dimension; 9] = [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, STORM, OCCURRENCES, MESSAGES];
+pub const DIMENSIONS: [Dimension; 9] =
+    [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, SAFETY_PHASE, OCCURRENCES, MESSAGES];
 
 const fn list(
     name: &'static str,
@@ -105,18 +106,18 @@ pub const KNOBS: Dimension = list(
 /// Time spans with a width, and other departures from an even schedule.
 pub const TIMING: Dimension = list(
     "timing",
-    |scenario| departures(scenario).len(),
-    |scenario, gone| departures(scenario)[gone.clone()].iter().for_each(|end| end(scenario)),
+    |scenario| resets(scenario).len(),
+    |scenario, gone| resets(scenario)[gone.clone()].iter().for_each(|end| end(scenario)),
 );
 
 /// The time in which faults strike, in steps.
-pub const STORM: Dimension = Dimension {
+pub const SAFETY_PHASE: Dimension = Dimension {
     name: "storm",
     shape: Shape::Number,
-    count: |scenario| (nanos(scenario.limits.safety).saturating_sub(1) / STORM_STEP) as usize,
+    count: |scenario| (nanos(scenario.limits.safety).saturating_sub(1) / SAFETY_STEP) as usize,
     remove: |scenario, gone| {
-        let steps = nanos(scenario.limits.safety).div_ceil(STORM_STEP) - gone.len() as u64;
-        scenario.limits.safety = Duration::from_nanos(steps.max(1).saturating_mul(STORM_STEP));
+        let steps = nanos(scenario.limits.safety).div_ceil(SAFETY_STEP) - gone.len() as u64;
+        scenario.limits.safety = Duration::from_nanos(steps.max(1).saturating_mul(SAFETY_STEP));
     },
 };
 
@@ -191,7 +192,7 @@ fn settle(before: &Scenario, after: &mut Scenario) {
 
 /// Each entry resets one setting that makes a run uneven even without faults. Spans shrink to their minimum; other
 /// settings return to their defaults.
-const DEPARTURES: [fn(&mut Scenario); 15] = [
+const RESETS: [fn(&mut Scenario); 15] = [
     |it| narrow(&mut it.hardware.network.latency),
     |it| narrow(&mut it.hardware.network.local),
     |it| narrow(&mut it.hardware.disk.read),
@@ -214,11 +215,11 @@ fn narrow(span: &mut Span) {
 }
 
 /// The resets that would change this scenario.
-fn departures(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
+fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
     let is_there = |end: &fn(&mut Scenario)| {
         let mut even = scenario.settings();
         end(&mut even);
         (&even.hardware, even.limits, even.swarm) != (&scenario.hardware, scenario.limits, scenario.swarm)
     };
-    DEPARTURES.into_iter().filter(is_there).collect()
+    RESETS.into_iter().filter(is_there).collect()
 }

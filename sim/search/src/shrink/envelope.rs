@@ -4,7 +4,7 @@
 //! signature of the bug, and such a file would stay red after the fix. Every candidate is checked here, whichever step
 //! of the search made it.
 
-use super::trial::Strike;
+use super::trial::Injection;
 use contract::NodeId;
 use contract::knobs::Knob;
 use contract::plan::RoleKind;
@@ -31,14 +31,14 @@ struct Timing {
 
 impl Envelope<'_> {
     /// Whether the candidate's nodes, knobs, hardware and faults are allowed. What only its run can show is checked by
-    /// [`Envelope::allows_checks`] and [`Envelope::allows_strikes`].
+    /// [`Envelope::allows_checks`] and [`Envelope::allows_injections`].
     pub fn allows(self, candidate: &Scenario) -> bool {
         let origin = self.0;
         candidate.limits.liveness == origin.limits.liveness
             && candidate.groups.len() == origin.groups.len()
             && candidate.groups.iter().enumerate().all(|(index, group)| self.allows_group(index, group))
             && self.allows_hardware(&candidate.hardware)
-            && self.allows_strikes(candidate, &[])
+            && self.allows_injections(candidate, &[])
     }
 
     /// Whether no copy of the run is healed, with nodes left broken, before the original faults may begin.
@@ -49,11 +49,11 @@ impl Envelope<'_> {
 
     /// Whether each fault of the candidate can be attributed to an original one, so that the occurrences of each
     /// original fault keep their distance and their limit. One crash at a time must not become two at once.
-    pub fn allows_strikes(self, candidate: &Scenario, strikes: &[Strike]) -> bool {
+    pub fn allows_injections(self, candidate: &Scenario, injections: &[Injection]) -> bool {
         let enabled = candidate.faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled());
         let claim = |(slot, fault): (usize, &FaultAsk)| Claim {
             sources: self.sources(candidate, fault),
-            strikes: strikes.iter().filter(|it| it.slot() == slot && !it.decision.message).copied().collect(),
+            injections: injections.iter().filter(|it| it.slot() == slot && !it.decision.message).copied().collect(),
         };
         let claims: Vec<Claim> = enabled.map(claim).collect();
         claims.iter().all(|claim| !claim.sources.is_empty())
@@ -164,11 +164,11 @@ impl Envelope<'_> {
     }
 
     /// Gives each claim one of its sources, by backtracking. `taken` holds the occurrences of each source so far.
-    fn attribute(self, claims: &[Claim], taken: &mut [Vec<Strike>], backtracks: &mut u32) -> bool {
+    fn attribute(self, claims: &[Claim], taken: &mut [Vec<Injection>], backtracks: &mut u32) -> bool {
         let Some((claim, rest)) = claims.split_first() else { return true };
         for &source in &claim.sources {
             let before = taken[source].len();
-            taken[source].extend(&claim.strikes);
+            taken[source].extend(&claim.injections);
             if self.is_spaced(&self.0.faults[source], &taken[source]) && self.attribute(rest, taken, backtracks) {
                 return true;
             }
@@ -179,16 +179,16 @@ impl Envelope<'_> {
         false
     }
 
-    fn is_spaced(self, source: &FaultAsk, strikes: &[Strike]) -> bool {
+    fn is_spaced(self, source: &FaultAsk, injections: &[Injection]) -> bool {
         let gap = nanos(self.timing(source).gap);
-        let mut strikes = strikes.to_vec();
-        strikes.sort_by_key(|strike| strike.decision.at);
+        let mut injections = injections.to_vec();
+        injections.sort_by_key(|injection| injection.decision.at);
         // The kernel spaces the occurrences of one slot itself, and differently if they wait for a mark.
-        let is_apart = |one: &Strike, next: &Strike| {
+        let is_apart = |one: &Injection, next: &Injection| {
             one.slot() == next.slot() || next.decision.at - one.decision.at >= nanos(one.lasts).saturating_add(gap)
         };
-        source.limit.is_none_or(|limit| strikes.len() <= limit as usize)
-            && strikes.windows(2).all(|pair| is_apart(&pair[0], &pair[1]))
+        source.limit.is_none_or(|limit| injections.len() <= limit as usize)
+            && injections.windows(2).all(|pair| is_apart(&pair[0], &pair[1]))
     }
 }
 
@@ -198,7 +198,7 @@ const BACKTRACKS_MAX: u32 = 10_000;
 /// A candidate's fault: the original faults that allow it, and its occurrences.
 struct Claim {
     sources: Vec<usize>,
-    strikes: Vec<Strike>,
+    injections: Vec<Injection>,
 }
 
 /// The lower bounds of a [`Timing`].

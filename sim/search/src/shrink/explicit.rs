@@ -21,8 +21,13 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     let (choices, liveness) = (drawn.settings.choices, scenario.swarm.liveness);
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
-    explicit.groups = drawn_knobs.map(|(group, knobs)| Group { set: turned(group, knobs), ..group.clone() }).collect();
-    explicit.update_host(draw::host(scenario, drawn.seed));
+    explicit.groups =
+        drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
+    for name in reserved::HOST {
+        if let Some(limit) = draw::host_limit(scenario, name, drawn.seed) {
+            explicit.set_host_limit(name, Bounds::exactly(limit));
+        }
+    }
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
         *fault = match drawn.present[slot] {
@@ -54,7 +59,7 @@ fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
 }
 
 /// The knobs that are not at their default.
-fn turned(group: &Group, knobs: &contract::knobs::Knobs) -> scenario::file::knob::Set {
+fn knobs_off_default(group: &Group, knobs: &contract::knobs::Knobs) -> scenario::file::knob::Set {
     let value = |knob: &contract::knobs::Knob| (knob.name, Bounds::exactly(knobs.get(knob.name)));
     let off_default = group.role.knobs.iter().filter(|knob| knobs.get(knob.name) != knob.default);
     let reserved = group.set.clone().into_iter().filter(|(name, _)| !reserved::is_knob(name));

@@ -3,7 +3,7 @@
 use super::control::Controls;
 use super::envelope::Envelope;
 use super::stall::Stall;
-use super::trial::{Failing, Strike};
+use super::trial::{Failing, Injection};
 use contract::NodeId;
 use scenario::draw::{self, Drawn};
 use scenario::engine::{End, Phase};
@@ -13,7 +13,7 @@ use scenario::{Exit, Registry, Scenario};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.
-pub const PATIENCE: u32 = 10;
+pub const STALL_FACTOR: u32 = 10;
 
 /// A failure, with the scenario that it must stay within.
 pub struct Failure<'a> {
@@ -98,21 +98,21 @@ impl<'a> Failure<'a> {
         };
         let is_same = finished.verdict.signature == self.verdict.signature
             && failing.events <= events_max
-            && self.envelope.allows_strikes(candidate, &failing.struck)
+            && self.envelope.allows_injections(candidate, &failing.injections)
             && self.stall.as_ref().is_none_or(stalls_alike)
             && self.controls.vouch_for(candidate);
         Outcome { failing: is_same.then_some(failing), spent: finished.verdict.events }
     }
 
-    /// Whether a failing candidate is as stuck as the original run. Costs as much as [`PATIENCE`] candidates.
+    /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
     pub fn confirms(&self, candidate: &Scenario) -> bool {
         !self.is_stuck || self.outlasts(candidate)
     }
 
     fn outlasts(&self, stalled: &Scenario) -> bool {
-        let mut patient = stalled.clone();
-        patient.limits.liveness = patient.limits.liveness.saturating_mul(PATIENCE);
-        drawn(&patient).is_some_and(|drawn| observe(&patient, self.registry, &drawn).finished.verdict.failed())
+        let mut extended = stalled.clone();
+        extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
+        drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn).finished.verdict.failed())
     }
 }
 
@@ -132,7 +132,7 @@ fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Observed 
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
     let world = engine.world();
     let failing = Failing {
-        struck: world.decisions().iter().map(|it| Strike { decision: *it, lasts: world.lasting(it) }).collect(),
+        injections: world.decisions().iter().map(|it| Injection { decision: *it, lasts: world.lasting(it) }).collect(),
         events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),
         copied_at: engine.check.as_ref().map(|check| check.at),
     };

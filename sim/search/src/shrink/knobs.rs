@@ -18,7 +18,7 @@ const SCALES: [u32; 7] = [1, 2, 4, 8, 16, 64, 256];
 
 /// Tunes one knob after another until none makes the run shorter.
 pub fn tune(search: &mut Search<'_>) -> bool {
-    if search.bench.failure.is_stall() {
+    if search.trials.failure.is_stall() {
         // A system does the least before it is healed if its timers are as slow as they get, and then it may never finish.
         return false;
     }
@@ -28,7 +28,7 @@ pub fn tune(search: &mut Search<'_>) -> bool {
     while let Some((group, knob)) = nth(&search.current, at) {
         at += 1;
         // A knob that helped is tried again at once, with its other limit and with other times.
-        while turn(search, group, knob) {
+        while tune_one(search, group, knob) {
             changed = true;
         }
     }
@@ -42,7 +42,7 @@ fn nth(scenario: &Scenario, at: usize) -> Option<(usize, usize)> {
 }
 
 /// Adopts the first value of a knob with which the run fails in fewer events.
-fn turn(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
+fn tune_one(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
     let knobs = search.current.groups[group].role.knobs;
     let knob = &knobs[knob];
     let set = search.current.groups[group].set.get(knob.name).map(|set| set.least);
@@ -60,7 +60,7 @@ fn turn(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
         scenario.faults = base.faults.iter().map(|it| sooner(it, envelope.floor(&base, it), scale)).collect();
         scenario
     });
-    let found = search.bench.first_within(events_max, candidates);
+    let found = search.trials.first_within(events_max, candidates);
     found.map(|found| search.adopt(found)).is_some()
 }
 

@@ -44,7 +44,7 @@ use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, draw};
 use search::Search;
 use std::sync::atomic::AtomicBool;
-use trial::Bench;
+use trial::Trials;
 
 /// Options of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,9 +115,9 @@ pub fn shrink(
     registry: &Registry,
     seed: u64,
     options: &Options,
-    tell: &mut dyn FnMut(Progress),
+    on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Shrunk, Refusal> {
-    until(&AtomicBool::new(false), scenario, registry, seed, options, tell).map(|result| result.shrunk)
+    until(&AtomicBool::new(false), scenario, registry, seed, options, on_progress).map(|result| result.shrunk)
 }
 
 /// A result, with what its file says about a stall.
@@ -135,7 +135,7 @@ pub fn until(
     registry: &Registry,
     seed: u64,
     options: &Options,
-    tell: &mut dyn FnMut(Progress),
+    on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Annotated, Refusal> {
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
@@ -158,9 +158,10 @@ pub fn until(
         ),
     })?;
     let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
-    let mut search = Search::new(Bench::new(failure, options, stop), start, failing, options.effort, tell);
+    let mut search = Search::new(Trials::new(failure, options, stop), start, failing, options.effort, on_progress);
     let minimal = search.run();
-    let (result, runs, text, oracle) = (search.current, search.bench.runs, String::new(), first.verdict.oracle.clone());
+    let (result, runs, text, oracle) =
+        (search.current, search.trials.runs, String::new(), first.verdict.oracle.clone());
     let found = Shrunk { scenario: result, text, signature, oracle, seed, before, after: before, runs, minimal };
     Ok(Annotated { shrunk: finish(scenario, registry, found, stall.as_deref())?, stall })
 }

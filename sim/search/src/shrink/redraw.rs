@@ -22,52 +22,52 @@ pub fn redraw(search: &mut Search<'_>) -> bool {
     let now = search.current.limits.requests;
     let fewer = (0..).map(|power| 1_u64 << power).take_while(|requests| *requests < now);
     let envelope = search.envelope();
-    let worlds = worlds(envelope, &search.current);
+    let variants = variants(envelope, &search.current);
     let mut amounts = Vec::new();
     for requests in fewer {
-        amounts.extend(worlds.iter().map(|world| (world.clone(), requests)));
+        amounts.extend(variants.iter().map(|variant| (variant.clone(), requests)));
     }
-    let all = amounts.into_iter().flat_map(|(world, requests)| storms(envelope, world, requests));
-    let Some(found) = search.bench.first(all.skip(search.storms)) else { return false };
-    search.storms += found.index + 1;
+    let all = amounts.into_iter().flat_map(|(variant, requests)| schedules(envelope, variant, requests));
+    let Some(found) = search.trials.first(all.skip(search.schedules)) else { return false };
+    search.schedules += found.index + 1;
     search.adopt(found);
     true
 }
 
 /// The scenario and simpler variants, simplest first: one client of each workload, knobs at their defaults, even timing.
-pub(super) fn worlds(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scenario> {
+pub(super) fn variants(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scenario> {
     let without_all = |from: &Scenario, dimension: Dimension| {
-        (0..(dimension.count)(from)).rev().fold(from.clone(), |world, item| {
-            Some(dimension.without(&world, &(item..item + 1))).filter(|it| envelope.allows(it)).unwrap_or(world)
+        (0..(dimension.count)(from)).rev().fold(from.clone(), |variant, item| {
+            Some(dimension.without(&variant, &(item..item + 1))).filter(|it| envelope.allows(it)).unwrap_or(variant)
         })
     };
     let even = without_all(scenario, TIMING);
     let plain = without_all(&even, KNOBS);
-    let mut worlds = Vec::new();
-    for world in [without_all(&plain, NODES), without_all(&even, NODES), plain, even, scenario.clone()] {
+    let mut variants = Vec::new();
+    for variant in [without_all(&plain, NODES), without_all(&even, NODES), plain, even, scenario.clone()] {
         // Variants are equal if there is nothing to simplify. Each is tried once.
-        let is_new = |other: &Scenario| write(other, &Comments::default()) != write(&world, &Comments::default());
-        if worlds.iter().all(is_new) {
-            worlds.push(world);
+        let is_new = |other: &Scenario| write(other, &Comments::default()) != write(&variant, &Comments::default());
+        if variants.iter().all(is_new) {
+            variants.push(variant);
         }
     }
-    worlds
+    variants
 }
 
 /// Variants of the scenario with less work and newly drawn storms.
-fn storms(envelope: Envelope<'_>, world: Scenario, requests: u64) -> impl Iterator<Item = Scenario> + Send {
-    let keys = world.faults.iter().filter_map(|fault| fault.key).max().unwrap_or(0).wrapping_add(1);
+fn schedules(envelope: Envelope<'_>, variant: Scenario, requests: u64) -> impl Iterator<Item = Scenario> + Send {
+    let keys = variant.faults.iter().filter_map(|fault| fault.key).max().unwrap_or(0).wrapping_add(1);
     (0..DRAWS).map(move |draw| {
-        let mut storm = world.clone();
-        storm.limits.requests = requests;
-        for fault in storm.faults.iter_mut().filter(|fault| !fault.is_disabled()) {
+        let mut candidate = variant.clone();
+        candidate.limits.requests = requests;
+        for fault in candidate.faults.iter_mut().filter(|fault| !fault.is_disabled()) {
             let round = draw / SOONER.len() as u32;
             fault.key = fault.key.map(|key| key.wrapping_add(round.wrapping_mul(keys)));
             if !fault.scripted {
-                hasten(fault, envelope.floor(&world, fault), SOONER[draw as usize % SOONER.len()]);
+                hasten(fault, envelope.floor(&variant, fault), SOONER[draw as usize % SOONER.len()]);
             }
         }
-        storm
+        candidate
     })
 }
 

@@ -5,7 +5,7 @@
 
 use super::envelope::Envelope;
 use super::knobs::is_few;
-use super::redraw::{hasten, worlds};
+use super::redraw::{hasten, variants};
 use super::search::Search;
 use contract::NodeId;
 use contract::time::{Duration, nanos};
@@ -28,14 +28,14 @@ const FAULTS_MAX: u64 = 4;
 /// tries other seeds. Returns `false` if none is shorter.
 pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
     let envelope = search.envelope();
-    let worlds = [worlds(envelope, start), worlds(envelope, &search.current)].concat();
-    let (end, events_end) = (search.seeds + search.scaled(RUNS), search.bench.events + search.scaled(EVENTS));
+    let variants = [variants(envelope, start), variants(envelope, &search.current)].concat();
+    let (end, events_end) = (search.seeds + search.scaled(RUNS), search.trials.events + search.scaled(EVENTS));
     let (mut events_max, mut shortest) = (search.failing.events, None);
-    while search.seeds < end && search.bench.events < events_end && !search.bench.is_late {
+    while search.seeds < end && search.trials.events < events_end && !search.trials.is_stopped {
         let next = search.seeds + CHUNK;
-        let runs = (search.seeds..next).map(|seed| other(envelope, &worlds[seed as usize % worlds.len()], seed));
+        let runs = (search.seeds..next).map(|seed| other(envelope, &variants[seed as usize % variants.len()], seed));
         search.seeds = next;
-        if let Some(found) = search.bench.first_of_new(events_max, runs) {
+        if let Some(found) = search.trials.first_of_new(events_max, runs) {
             search.seeds = next - CHUNK + found.index as u64 + 1;
             events_max = found.failing.events.saturating_sub(1);
             shortest = Some(found);
@@ -47,11 +47,11 @@ pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
 
 /// The world at another seed, with some of its requests, processes and faults, the faults at other times, and mostly with
 /// the shortcuts of its components.
-fn other(envelope: Envelope<'_>, world: &Scenario, seed: u64) -> Scenario {
-    let mut other = world.clone();
+fn other(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
+    let mut other = variant.clone();
     other.seed = Some(seed);
     let mut rng = Draws { seed }.stream("shrink");
-    other.limits.requests = 1 + (below(&mut rng, world.limits.requests.max(1)) >> below(&mut rng, 8));
+    other.limits.requests = 1 + (below(&mut rng, variant.limits.requests.max(1)) >> below(&mut rng, 8));
     for (index, group) in other.groups.iter_mut().enumerate() {
         for knob in group.role.knobs.iter().filter(|knob| (knob.steady || is_few(knob)) && knob.least < knob.most) {
             let Bounds { least, most } = envelope.range(index, knob);
@@ -67,19 +67,20 @@ fn other(envelope: Envelope<'_>, world: &Scenario, seed: u64) -> Scenario {
         let gone = below(&mut rng, other.faults.len() as u64) as usize;
         other.faults.remove(gone);
     }
-    let storm = (nanos(world.limits.safety) / 1_000_000).max(1);
+    let safety_millis = (nanos(variant.limits.safety) / 1_000_000).max(1);
     for fault in other.faults.iter_mut().filter(|fault| !fault.is_disabled()) {
-        let floor = envelope.floor(world, fault);
+        let floor = envelope.floor(variant, fault);
         // These lists refer to the runs of one seed.
         (fault.occurrences, fault.messages) = (None, None);
         if !fault.scripted {
             let times = 1 << (2 * below(&mut rng, 4));
             hasten(fault, floor, times);
         } else if below(&mut rng, 2) == 0 {
-            let mut time = |least| Some(Span::exactly(Duration::from_millis(1 + below(&mut rng, storm)).max(least)));
+            let mut time =
+                |least| Some(Span::exactly(Duration::from_millis(1 + below(&mut rng, safety_millis)).max(least)));
             (fault.every, fault.lasts) = (time(floor.first), time(floor.lasts));
             if fault.scope == Scope::Node {
-                fault.targets = vec![neighbour(world, fault, &mut rng)];
+                fault.targets = vec![neighbour(variant, fault, &mut rng)];
             }
         }
     }
@@ -87,8 +88,8 @@ fn other(envelope: Envelope<'_>, world: &Scenario, seed: u64) -> Scenario {
 }
 
 /// A node of the same role as the fault's target.
-fn neighbour(world: &Scenario, fault: &FaultAsk, rng: &mut ChaCha8Rng) -> NodeId {
+fn neighbour(variant: &Scenario, fault: &FaultAsk, rng: &mut ChaCha8Rng) -> NodeId {
     let target = fault.targets[0];
-    let alike = world.members().map(|(_, nodes)| nodes).find(|nodes| nodes.contains(&target));
+    let alike = variant.members().map(|(_, nodes)| nodes).find(|nodes| nodes.contains(&target));
     alike.map_or(target, |nodes| nodes[below(rng, nodes.len() as u64) as usize])
 }

@@ -1,7 +1,7 @@
 //! Turns each remaining occurrence into a scripted fault: when, where and for how long.
 
 use super::search::Search;
-use super::trial::Strike;
+use super::trial::Injection;
 use contract::time::{Duration, nanos};
 use kernel::{Decision, Scope, Span};
 use scenario::file::{FaultAsk, Scenario};
@@ -15,7 +15,7 @@ const UNITS: [u64; 4] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000];
 pub fn script(search: &mut Search<'_>) -> bool {
     let mut changed = false;
     let mut at = 0;
-    while let Some(&Strike { decision, lasts }) = search.failing.struck.get(at) {
+    while let Some(&Injection { decision, lasts }) = search.failing.injections.get(at) {
         at += 1;
         let slot = decision.slot as usize;
         let fault = &search.current.faults[slot];
@@ -27,7 +27,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
         let old = base.faults[slot].key;
         let keys = old.into_iter().chain((0..KEYS).filter(move |key| Some(*key) != old));
         let candidates = keys.map(move |key| scripted(&base, &decision, lasts, key));
-        if let Some(found) = search.bench.first(candidates) {
+        if let Some(found) = search.trials.first(candidates) {
             search.adopt(found);
             (changed, at) = (true, 0);
         }
@@ -97,7 +97,7 @@ fn simpler(search: &mut Search<'_>, index: usize, part: Part, times: fn(u64, u64
         *part.of(&mut scenario.faults[index]) = Some(Span::exactly(Duration::from_nanos(time)));
         scenario
     });
-    let found = search.bench.first_within(search.failing.events, candidates);
+    let found = search.trials.first_within(search.failing.events, candidates);
     found.map(|found| search.adopt(found)).is_some()
 }
 
@@ -108,7 +108,7 @@ fn in_order(search: &mut Search<'_>) -> bool {
     if sorted.faults == search.current.faults {
         return false;
     }
-    search.bench.first([sorted]).map(|found| search.adopt(found)).is_some()
+    search.trials.first([sorted]).map(|found| search.adopt(found)).is_some()
 }
 
 /// One of a fault's times.

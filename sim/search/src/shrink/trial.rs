@@ -19,7 +19,7 @@ use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Runs candidates and remembers those that did not fail.
-pub struct Bench<'a> {
+pub struct Trials<'a> {
     pub failure: Failure<'a>,
     /// Whether each stall is confirmed with the longer limit, and not only the results.
     pub confirms_each: bool,
@@ -33,13 +33,13 @@ pub struct Bench<'a> {
     /// Events of those runs.
     pub events: u64,
     /// Whether the time is up or the user has interrupted the search. From then on, no candidate is run.
-    pub is_late: bool,
+    pub is_stopped: bool,
 }
 
 /// A run that fails the same way.
 #[derive(Clone)]
 pub struct Failing {
-    pub struck: Vec<Strike>,
+    pub injections: Vec<Injection>,
     /// Its length. A stall counts up to the healing: the wait after that is not something to shorten.
     pub events: u64,
     /// If it failed in a copy, when that was healed.
@@ -48,12 +48,12 @@ pub struct Failing {
 
 /// An occurrence of a fault, or its effect on one message.
 #[derive(Clone, Copy)]
-pub struct Strike {
+pub struct Injection {
     pub decision: Decision,
     pub lasts: Duration,
 }
 
-impl Strike {
+impl Injection {
     /// The index of its fault in the scenario.
     pub fn slot(&self) -> usize {
         self.decision.slot as usize
@@ -70,7 +70,7 @@ pub struct Found {
 }
 
 /// The result of trying a candidate.
-enum Tried {
+enum Attempt {
     /// It was tried before, or the original scenario does not allow it.
     Skipped,
     /// It does not fail, or fails in another way.
@@ -82,13 +82,13 @@ enum Tried {
         found: Box<Found>,
         events: u64,
     },
-    Late,
+    Stopped,
 }
 
-impl<'a> Bench<'a> {
+impl<'a> Trials<'a> {
     /// A bench for candidates that should show `failure`, until the time is up or `stop` is set.
     pub fn new(failure: Failure<'a>, options: &Options, stop: &'a AtomicBool) -> Self {
-        Bench {
+        Trials {
             failure,
             confirms_each: false,
             stop,
@@ -97,7 +97,7 @@ impl<'a> Bench<'a> {
             passed: BTreeSet::new(),
             runs: 0,
             events: 0,
-            is_late: false,
+            is_stopped: false,
         }
     }
 
@@ -106,7 +106,7 @@ impl<'a> Bench<'a> {
         self.first_within(u64::MAX, candidates)
     }
 
-    /// Like [`Bench::first`], for runs of at most `events_max` events.
+    /// Like [`Trials::first`], for runs of at most `events_max` events.
     pub fn first_within(
         &mut self,
         events_max: u64,
@@ -117,7 +117,7 @@ impl<'a> Bench<'a> {
         self.search(events_max, &mut candidates.into_iter(), &|candidate| Some(xxh3_64(text(candidate).as_bytes())))
     }
 
-    /// Like [`Bench::first_within`], for candidates that never come again. Remembering one costs a third of a short run.
+    /// Like [`Trials::first_within`], for candidates that never come again. Remembering one costs a third of a short run.
     pub fn first_of_new(
         &mut self,
         events_max: u64,
@@ -139,7 +139,7 @@ impl<'a> Bench<'a> {
             candidates.enumerate(),
             |(index, candidate)| this.attempt(index, hash(&candidate), candidate, events_max),
             |result| {
-                let goes_on = matches!(result, Tried::Skipped | Tried::Passed { .. });
+                let goes_on = matches!(result, Attempt::Skipped | Attempt::Passed { .. });
                 tried.push(result);
                 goes_on
             },
@@ -148,37 +148,37 @@ impl<'a> Bench<'a> {
     }
 
     /// Records what was tried. Only the last candidate can have failed.
-    fn take(&mut self, tried: Vec<Tried>) -> Option<Found> {
+    fn take(&mut self, tried: Vec<Attempt>) -> Option<Found> {
         for result in tried {
             match result {
-                Tried::Skipped => {}
-                Tried::Passed { hash, events } => {
+                Attempt::Skipped => {}
+                Attempt::Passed { hash, events } => {
                     if hash.is_none_or(|hash| self.passed.insert(hash)) {
                         (self.runs, self.events) = (self.runs + 1, self.events + events);
                     }
                 }
-                Tried::Fails { found, events } => {
+                Attempt::Fails { found, events } => {
                     (self.runs, self.events) = (self.runs + 1, self.events + events);
                     return Some(*found);
                 }
-                Tried::Late => self.is_late = true,
+                Attempt::Stopped => self.is_stopped = true,
             }
         }
         None
     }
 
-    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Tried {
+    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Attempt {
         let is_due = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        if self.is_late || is_due || self.stop.load(Ordering::Relaxed) {
-            return Tried::Late;
+        if self.is_stopped || is_due || self.stop.load(Ordering::Relaxed) {
+            return Attempt::Stopped;
         }
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
-            return Tried::Skipped;
+            return Attempt::Skipped;
         }
         let Outcome { failing, spent: events } = self.failure.test(&candidate, events_max);
         match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {
-            Some(failing) => Tried::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
-            None => Tried::Passed { hash, events },
+            Some(failing) => Attempt::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
+            None => Attempt::Passed { hash, events },
         }
     }
 }

@@ -6,7 +6,7 @@
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
 use contract::time::Duration;
-use explain::{Report, Twin, page, story};
+use explain::{Report, Tracee, page, story};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
@@ -102,7 +102,7 @@ impl Finding<'_> {
         folder: &Path,
         minimal: &Result<String, String>,
         registry: &Registry,
-        tracee: &dyn Fn(String) -> Option<Twin>,
+        tracee: &dyn Fn(String) -> Option<Tracee>,
     ) -> Result<Vec<String>, String> {
         let (path, temporary) = (folder.join(self.name()), folder.join(format!(".{}", self.name())));
         if path.join(FACTS).exists() {
@@ -163,7 +163,7 @@ impl Finding<'_> {
         (path, now): (&Path, &Path),
         minimal: Option<&String>,
         registry: &Registry,
-        tracee: &dyn Fn(String) -> Option<Twin>,
+        tracee: &dyn Fn(String) -> Option<Tracee>,
     ) -> Option<Report> {
         if !self.repeats() {
             return None;

@@ -1,7 +1,7 @@
 //! Tells the files of an earlier sweep from the user's own, so that a new sweep deletes only the former.
 
 use super::findings::{FACTS, MINIMAL, REPORT, TOKEN};
-use super::journal::{FAILURES, HEADER, INDEX, RESULTS, SUMMARY, absent};
+use super::journal::{FAILURES, HEADER, INDEX, RESULTS, SUMMARY, ignore_missing};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub fn clear_failures(folder: &Path) -> io::Result<()> {
         keep_edited_scenario(&failure)?;
         // The token identifies the folder, so it goes last in case this process is killed.
         for name in [MINIMAL, REPORT, FACTS, TOKEN] {
-            absent(fs::remove_file(failure.join(name)))?;
+            ignore_missing(fs::remove_file(failure.join(name)))?;
         }
         remove_if_empty(&failure)?;
     }
@@ -78,7 +78,7 @@ pub fn publish(temporary: &Path, path: &Path) -> io::Result<()> {
     }
     // The facts mark the folder as complete, so they go last.
     for name in [TOKEN, MINIMAL, REPORT, FACTS] {
-        absent(fs::rename(temporary.join(name), path.join(name)))?;
+        ignore_missing(fs::rename(temporary.join(name), path.join(name)))?;
     }
     fs::remove_dir(temporary)
 }

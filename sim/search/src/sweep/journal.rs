@@ -96,8 +96,8 @@ pub fn begin(folder: &Path, header: &Value) -> Result<BufWriter<File>, String> {
     super::folder::check(folder)?;
     let start = || -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
-        unfinish(folder)?;
-        absent(std::fs::remove_file(folder.join(RESULTS)))?;
+        remove_summary(folder)?;
+        ignore_missing(std::fs::remove_file(folder.join(RESULTS)))?;
         super::folder::clear_failures(folder)?;
         output::replace(&folder.join(HEADER), format!("{header:#}\n").as_bytes())?;
         OpenOptions::new().write(true).create(true).truncate(true).open(folder.join(RESULTS))
@@ -116,7 +116,7 @@ pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<
     super::folder::check(folder)?;
     let path = folder.join(RESULTS);
     let open = || -> io::Result<(File, File)> {
-        unfinish(folder)?;
+        remove_summary(folder)?;
         let out = OpenOptions::new().append(true).create(true).open(&path)?;
         Ok((OpenOptions::new().read(true).write(true).open(&path)?, out))
     };
@@ -164,12 +164,12 @@ pub fn replace(path: &Path, text: &str) -> Result<(), String> {
     output::replace(path, text.as_bytes()).map_err(|error| format!("cannot write {}: {error}", path.display()))
 }
 
-fn unfinish(folder: &Path) -> io::Result<()> {
-    [SUMMARY, INDEX].into_iter().try_for_each(|name| absent(std::fs::remove_file(folder.join(name))))
+fn remove_summary(folder: &Path) -> io::Result<()> {
+    [SUMMARY, INDEX].into_iter().try_for_each(|name| ignore_missing(std::fs::remove_file(folder.join(name))))
 }
 
 /// Treats a missing file or folder as removed.
-pub(super) fn absent(removed: io::Result<()>) -> io::Result<()> {
+pub(super) fn ignore_missing(removed: io::Result<()>) -> io::Result<()> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,

@@ -58,15 +58,15 @@ struct Sweep<'a> {
 /// Seeds of one scenario.
 struct Chunk {
     number: u64,
-    file: usize,
+    index: usize,
     seeds: Vec<u64>,
     /// Seeds before this one were already run before the sweep was resumed.
     first: u64,
 }
 
 /// The results of a chunk.
-struct Done {
-    file: usize,
+struct ChunkResult {
+    index: usize,
     verdicts: Result<Vec<Verdict>, String>,
     wall: Duration,
 }
@@ -83,28 +83,28 @@ impl Sweep<'_> {
         self.interrupted.load(Relaxed)
     }
 
-    fn is_closed(&self, file: usize) -> bool {
-        self.closed[file].load(Relaxed)
+    fn is_closed(&self, index: usize) -> bool {
+        self.closed[index].load(Relaxed)
     }
 
     /// The chunks from a position on, until there are no more or time is up.
     fn chunks(&self, start: Position) -> impl Iterator<Item = Chunk> {
         let numbers = (start.chunk..).take_while(|_| !self.is_interrupted() && !self.schedule.time_is_up());
         numbers.map_while(move |number| {
-            let (file, seeds) = self.schedule.chunk(number)?;
+            let (index, seeds) = self.schedule.chunk(number)?;
             let first = if number == start.chunk { start.seed } else { 0 };
-            Some(Chunk { number, file, seeds: seeds.collect(), first })
+            Some(Chunk { number, index, seeds: seeds.collect(), first })
         })
     }
 
     /// Runs a chunk, as far as its runs are still needed.
-    fn run(&self, chunk: Chunk) -> Done {
-        let Chunk { file, seeds, first, .. } = chunk;
+    fn run(&self, chunk: Chunk) -> ChunkResult {
+        let Chunk { index, seeds, first, .. } = chunk;
         let begun = Instant::now();
         let seeds = seeds.into_iter().filter(|seed| *seed >= first);
-        let wanted = seeds.take_while(|_| !self.is_interrupted() && !self.is_closed(file));
-        let verdicts = wanted.map(|seed| self.recipes[file].run(seed)).collect();
-        Done { file, verdicts, wall: begun.elapsed() }
+        let wanted = seeds.take_while(|_| !self.is_interrupted() && !self.is_closed(index));
+        let verdicts = wanted.map(|seed| self.recipes[index].run(seed)).collect();
+        ChunkResult { index, verdicts, wall: begun.elapsed() }
     }
 }
 
@@ -124,27 +124,27 @@ pub fn sweep(
         interrupted: &options.interrupted,
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
-    let tallies = Tally::for_each(&sweep.recipes, options)?;
-    let mut sums = Sums { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
-    let start = past.map_or(Ok(Some(Position::default())), |past| sums.recall(past))?;
-    let Some(start) = start else { return Ok(sums.tallies) };
+    let tallies = Tally::of_recipes(&sweep.recipes, options)?;
+    let mut totals = Totals { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
+    let start = past.map_or(Ok(Some(Position::default())), |past| totals.add_past(past))?;
+    let Some(start) = start else { return Ok(totals.tallies) };
     let watcher = RefCell::new(watcher);
-    let take = |done: Done| sums.take(done, &mut **watcher.borrow_mut());
+    let take = |done: ChunkResult| totals.take(done, &mut **watcher.borrow_mut());
     let note = |message: &str| watcher.borrow_mut().note(message);
     match &options.posting {
         Some(posting) => queue::dispatch(&sweep, start, posting, take, &note)?,
         None => parallel::in_order(options.threads(), sweep.chunks(start), |chunk| sweep.run(chunk), take),
     }
-    match sums.end {
+    match totals.end {
         Some(Err(why)) => return Err(why),
-        None if sweep.is_interrupted() => sums.tallies.iter_mut().for_each(|tally| tally.cut_short = true),
+        None if sweep.is_interrupted() => totals.tallies.iter_mut().for_each(|tally| tally.cut_short = true),
         _ => {}
     }
-    Ok(sums.tallies)
+    Ok(totals.tallies)
 }
 
 /// The totals so far.
-struct Sums<'a> {
+struct Totals<'a> {
     sweep: &'a Sweep<'a>,
     options: &'a Options,
     tallies: Vec<Tally>,
@@ -155,9 +155,9 @@ struct Sums<'a> {
     end: Option<Result<(), String>>,
 }
 
-impl Sums<'_> {
+impl Totals<'_> {
     /// Adds the results of the next chunk; `false` when the sweep is over.
-    fn take(&mut self, done: Done, watcher: &mut dyn Watcher) -> bool {
+    fn take(&mut self, done: ChunkResult, watcher: &mut dyn Watcher) -> bool {
         // A chunk that ends after the interruption may be incomplete: it is run again on resuming.
         if self.sweep.is_interrupted() {
             return false;
@@ -174,17 +174,17 @@ impl Sums<'_> {
         self.end.is_none()
     }
 
-    fn add_all(&mut self, done: Done, watcher: &mut dyn Watcher) -> Result<bool, String> {
-        self.tallies[done.file].wall += done.wall;
+    fn add_all(&mut self, done: ChunkResult, watcher: &mut dyn Watcher) -> Result<bool, String> {
+        self.tallies[done.index].wall += done.wall;
         let verdicts = done.verdicts?;
-        self.tallies[done.file].timed += verdicts.len() as u64;
+        self.tallies[done.index].timed += verdicts.len() as u64;
         for verdict in verdicts {
-            if self.tallies[done.file].is_over() {
+            if self.tallies[done.index].is_over() {
                 break;
             }
-            let seen = watcher.finished(&self.sweep.recipes[done.file].scenario, &verdict);
+            let seen = watcher.finished(&self.sweep.recipes[done.index].scenario, &verdict);
             seen.map_err(|error| format!("cannot write results: {error}"))?;
-            if !self.add(done.file, &verdict) {
+            if !self.add(done.index, &verdict) {
                 return Ok(false);
             }
         }
@@ -192,11 +192,11 @@ impl Sums<'_> {
     }
 
     /// Adds the next run; `false` when the sweep is over.
-    fn add(&mut self, file: usize, verdict: &Verdict) -> bool {
-        let tally = &mut self.tallies[file];
+    fn add(&mut self, index: usize, verdict: &Verdict) -> bool {
+        let tally = &mut self.tallies[index];
         tally.add(verdict);
         if tally.is_over() {
-            self.sweep.closed[file].store(true, Relaxed);
+            self.sweep.closed[index].store(true, Relaxed);
         }
         self.runs += 1;
         self.failed += u64::from(verdict.failed() && !tally.is_negative());
@@ -209,15 +209,15 @@ impl Sums<'_> {
     }
 
     /// Adds the runs from before the sweep was resumed. Returns where to continue, or `None` if all is done.
-    fn recall(&mut self, mut past: Past) -> Result<Option<Position>, String> {
+    fn add_past(&mut self, mut past: Past) -> Result<Option<Position>, String> {
         for number in 0.. {
-            let Some((file, seeds)) = self.sweep.schedule.chunk(number) else { break };
+            let Some((index, seeds)) = self.sweep.schedule.chunk(number) else { break };
             for seed in seeds {
-                if self.tallies[file].is_over() {
+                if self.tallies[index].is_over() {
                     break;
                 }
-                match past.next(&self.sweep.recipes[file].scenario, seed)? {
-                    Some(verdict) if self.add(file, &verdict) => {}
+                match past.next(&self.sweep.recipes[index].scenario, seed)? {
+                    Some(verdict) if self.add(index, &verdict) => {}
                     Some(_) => return Ok(None),
                     None => return Ok(Some(Position { chunk: number, seed })),
                 }

@@ -89,7 +89,7 @@ impl Default for Options {
 
 impl Options {
     /// Whether the sweep alternates between the scenarios until something other than its seeds ends it.
-    pub(super) fn goes_round(&self) -> bool {
+    pub(super) fn is_round_robin(&self) -> bool {
         self.time.is_some() || self.events.is_some() || self.until_quiet.is_some()
     }
 

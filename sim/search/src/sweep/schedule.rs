@@ -76,7 +76,7 @@ impl Schedule {
             chunk: options.chunk(),
             round: match options.changed {
                 Some(_) => changed::round(&options.portions),
-                None => (0..scenarios.len()).filter(|_| options.goes_round()).collect(),
+                None => (0..scenarios.len()).filter(|_| options.is_round_robin()).collect(),
             },
             deadline: options.time.map(|time| Instant::now() + time),
         }

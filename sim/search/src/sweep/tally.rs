@@ -73,14 +73,14 @@ pub struct Tally {
     demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
     idle: BTreeMap<Name, u64>,
-    asks: BTreeSet<FaultKind>,
+    requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
     /// How long faults may strike in a run.
-    storm: Duration,
+    safety: Duration,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
-    saved: bool,
+    is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
-    brief: bool,
+    is_brief: bool,
     /// The runs whose faults were aimed at a mark. They reach other marks than usual.
     aimed: u64,
     quiet_below: Option<f64>,
@@ -123,7 +123,7 @@ impl Group {
 #[derive(Clone, Debug)]
 struct Negative {
     defect: &'static str,
-    catcher: Option<&'static str>,
+    caught_by: Option<&'static str>,
     /// The first failure.
     found: Option<Verdict>,
     /// Whether to keep searching after it.
@@ -162,7 +162,7 @@ impl Counts {
 
 impl Tally {
     /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
-    pub(super) fn for_each(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, String> {
+    pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, String> {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
@@ -173,10 +173,10 @@ impl Tally {
     fn new(recipe: &Recipe<'_>, usual: reach::Reach, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
-        let asks: BTreeSet<FaultKind> =
+        let requested_faults: BTreeSet<FaultKind> =
             enabled().filter(|fault| fault.procedure().is_none()).map(|fault| fault.kind).collect();
-        let catcher = scenario.expect.caught_by;
-        let negative = |defect| Negative { defect, catcher, found: None, goes_on: options.all };
+        let caught_by = scenario.expect.caught_by;
+        let negative = |defect| Negative { defect, caught_by, found: None, goes_on: options.all };
         let explored = |(strategy, lessons): &(Strategy, Lessons)| Exploration {
             strategy: *strategy,
             lesson_events: lessons.events,
@@ -184,7 +184,7 @@ impl Tally {
             known: lessons.seen.count(),
             new: Seen::default(),
         };
-        let faults = asks.iter().map(|&kind| (kind, FaultCount::default())).collect();
+        let faults = requested_faults.iter().map(|&kind| (kind, FaultCount::default())).collect();
         Tally {
             demanded: scenario.expect.reached.clone(),
             usual: usual.marks,
@@ -192,11 +192,11 @@ impl Tally {
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
             explored: recipe.strategy.as_ref().map(explored),
-            asks,
+            requested_faults,
             actions: enabled().filter_map(|fault| fault.procedure()).collect(),
-            storm: scenario.limits.safety,
-            saved: scenario.saved_seed().is_some(),
-            brief: options.changed.is_some(),
+            safety: scenario.limits.safety,
+            is_regression: scenario.saved_seed().is_some(),
+            is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
             negative: scenario.expect.defect.map(negative),
             ..Tally::default()
@@ -247,12 +247,12 @@ impl Tally {
         let vacuous = if self.vacuous == 0 { String::new() } else { format!(", {} vacuous", self.vacuous) };
         let title = self.title.replace(char::is_control, " ");
         let seconds = self.virtual_time / 1_000_000_000;
-        let harshness = match self.asks.is_empty() {
+        let harshness = match self.requested_faults.is_empty() {
             true => String::new(),
             false => format!(
                 ", {} % of it under faults, {:.1} faults a run",
                 self.percent_under_faults(),
-                self.strikes_a_run()
+                self.faults_per_run()
             ),
         };
         format!(
@@ -267,7 +267,7 @@ impl Tally {
         self.time_under_faults * 100 / self.virtual_time.max(1)
     }
 
-    fn strikes_a_run(&self) -> f64 {
+    fn faults_per_run(&self) -> f64 {
         self.counts.faults.values().map(|count| count.asked).sum::<u64>() as f64 / self.counts.runs.max(1) as f64
     }
 
@@ -315,18 +315,18 @@ impl Tally {
                 counted(runs, "run")
             )
         });
-        warned.into_iter().chain(self.mildness()).chain(self.idleness()).collect()
+        warned.into_iter().chain(self.few_faults_warning()).chain(self.idle_oracle_warnings()).collect()
     }
 
     /// Says so if hardly any fault struck. Many such runs prove little.
-    fn mildness(&self) -> Option<String> {
-        let each = self.strikes_a_run();
-        if self.saved || self.is_negative() || self.asks.is_empty() || each >= 1.0 {
+    fn few_faults_warning(&self) -> Option<String> {
+        let each = self.faults_per_run();
+        if self.is_regression || self.is_negative() || self.requested_faults.is_empty() || each >= 1.0 {
             return None;
         }
-        let (lasted, storm) = (self.virtual_time as f64 / 1e9 / self.counts.runs as f64, self.storm.as_secs_f64());
-        let remedy = if lasted < storm {
-            format!("the work was done after {lasted:.1} s, and faults may strike for {storm} s: raise `requests`, or")
+        let (lasted, safety) = (self.virtual_time as f64 / 1e9 / self.counts.runs as f64, self.safety.as_secs_f64());
+        let remedy = if lasted < safety {
+            format!("the work was done after {lasted:.1} s, and faults may strike for {safety} s: raise `requests`, or")
         } else {
             "to prove more,".to_owned()
         };
@@ -334,9 +334,9 @@ impl Tally {
     }
 
     /// Names the oracles that judged nothing in most runs. If it was in all, the result says so.
-    fn idleness(&self) -> Vec<String> {
+    fn idle_oracle_warnings(&self) -> Vec<String> {
         let passed = self.passed;
-        let often = self.idle.iter().filter(|(_, runs)| !self.saved && **runs * 2 > passed && **runs < passed);
+        let often = self.idle.iter().filter(|(_, runs)| !self.is_regression && **runs * 2 > passed && **runs < passed);
         let line = |(oracle, runs): (&Name, &u64)| {
             format!(
                 "oracle {oracle} judged nothing in {runs} of {}: give them more to do (`requests`)",
@@ -375,13 +375,13 @@ impl Tally {
 
     /// Whether its runs show what the scenario normally reaches.
     pub fn is_typical(&self) -> bool {
-        !self.saved && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
+        !self.is_regression && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
     }
 
     /// Names the marks that should have been reached, and were not.
-    fn silences(&self) -> impl Iterator<Item = String> {
+    fn missing_marks(&self) -> impl Iterator<Item = String> {
         let (runs, is_silent) = (self.counts.runs, |mark: &str| !self.reached.contains_key(mark));
-        let demanded = self.demanded.iter().filter(move |mark| !self.brief && is_silent(mark)).map(move |mark| {
+        let demanded = self.demanded.iter().filter(move |mark| !self.is_brief && is_silent(mark)).map(move |mark| {
             let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
             let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
             format!("mark {mark} of `expect.reached` was not reached in {}{hint}", counted(runs, "run"))
@@ -410,11 +410,11 @@ impl Tally {
         if self.cut_short {
             return (Exit::Vacuous, vec![self.interruption()]);
         }
-        if self.saved {
+        if self.is_regression {
             return (Exit::Passed, Vec::new());
         }
         let Counts { runs, faults, .. } = &self.counts;
-        let unmet = self.asks.iter().filter(|kind| faults.get(kind).is_none_or(|count| count.fired == 0));
+        let unmet = self.requested_faults.iter().filter(|kind| faults.get(kind).is_none_or(|count| count.fired == 0));
         let unmet = unmet.map(|kind| {
             format!(
                 "fault {} never took effect in {}: ask for it more often, or run more seeds",
@@ -432,29 +432,31 @@ impl Tally {
         }));
         let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
         let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {}", counted(runs, "run")));
-        let why: Vec<String> = unmet.chain(idle).filter(|_| !self.brief).chain(self.silences()).collect();
+        let why: Vec<String> = unmet.chain(idle).filter(|_| !self.is_brief).chain(self.missing_marks()).collect();
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 }
 
 impl Negative {
     fn outcome(&self, runs: u64) -> (Exit, Vec<String>) {
-        let (defect, catcher) = (self.defect, self.catcher.unwrap_or("any oracle"));
+        let (defect, caught_by) = (self.defect, self.caught_by.unwrap_or("any oracle"));
         let Some(found) = &self.found else {
             return (
                 Exit::Violated,
-                vec![format!("defect {defect} was missed by {catcher} in {}", counted(runs, "seed"))],
+                vec![format!("defect {defect} was missed by {caught_by} in {}", counted(runs, "seed"))],
             );
         };
         let by = found.oracle.as_deref().unwrap_or(found.exit.word());
-        if self.catcher.is_none_or(|catcher| catcher == by) {
+        if self.caught_by.is_none_or(|caught_by| caught_by == by) {
             return (
                 Exit::Passed,
                 vec![format!("defect {defect} caught by {by} after {} (seed {})", counted(runs, "seed"), found.seed)],
             );
         }
-        let why =
-            format!("defect {defect} was to be caught by {catcher}, but seed {} was first stopped by {by}", found.seed);
+        let why = format!(
+            "defect {defect} was to be caught by {caught_by}, but seed {} was first stopped by {by}",
+            found.seed
+        );
         (Exit::Violated.or_graver(found.exit), vec![why])
     }
 }

@@ -11,7 +11,7 @@ use scenario::Exit;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::crash_points::{
-    Background, Base, Boundary, Certificate, Count, CrashKind, CrashPoint, Failure, Group, STRIKES, replay,
+    Background, Base, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group, replay,
 };
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
 }
 
 /// Reports a base run that cannot be certified.
-pub fn not_struck(session: &mut Session<'_, '_>, base: &Base<'_>, as_json: bool) -> Exit {
+pub fn uncertifiable(session: &mut Session<'_, '_>, base: &Base<'_>, as_json: bool) -> Exit {
     let verdict = &base.verdict;
     let exit = if verdict.failed() { verdict.exit } else { Exit::Vacuous };
     let seen = base.seen_at();
@@ -90,7 +90,7 @@ pub fn certificate(
     let (console, variants, seconds) = (&mut *session.console, args.options.variants, wall.as_secs_f64());
     if args.json {
         let mut object = object(base, exit, &command);
-        let counts = |group: Group| STRIKES.into_iter().zip(group).map(|((name, _), count)| (name, json!(count)));
+        let counts = |group: Group| CRASH_KINDS.into_iter().zip(group).map(|((name, _), count)| (name, json!(count)));
         let group = |((what, process), group): (&(EffectKind, String), &Group)| -> Value {
             let whose = [("effect", json!(what.word())), ("process", json!(process))];
             whose.into_iter().chain(counts(*group)).collect()
@@ -103,15 +103,15 @@ pub fn certificate(
         object["groups"] = certificate.tally.groups.iter().map(group).collect();
         object["second"] = json!({ "tried": tried, "of": of });
         object["variants"] = variants.into();
-        object["failure"] = failure.map(|(verdict, struck)| failure_object(verdict, &struck)).into();
+        object["failure"] = failure.map(|(verdict, crashes)| failure_object(verdict, &crashes)).into();
         console.say(object);
         return exit;
     }
     table(console, certificate);
-    if let Some((verdict, struck)) = failure {
+    if let Some((verdict, crashes)) = failure {
         let word = console.paint(Tone::Bad, "NOT RECOVERED");
         console.say(format!("{word}  first after {}:", counted(certificate.runs, "run")));
-        struck.into_iter().for_each(|line| console.say(format!("  {line}")));
+        crashes.into_iter().for_each(|line| console.say(format!("  {line}")));
         show::end(console, "  ", verdict);
     } else {
         summary(console, base, certificate, variants);
@@ -185,13 +185,13 @@ pub fn in_words(boundary: &Boundary, point: &CrashPoint, base: &Base<'_>) -> Str
 }
 
 fn table(console: &mut Console<'_>, certificate: &Certificate) {
-    for ((_, name), Count { recovered, of }) in STRIKES.into_iter().zip(certificate.tally.sum()) {
+    for ((_, name), Count { recovered, of }) in CRASH_KINDS.into_iter().zip(certificate.tally.sum()) {
         let line = format!("{name:<32} {recovered:>7} of {of:<7} recovered");
         if recovered == of { console.say(line) } else { console.say_as(Tone::Bad, line) }
     }
     console.say("");
     let short = |name: &str| name.replace("process ", "").replace("power loss", "power");
-    let cells = STRIKES.map(|(_, name)| format!("{:>16}", short(name)));
+    let cells = CRASH_KINDS.map(|(_, name)| format!("{:>16}", short(name)));
     console.say_as(Tone::Strong, format!("{:<9} {:<18}{}", "effect", "process", cells.concat()));
     for ((what, role), group) in &certificate.tally.groups {
         let cells = group.map(|Count { recovered, of }| format!("{:>16}", format!("{recovered}/{of}")));

@@ -4,7 +4,7 @@
 
 use super::message::{Outcome, Range};
 use super::{Keep, Posted, Posting, RECOVERED};
-use crate::sweep::{Chunk, Done, Position, Sweep};
+use crate::sweep::{Chunk, ChunkResult, Position, Sweep};
 use contract::time::Duration;
 use scenario::verdict::Verdict;
 use std::cell::RefCell;
@@ -15,11 +15,11 @@ use std::time::Instant;
 /// how many results wait in memory.
 const AHEAD_MAX: usize = 1_024;
 /// How often the queue is asked for results.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 /// After this long without a result, all awaited ranges are posted again; the queue ignores those it still has.
 const QUIET_MAX: Duration = Duration::from_secs(15);
 /// How long to retry when the queue cannot be reached.
-const PATIENCE: Duration = Duration::from_secs(60);
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
@@ -29,13 +29,14 @@ pub fn dispatch(
     sweep: &Sweep<'_>,
     start: Position,
     posting: &Posting,
-    take: impl FnMut(Done) -> bool,
+    take: impl FnMut(ChunkResult) -> bool,
     note: &dyn Fn(&str),
 ) -> Result<(), String> {
-    let (chunks, id, heard) = (sweep.chunks(start), posting.sweep(), Instant::now());
+    let (chunks, id, last_activity) = (sweep.chunks(start), posting.sweep(), Instant::now());
     let (awaited, done, next) = (BTreeMap::new(), BTreeMap::new(), start.chunk);
     let outage = Outage { note, why: RefCell::default() };
-    let mut dispatcher = Dispatcher { sweep, posting, id, chunks, awaited, done, next, take, last: 0, heard, outage };
+    let mut dispatcher =
+        Dispatcher { sweep, posting, id, chunks, awaited, done, next, take, last: 0, last_activity, outage };
     let stop = dispatcher.run();
     let keep = if matches!(stop, Stop::Done) { Keep::Nothing } else { Keep::Results };
     // An error does not matter: ranges that stay in the queue only cost workers time.
@@ -61,14 +62,14 @@ struct Dispatcher<'a, Chunks, Take> {
     /// Posted ranges by number.
     awaited: BTreeMap<u64, Chunk>,
     /// Results that wait for an earlier one.
-    done: BTreeMap<u64, Done>,
+    done: BTreeMap<u64, ChunkResult>,
     /// The number of the chunk that is taken next.
     next: u64,
     take: Take,
     /// The position in the queue of the last result that was seen.
     last: u64,
     /// When a result was last seen, or all ranges were posted.
-    heard: Instant,
+    last_activity: Instant,
     outage: Outage<'a>,
 }
 
@@ -88,9 +89,9 @@ impl Outage<'_> {
     }
 }
 
-impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, Chunks, Take> {
+impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatcher<'_, Chunks, Take> {
     fn run(&mut self) -> Stop {
-        let mut going = self.patiently(Self::open).map(drop);
+        let mut going = self.with_retries(Self::open).map(drop);
         while going.is_ok() {
             going = self.post().and_then(|()| self.collect());
         }
@@ -102,14 +103,14 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
         while self.awaited.len() + self.done.len() < AHEAD_MAX
             && let Some(chunk) = self.chunks.next()
         {
-            let (number, file) = (chunk.number, chunk.file);
-            if chunk.seeds.is_empty() || self.sweep.is_closed(file) {
-                self.finish(number, file, Vec::new(), Duration::ZERO)?;
+            let (number, index) = (chunk.number, chunk.index);
+            if chunk.seeds.is_empty() || self.sweep.is_closed(index) {
+                self.finish(number, index, Vec::new(), Duration::ZERO)?;
                 continue;
             }
             self.awaited.insert(number, chunk);
             // An earlier sweep with the same header, which was interrupted, may have left its result.
-            match self.patiently(|this| this.posting.queue.result(&this.id, number))? {
+            match self.with_retries(|this| this.posting.queue.result(&this.id, number))? {
                 Some(posted) => self.hand_over(&posted)?,
                 None => self.submit(number)?,
             }
@@ -119,8 +120,8 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
 
     fn submit(&self, number: u64) -> Result<(), Stop> {
         let Some(chunk) = self.awaited.get(&number) else { return Ok(()) };
-        let body = Range::new(number, &self.sweep.recipes[chunk.file].scenario, &chunk.seeds).write();
-        self.patiently(|this| this.posting.queue.submit(&this.id, number, &body))
+        let body = Range::new(number, &self.sweep.recipes[chunk.index].scenario, &chunk.seeds).write();
+        self.with_retries(|this| this.posting.queue.submit(&this.id, number, &body))
     }
 
     /// Takes the next result, or waits a little for it.
@@ -134,18 +135,18 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
         }
         match self.outage.see(self.posting.queue.next_result(&self.id, self.last)) {
             Ok(Some(posted)) => {
-                (self.last, self.heard) = (posted.place, Instant::now());
+                (self.last, self.last_activity) = (posted.place, Instant::now());
                 self.hand_over(&posted)
             }
-            Ok(None) if self.heard.elapsed() < QUIET_MAX => {
-                std::thread::sleep(LOOK_EVERY);
+            Ok(None) if self.last_activity.elapsed() < QUIET_MAX => {
+                std::thread::sleep(POLL_EVERY);
                 Ok(())
             }
             Ok(None) => {
-                self.heard = Instant::now();
+                self.last_activity = Instant::now();
                 self.restore()
             }
-            Err(why) if self.heard.elapsed() > PATIENCE => Err(Stop::Failed(why)),
+            Err(why) if self.last_activity.elapsed() > OUTAGE_TIMEOUT => Err(Stop::Failed(why)),
             Err(_) => {
                 std::thread::sleep(RETRY_EVERY);
                 self.restore()
@@ -160,7 +161,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
     /// Opens the sweep again and reposts all awaited ranges. If the queue has lost its results, it numbers new ones
     /// from the start.
     fn restore(&mut self) -> Result<(), Stop> {
-        if self.patiently(Self::open)? < self.last {
+        if self.with_retries(Self::open)? < self.last {
             self.last = 0;
         }
         self.awaited.keys().try_for_each(|number| self.submit(*number))
@@ -168,10 +169,10 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
 
     /// Withdraws posted ranges of scenarios that need no more runs.
     fn withdraw(&mut self) -> Result<(), Stop> {
-        let closed = self.awaited.extract_if(.., |_, chunk| self.sweep.is_closed(chunk.file));
+        let closed = self.awaited.extract_if(.., |_, chunk| self.sweep.is_closed(chunk.index));
         for (number, chunk) in closed.collect::<Vec<_>>() {
-            self.patiently(|this| this.posting.queue.withdraw(&this.id, number))?;
-            self.finish(number, chunk.file, Vec::new(), Duration::ZERO)?;
+            self.with_retries(|this| this.posting.queue.withdraw(&this.id, number))?;
+            self.finish(number, chunk.index, Vec::new(), Duration::ZERO)?;
         }
         Ok(())
     }
@@ -179,12 +180,12 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
     /// Processes a result from the queue. Ignores one that is not awaited, which is a duplicate.
     fn hand_over(&mut self, posted: &Posted) -> Result<(), Stop> {
         let number = posted.range;
-        let Some(Chunk { file, seeds, first, .. }) = self.awaited.remove(&number) else { return Ok(()) };
-        let scenario = &self.sweep.recipes[file].scenario;
+        let Some(Chunk { index, seeds, first, .. }) = self.awaited.remove(&number) else { return Ok(()) };
+        let scenario = &self.sweep.recipes[index].scenario;
         match Outcome::read(&posted.body, scenario, &seeds) {
             Ok((mut verdicts, wall)) => {
                 verdicts.retain(|verdict| verdict.seed >= first);
-                self.finish(number, file, verdicts, wall)
+                self.finish(number, index, verdicts, wall)
             }
             Err(why) => {
                 // Deletes the result, so that the next attempt does not find it.
@@ -197,8 +198,8 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
     }
 
     /// Stores a finished chunk, and passes on all that are next in order.
-    fn finish(&mut self, number: u64, file: usize, verdicts: Vec<Verdict>, wall: Duration) -> Result<(), Stop> {
-        self.done.insert(number, Done { file, verdicts: Ok(verdicts), wall });
+    fn finish(&mut self, number: u64, index: usize, verdicts: Vec<Verdict>, wall: Duration) -> Result<(), Stop> {
+        self.done.insert(number, ChunkResult { index, verdicts: Ok(verdicts), wall });
         while let Some(done) = self.done.remove(&self.next) {
             self.next += 1;
             if !(self.take)(done) {
@@ -209,11 +210,11 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(Done) -> bool> Dispatcher<'_, C
     }
 
     /// Retries for a while. Opens the sweep again before each retry, because a restarted server may have forgotten it.
-    fn patiently<T>(&self, attempt: impl Fn(&Self) -> Result<T, String>) -> Result<T, Stop> {
+    fn with_retries<T>(&self, attempt: impl Fn(&Self) -> Result<T, String>) -> Result<T, Stop> {
         let start = Instant::now();
         loop {
             match self.outage.see(attempt(self)) {
-                Err(_) if start.elapsed() < PATIENCE && !self.sweep.is_interrupted() => {
+                Err(_) if start.elapsed() < OUTAGE_TIMEOUT && !self.sweep.is_interrupted() => {
                     std::thread::sleep(RETRY_EVERY);
                 }
                 outcome => return outcome.map_err(Stop::Failed),

@@ -19,7 +19,7 @@ use std::time::Instant;
 /// How long a thread waits for a range before it looks for other sweeps and for Ctrl-C.
 const WAIT: Duration = Duration::from_secs(1);
 /// How long to retry when the queue cannot be reached.
-const PATIENCE: Duration = Duration::from_secs(60);
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A seed may run four times: alone, again, and twice in lock-step. A lease covers that many run limits.
 const RUNS_A_SEED: u32 = 4;
 /// The time of a run that has no limit: a year.
@@ -91,19 +91,19 @@ struct Named {
 
 /// What the threads of a worker share.
 #[derive(Default)]
-struct Known<'a> {
+struct Shared<'a> {
     /// For each open sweep, how its scenarios are run, or why they cannot be run here.
     sweeps: BTreeMap<String, Result<Arc<Vec<Recipe<'a>>>, String>>,
     /// Since when the queue has been unreachable.
-    trouble: Option<Instant>,
+    outage_since: Option<Instant>,
     /// Whether the end of an outage is still to be reported.
     has_recovered: bool,
 }
 
-impl Known<'_> {
+impl Shared<'_> {
     /// Calls that began at this time have succeeded. Those that began before an outage say nothing about its end.
     fn reached(&mut self, began: Instant) {
-        self.has_recovered |= self.trouble.take_if(|since| *since < began).is_some();
+        self.has_recovered |= self.outage_since.take_if(|since| *since < began).is_some();
     }
 }
 
@@ -117,13 +117,13 @@ struct Round {
 impl<'a> Worker<'a> {
     /// Works until it is interrupted, or idle for too long. Calls `tell` about once a second or more often.
     pub fn work(&self, tell: &mut dyn FnMut(Option<News>)) -> Result<(), Trouble> {
-        let known = Mutex::new(Known::default());
+        let shared = Mutex::new(Shared::default());
         let rounds = std::iter::repeat(()).take_while(|()| !self.interrupted.load(Relaxed));
         let (mut busy, mut ended) = (Instant::now(), Ok(()));
         parallel::in_order(
             self.jobs,
             rounds,
-            |()| self.round(&known),
+            |()| self.round(&shared),
             |round| {
                 match round {
                     Ok(Round { news, has_recovered }) => {
@@ -135,7 +135,7 @@ impl<'a> Worker<'a> {
                         }
                         tell(news);
                     }
-                    Err(trouble) => ended = Err(trouble),
+                    Err(error) => ended = Err(error),
                 }
                 ended.is_ok() && self.idle.is_none_or(|idle| busy.elapsed() < idle)
             },
@@ -144,45 +144,47 @@ impl<'a> Worker<'a> {
     }
 
     /// Runs a range, if one is available soon. Tolerates a queue that is unreachable for a while.
-    fn round(&self, known: &Mutex<Known<'a>>) -> Result<Round, Trouble> {
+    fn round(&self, shared: &Mutex<Shared<'a>>) -> Result<Round, Trouble> {
         let began = Instant::now();
-        let served = self.serve_any(known);
-        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+        let served = self.serve_any(shared);
+        let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
         match served {
-            Err(Trouble::Lost(why)) if known.trouble.get_or_insert_with(Instant::now).elapsed() <= PATIENCE => {
-                drop(known);
+            Err(Trouble::Lost(why))
+                if shared.outage_since.get_or_insert_with(Instant::now).elapsed() <= OUTAGE_TIMEOUT =>
+            {
+                drop(shared);
                 std::thread::sleep(WAIT);
                 Ok(Round { news: Some(News::Note(format!("{why}; trying again"))), has_recovered: false })
             }
             served => {
                 let news = served?;
-                known.reached(began);
-                Ok(Round { news, has_recovered: std::mem::take(&mut known.has_recovered) })
+                shared.reached(began);
+                Ok(Round { news, has_recovered: std::mem::take(&mut shared.has_recovered) })
             }
         }
     }
 
-    fn serve_any(&self, known: &Mutex<Known<'a>>) -> Result<Option<News>, Trouble> {
+    fn serve_any(&self, shared: &Mutex<Shared<'a>>) -> Result<Option<News>, Trouble> {
         let open = self.queue.sweeps()?;
         let mut mine = Vec::new();
         {
             // Each sweep is prepared only once: the other threads wait for it.
-            let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-            known.sweeps.retain(|id, _| open.contains(id));
+            let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
+            shared.sweeps.retain(|id, _| open.contains(id));
             for id in open {
-                if !known.sweeps.contains_key(&id) {
+                if !shared.sweeps.contains_key(&id) {
                     let Some(header) = self.queue.header(&id)? else { continue };
                     let prepared = self.prepare(&header).map(Arc::new);
                     let refused = prepared.as_ref().err().cloned();
-                    known.sweeps.insert(id.clone(), prepared);
+                    shared.sweeps.insert(id.clone(), prepared);
                     if let Some(why) = refused {
                         return Ok(Some(News::Note(why)));
                     }
                 }
-                mine.extend(known.sweeps[&id].as_ref().ok().map(|recipes| (id, Arc::clone(recipes))));
+                mine.extend(shared.sweeps[&id].as_ref().ok().map(|recipes| (id, Arc::clone(recipes))));
             }
             if mine.is_empty()
-                && let Some(why) = known.sweeps.values().find_map(|sweep| sweep.as_ref().err())
+                && let Some(why) = shared.sweeps.values().find_map(|sweep| sweep.as_ref().err())
             {
                 return Err(Trouble::Refused(why.clone()));
             }
@@ -194,7 +196,7 @@ impl<'a> Worker<'a> {
             let began = Instant::now();
             if let Some(lease) = self.queue.take(&id, WAIT)? {
                 // Running the range may take longer than the worker's patience.
-                known.lock().unwrap_or_else(PoisonError::into_inner).reached(began);
+                shared.lock().unwrap_or_else(PoisonError::into_inner).reached(began);
                 return Ok(self.serve(&recipes, &*lease)?);
             }
         }
