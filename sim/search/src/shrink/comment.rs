@@ -19,7 +19,7 @@ pub fn comments(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Opti
     Comments { head: head(origin, shrunk, last, stall), faults }
 }
 
-/// What the longer limit has shown about a stall.
+/// Says whether a stall outlasts the longer limit.
 pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
     let longer = seconds(nanos(origin.limits.liveness).saturating_mul(STALL_FACTOR.into()));
     if is_stuck {
@@ -35,24 +35,23 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
     lines.extend(stall.into_iter().flat_map(wrapped));
-    let rows = shrunk.before.rows().into_iter().zip(shrunk.after.rows());
-    let left = rows.filter(|((_, before), _)| *before > 0).map(|((name, before), (_, after))| {
-        if before == after { format!("{name} {before}") } else { format!("{name} {before} -> {after}") }
-    });
-    let left = left.collect::<Vec<_>>().join(", ");
-    lines.extend(wrapped(&format!("Shrunk from {}, seed {}: {left}.", origin.path, shrunk.seed)));
-    let runs = shrunk.runs;
+    let mut sizes = Vec::new();
+    for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
+        match before {
+            0 => {}
+            _ if before == after => sizes.push(format!("{name} {before}")),
+            _ => sizes.push(format!("{name} {before} -> {after}")),
+        }
+    }
+    lines.extend(wrapped(&format!("Shrunk from {}, seed {}: {}.", origin.path, shrunk.seed, sizes.join(", "))));
+    let runs = counted(shrunk.runs, "run");
     lines.extend(wrapped(&if shrunk.minimal {
         format!(
-            "Certified 1-minimal by {}: no single fault, occurrence, message, request, client or knob can go \
-             without losing the failure, lengthening the run or leaving what the original scenario allows.",
-            counted(runs, "run")
+            "Certified 1-minimal by {runs}: no single fault, occurrence, message, request, client or knob can go \
+             without losing the failure, lengthening the run or leaving what the original scenario allows."
         )
     } else {
-        format!(
-            "Not certified 1-minimal: the search was stopped after {}. This is the smallest so far.",
-            counted(runs, "run")
-        )
+        format!("Not certified 1-minimal: the search was stopped after {runs}. This is the smallest so far.")
     }));
     lines
 }
@@ -72,12 +71,15 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
     let kind = scenario.faults[slot as usize].kind;
     let mut lines = Vec::new();
     for decision in &mine {
-        let (at, node) = (seconds(decision.at), &world.plan().nodes[decision.node.0 as usize].name);
+        let at = seconds(decision.at);
+        let node = &world.plan().nodes[decision.node.0 as usize].name;
         if !decision.message {
-            let (lasts, healed) = (nanos(world.lasting(decision)), nanos(scenario.limits.safety));
-            let end = match decision.at.saturating_add(lasts) > healed && !scenario.swarm.liveness {
-                true => "until the run is healed".to_owned(),
-                false => format!("for {}", seconds(lasts)),
+            let lasts = nanos(world.lasting(decision));
+            let healed = nanos(scenario.limits.safety);
+            let end = if decision.at.saturating_add(lasts) > healed && !scenario.swarm.liveness {
+                "until the run is healed".to_owned()
+            } else {
+                format!("for {}", seconds(lasts))
             };
             lines.extend(wrapped(&format!("At {at} on {node}, {end}: {}.", kind.about())));
         } else if scenario.faults[slot as usize].messages.is_some() {
@@ -101,15 +103,10 @@ fn seconds(nanos: u64) -> String {
 fn wrapped(text: &str) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split_whitespace() {
-        let last = lines.len() - 1;
-        if lines[last].len() + 1 + word.len() > WIDTH && !lines[last].is_empty() {
-            lines.push(word.to_owned());
-        } else {
-            let line = &mut lines[last];
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
+        match lines.last_mut() {
+            Some(line) if line.is_empty() => line.push_str(word),
+            Some(line) if line.len() + 1 + word.len() <= WIDTH => *line += &format!(" {word}"),
+            _ => lines.push(word.to_owned()),
         }
     }
     lines

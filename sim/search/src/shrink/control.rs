@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 /// Seeds tried for one amount of work, because a bug may show in some runs without any fault.
 const SEEDS: u64 = 3;
 
-/// What a run has to do, and the time that it gets before it is healed.
+/// The work of a run, and the time that it gets before it is healed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Work {
     requests: u64,
@@ -27,7 +27,7 @@ pub struct Controls<'a> {
     registry: &'a Registry,
     /// The failing run without its faults.
     fault_free: Scenario,
-    /// From when on the original scenario heals some of its runs anyway.
+    /// The earliest time at which the original scenario heals a run or a copy of it.
     healed_from: Duration,
     passed: Mutex<BTreeMap<Work, bool>>,
 }
@@ -45,14 +45,17 @@ impl<'a> Controls<'a> {
 
     /// Whether there is evidence that the candidate's work can be finished.
     pub fn vouch_for(&self, candidate: &Scenario) -> bool {
-        let (work, whole) = (self.work(candidate), self.work(&self.fault_free));
-        let unhurried = Work { safety: whole.safety, ..work.clone() };
-        if work == whole {
+        let work = self.work(candidate);
+        let original = self.work(&self.fault_free);
+        if work == original {
             return true;
         }
-        // If the bug needs no fault, it may be what fails the control. Then the smaller ones have to do.
-        (unhurried == whole || self.is_ample(&unhurried))
-            && (self.passes(&work) || work == unhurried && !self.passes(&whole))
+        let unhurried = Work { safety: original.safety, ..work.clone() };
+        if unhurried != original && !self.is_ample(&unhurried) {
+            return false;
+        }
+        // A bug that needs no fault may fail the control too. Then the smaller controls of `is_ample` have to do.
+        self.passes(&work) || (work == unhurried && !self.passes(&original))
     }
 
     fn work(&self, scenario: &Scenario) -> Work {
@@ -77,7 +80,8 @@ impl<'a> Controls<'a> {
             return *passed;
         }
         let mut control = self.fault_free.clone();
-        (control.limits.requests, control.limits.safety) = (work.requests, work.safety);
+        control.limits.requests = work.requests;
+        control.limits.safety = work.safety;
         for (group, count) in control.groups.iter_mut().zip(&work.counts) {
             group.count = *count;
         }

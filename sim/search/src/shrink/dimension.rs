@@ -10,7 +10,7 @@ use scenario::file::{FaultAsk, Group, Hardware, Scenario};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// The storm is shortened in steps of this many nanoseconds.
+/// The safety phase is shortened in steps of this many nanoseconds.
 const SAFETY_STEP: u64 = 100_000_000;
 
 /// One kind of item that can be removed from a scenario.
@@ -35,7 +35,7 @@ impl Dimension {
     }
 }
 
-/// What the items of a dimension are.
+/// Whether it matters which items of a dimension are removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// They are distinct.
@@ -107,10 +107,14 @@ pub const KNOBS: Dimension = list(
 pub const TIMING: Dimension = list(
     "timing",
     |scenario| resets(scenario).len(),
-    |scenario, gone| resets(scenario)[gone.clone()].iter().for_each(|end| end(scenario)),
+    |scenario, gone| {
+        for reset in &resets(scenario)[gone.clone()] {
+            reset(scenario);
+        }
+    },
 );
 
-/// The time in which faults strike, in steps.
+/// The length of the safety phase, in steps.
 pub const SAFETY_PHASE: Dimension = Dimension {
     name: "storm",
     shape: Shape::Number,
@@ -153,6 +157,7 @@ fn remove_named<T: Ord>(
     });
 }
 
+/// The number of nodes that a group can lose.
 fn spare(group: &Group) -> usize {
     if group.role.kind == RoleKind::Workload && !group.is_command() { group.count.saturating_sub(1) } else { 0 }
 }
@@ -165,11 +170,11 @@ fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
         group.count -= gone.end.min(end).saturating_sub(gone.start.max(first));
         first = end;
     }
-    settle(&before, scenario);
+    renumber_nodes(&before, scenario);
 }
 
 /// Renumbers the nodes after groups have shrunk, and removes faults that refer only to nodes that are gone.
-fn settle(before: &Scenario, after: &mut Scenario) {
+fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
     let old = before.node_names();
     let new = after.node_names();
     let moved = |node: &NodeId| {
@@ -216,10 +221,10 @@ fn narrow(span: &mut Span) {
 
 /// The resets that would change this scenario.
 fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
-    let is_there = |end: &fn(&mut Scenario)| {
+    let has_effect = |reset: &fn(&mut Scenario)| {
         let mut even = scenario.settings();
-        end(&mut even);
+        reset(&mut even);
         (&even.hardware, even.limits, even.swarm) != (&scenario.hardware, scenario.limits, scenario.swarm)
     };
-    RESETS.into_iter().filter(is_there).collect()
+    RESETS.into_iter().filter(has_effect).collect()
 }

@@ -16,7 +16,7 @@ use scenario::file::{FaultAsk, Group, Hardware, Scenario};
 use scenario::liveness;
 use scenario::units::Bounds;
 
-/// What the original scenario allows.
+/// The original scenario, as a limit for candidates.
 #[derive(Clone, Copy)]
 pub struct Envelope<'a>(pub &'a Scenario);
 
@@ -50,14 +50,17 @@ impl Envelope<'_> {
     /// Whether each fault of the candidate can be attributed to an original one, so that the occurrences of each
     /// original fault keep their distance and their limit. One crash at a time must not become two at once.
     pub fn allows_injections(self, candidate: &Scenario, injections: &[Injection]) -> bool {
-        let enabled = candidate.faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled());
-        let claim = |(slot, fault): (usize, &FaultAsk)| Claim {
-            sources: self.sources(candidate, fault),
-            injections: injections.iter().filter(|it| it.slot() == slot && !it.decision.message).copied().collect(),
-        };
-        let claims: Vec<Claim> = enabled.map(claim).collect();
-        claims.iter().all(|claim| !claim.sources.is_empty())
-            && self.attribute(&claims, &mut vec![Vec::new(); self.0.faults.len()], &mut { BACKTRACKS_MAX })
+        let mut claims = Vec::new();
+        for (slot, fault) in candidate.faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled()) {
+            let sources = self.sources(candidate, fault);
+            if sources.is_empty() {
+                return false;
+            }
+            let own = injections.iter().filter(|it| it.slot() == slot && !it.decision.message);
+            claims.push(Claim { sources, injections: own.copied().collect() });
+        }
+        let mut backtracks = BACKTRACKS_MAX;
+        self.attribute(&claims, &mut vec![Vec::new(); self.0.faults.len()], &mut backtracks)
     }
 
     /// The values that a knob of this group may take.
@@ -81,10 +84,8 @@ impl Envelope<'_> {
     /// A system keeps its nodes: with fewer replicas, or without a role, it need not survive the same faults.
     fn allows_group(self, index: usize, group: &Group) -> bool {
         let is_allowed = |knob: &Knob| {
-            includes(
-                self.range(index, knob),
-                group.set.get(knob.name).copied().unwrap_or(Bounds::exactly(knob.default)),
-            )
+            let value = group.set.get(knob.name).copied().unwrap_or(Bounds::exactly(knob.default));
+            includes(self.range(index, knob), value)
         };
         (group.role.kind == RoleKind::Workload || group.count == self.0.groups[index].count)
             && group.role.knobs.iter().all(is_allowed)
@@ -139,7 +140,8 @@ impl Envelope<'_> {
 
     /// The ID that a node had before clients were removed.
     fn original_id(self, candidate: &Scenario, node: NodeId) -> Option<NodeId> {
-        let (mut index, mut first) = (node.0 as usize, 0);
+        let mut index = node.0 as usize;
+        let mut first = 0;
         for (mine, theirs) in candidate.groups.iter().zip(&self.0.groups) {
             if index < mine.count {
                 return Some(NodeId((first + index) as u32));

@@ -18,7 +18,8 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.limits.restart = drawn.settings.restart;
     explicit.limits.safety = drawn.safety;
     // Two things still depend on the seed: which choices are taken, and around which cores copies are healed.
-    let (choices, liveness) = (drawn.settings.choices, scenario.swarm.liveness);
+    let choices = drawn.settings.choices;
+    let liveness = scenario.swarm.liveness;
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups =
@@ -30,9 +31,10 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     }
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
-        *fault = match drawn.present[slot] {
-            true => FaultAsk { key: Some(drawn.settings.fault_key(slot)), ..fault.drawn(spec) },
-            false => disabled(fault, scenario.quiet()),
+        *fault = if drawn.present[slot] {
+            FaultAsk { key: Some(drawn.settings.fault_key(slot)), ..fault.drawn(spec) }
+        } else {
+            disabled(fault, scenario.quiet())
         };
     }
     // No copy is healed before the earliest `every` of a file, and writing the drawn ones out must not move that moment.

@@ -37,7 +37,7 @@ pub struct Outcome {
     pub spent: u64,
 }
 
-/// A run, with what only its engine knew.
+/// A finished run, with details that its verdict lacks.
 struct Observed {
     finished: Finished,
     failing: Failing,
@@ -96,6 +96,7 @@ impl<'a> Failure<'a> {
         let stalls_alike = |original: &Stall| {
             stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
         };
+        // The last two checks make further runs, so they come last.
         let is_same = finished.verdict.signature == self.verdict.signature
             && failing.events <= events_max
             && self.envelope.allows_injections(candidate, &failing.injections)
@@ -109,6 +110,7 @@ impl<'a> Failure<'a> {
         !self.is_stuck || self.outlasts(candidate)
     }
 
+    /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge.
     fn outlasts(&self, stalled: &Scenario) -> bool {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);

@@ -8,7 +8,7 @@ use super::search::Search;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
-use scenario::file::{FaultAsk, Scenario};
+use scenario::file::FaultAsk;
 use scenario::units::Bounds;
 
 /// How many events one fault, operation, node, knob or departure of timing is worth.
@@ -24,27 +24,19 @@ pub fn tune(search: &mut Search<'_>) -> bool {
     }
     search.tuned = true;
     let mut changed = false;
-    let mut at = 0;
-    while let Some((group, knob)) = nth(&search.current, at) {
-        at += 1;
-        // A knob that helped is tried again at once, with its other limit and with other times.
-        while tune_one(search, group, knob) {
-            changed = true;
+    for group in 0..search.current.groups.len() {
+        for knob in search.current.groups[group].role.knobs {
+            // A knob that helped is tried again at once, with its other limit and with other times.
+            while tune_one(search, group, knob) {
+                changed = true;
+            }
         }
     }
     changed
 }
 
-/// The knob with this index: its group, and its place in the group's role.
-fn nth(scenario: &Scenario, at: usize) -> Option<(usize, usize)> {
-    let knobs = scenario.groups.iter().enumerate();
-    knobs.flat_map(|(group, it)| (0..it.role.knobs.len()).map(move |knob| (group, knob))).nth(at)
-}
-
 /// Adopts the first value of a knob with which the run fails in fewer events.
-fn tune_one(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
-    let knobs = search.current.groups[group].role.knobs;
-    let knob = &knobs[knob];
+fn tune_one(search: &mut Search<'_>, group: usize, knob: &Knob) -> bool {
     let set = search.current.groups[group].set.get(knob.name).map(|set| set.least);
     let price = if set.is_some() { 1 } else { PRICE };
     let Some(events_max) = search.failing.events.checked_sub(price) else { return false };
@@ -60,8 +52,7 @@ fn tune_one(search: &mut Search<'_>, group: usize, knob: usize) -> bool {
         scenario.faults = base.faults.iter().map(|it| sooner(it, envelope.floor(&base, it), scale)).collect();
         scenario
     });
-    let found = search.trials.first_within(events_max, candidates);
-    found.map(|found| search.adopt(found)).is_some()
+    search.adopt_first(events_max, candidates)
 }
 
 /// Whether a knob counts so few things, such as processes, that each one matters.
@@ -69,7 +60,7 @@ pub(super) fn is_few(knob: &Knob) -> bool {
     knob.unit == Unit::Count && knob.most <= 8
 }
 
-/// Makes a scripted fault strike earlier and last less long.
+/// Makes a scripted fault earlier and shorter.
 fn sooner(fault: &FaultAsk, floor: Floor, scale: u32) -> FaultAsk {
     let scaled =
         |span: Span, least: Duration| Span::exactly((span.least / scale).max(least).max(Duration::from_nanos(1)));

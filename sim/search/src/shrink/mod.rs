@@ -1,14 +1,16 @@
 //! Reduces a failing run to the smallest scenario that fails the same way.
 //!
-//! ```text
-//! file, seed ─▶ explicit ─▶ coarse ─▶ redraw ─▶ freeze ─▶ rounds ─▶ script ─▶ knobs ───▶ rounds ─▶ certified file
-//!               what was    faults,   fewer     only what  delta     one `at`   knobs to   until no
-//!               drawn is    clients,  requests  struck     debugging an         shorten    single removal
-//!               written     work      at once   strikes              occurrence the run    still fails
-//! ```
+//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`until`],
+//! then `Search::run`.
 //!
-//! The search is repeated from several starting points. Some of them are the shortest of thousands of small runs at other
-//! seeds.
+//! | step | module | result |
+//! |---|---|---|
+//! | write out what the seed drew | `explicit` | removing one part no longer changes the draws of the others |
+//! | delta debugging | `search`, `dimension` | fewer faults, clients, requests and knobs |
+//! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
+//! | tune | `knobs` | knob values that shorten the run |
+//! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
+//! | write the file | `comment` | a commented scenario, checked by running it |
 //!
 //! The result must fail with the bug and pass with the fix, although the search never sees the fix. So a candidate counts
 //! only if the original file allows it (`envelope`), its work can be finished (`control`), and it fails with the signature
@@ -64,7 +66,7 @@ impl Options {
     }
 }
 
-/// What a search has achieved along one dimension.
+/// The progress of a search along one dimension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// The dimension that was searched.
@@ -109,7 +111,7 @@ pub struct Refusal {
     pub why: String,
 }
 
-/// Shrinks the failing run of `seed` and calls `tell` after each dimension that made progress.
+/// Shrinks the failing run of `seed` and calls `on_progress` after each dimension that made progress.
 pub fn shrink(
     scenario: &Scenario,
     registry: &Registry,
@@ -146,6 +148,7 @@ pub fn until(
     };
     let before = Size::of(scenario, &drawn, &first);
     let mut start = explicit(scenario, &drawn);
+    // A smaller run need not reach all marks that the original file demands.
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());
@@ -160,9 +163,17 @@ pub fn until(
     let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
     let mut search = Search::new(Trials::new(failure, options, stop), start, failing, options.effort, on_progress);
     let minimal = search.run();
-    let (result, runs, text, oracle) =
-        (search.current, search.trials.runs, String::new(), first.verdict.oracle.clone());
-    let found = Shrunk { scenario: result, text, signature, oracle, seed, before, after: before, runs, minimal };
+    let found = Shrunk {
+        scenario: search.current,
+        text: String::new(),
+        signature,
+        oracle: first.verdict.oracle.clone(),
+        seed,
+        before,
+        after: before,
+        runs: search.trials.runs,
+        minimal,
+    };
     Ok(Annotated { shrunk: finish(scenario, registry, found, stall.as_deref())?, stall })
 }
 
@@ -173,7 +184,7 @@ pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(S
     Ok((Size::of(scenario, &drawn, &finished), finished.verdict))
 }
 
-/// Writes the file, reads it back and runs it, to make sure that it reproduces the failure.
+/// Fills in `after` and `text`. Then parses the text and runs it, to make sure that it reproduces the failure.
 fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Option<&str>) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not say what was run: {why}");
@@ -192,7 +203,8 @@ fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Opt
     if again.signature.as_ref() != Some(&shrunk.signature) || again.fingerprint != last.verdict.fingerprint {
         return Err(lost(format!("it ends with {:?}", again.signature)));
     }
-    let (details, details_again) = (last.world.take_details(), world.take_details());
+    let details = last.world.take_details();
+    let details_again = world.take_details();
     if details.digest != details_again.digest {
         let mut lines = vec!["two runs of the shrunk file differ".to_owned()];
         lines.extend(differing_detail("the second", world.plan(), &details, &details_again).unwrap_or_default());

@@ -21,7 +21,7 @@ const RUNS: u64 = 4_000;
 const EVENTS: u64 = 2_000_000;
 /// Runs between two checks of the events.
 const CHUNK: u64 = 100;
-/// The most faults that are kept of a storm.
+/// The most faults that are kept in a candidate.
 const FAULTS_MAX: u64 = 4;
 
 /// Adopts the shortest of many failing runs that resemble the current scenario or the original one. Each further call
@@ -29,30 +29,35 @@ const FAULTS_MAX: u64 = 4;
 pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
     let envelope = search.envelope();
     let variants = [variants(envelope, start), variants(envelope, &search.current)].concat();
-    let (end, events_end) = (search.seeds + search.scaled(RUNS), search.trials.events + search.scaled(EVENTS));
-    let (mut events_max, mut shortest) = (search.failing.events, None);
-    while search.seeds < end && search.trials.events < events_end && !search.trials.is_stopped {
-        let next = search.seeds + CHUNK;
-        let runs = (search.seeds..next).map(|seed| other(envelope, &variants[seed as usize % variants.len()], seed));
-        search.seeds = next;
-        if let Some(found) = search.trials.first_of_new(events_max, runs) {
-            search.seeds = next - CHUNK + found.index as u64 + 1;
+    let seeds_end = search.seeds + search.scaled(RUNS);
+    let events_end = search.trials.events + search.scaled(EVENTS);
+    let mut events_max = search.failing.events;
+    let mut shortest = None;
+    let mut first = search.seeds;
+    while first < seeds_end && search.trials.events < events_end && !search.trials.is_stopped {
+        let candidate = |seed| random_candidate(envelope, &variants[seed as usize % variants.len()], seed);
+        if let Some(found) = search.trials.first_of_new(events_max, (first..first + CHUNK).map(candidate)) {
+            first += found.index as u64 + 1;
             events_max = found.failing.events.saturating_sub(1);
             shortest = Some(found);
+        } else {
+            first += CHUNK;
         }
     }
-    search.seeds = end;
-    shortest.map(|found| search.adopt(found)).is_some()
+    search.seeds = seeds_end;
+    let Some(found) = shortest else { return false };
+    search.adopt(found);
+    true
 }
 
-/// The world at another seed, with some of its requests, processes and faults, the faults at other times, and mostly with
-/// the shortcuts of its components.
-fn other(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
-    let mut other = variant.clone();
-    other.seed = Some(seed);
+/// The variant at another seed, with a random part of its requests, processes and faults, and the faults at other times.
+/// Most steady knobs are set to their maximum: they enable the shortcuts of a component.
+fn random_candidate(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
+    let mut candidate = variant.clone();
+    candidate.seed = Some(seed);
     let mut rng = Draws { seed }.stream("shrink");
-    other.limits.requests = 1 + (below(&mut rng, variant.limits.requests.max(1)) >> below(&mut rng, 8));
-    for (index, group) in other.groups.iter_mut().enumerate() {
+    candidate.limits.requests = 1 + (below(&mut rng, variant.limits.requests.max(1)) >> below(&mut rng, 8));
+    for (index, group) in candidate.groups.iter_mut().enumerate() {
         for knob in group.role.knobs.iter().filter(|knob| (knob.steady || is_few(knob)) && knob.least < knob.most) {
             let Bounds { least, most } = envelope.range(index, knob);
             let value =
@@ -63,28 +68,30 @@ fn other(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
         }
     }
     let faults_max = below(&mut rng, FAULTS_MAX + 1) as usize;
-    while other.faults.len() > faults_max {
-        let gone = below(&mut rng, other.faults.len() as u64) as usize;
-        other.faults.remove(gone);
+    while candidate.faults.len() > faults_max {
+        let gone = below(&mut rng, candidate.faults.len() as u64) as usize;
+        candidate.faults.remove(gone);
     }
     let safety_millis = (nanos(variant.limits.safety) / 1_000_000).max(1);
-    for fault in other.faults.iter_mut().filter(|fault| !fault.is_disabled()) {
+    for fault in candidate.faults.iter_mut().filter(|fault| !fault.is_disabled()) {
         let floor = envelope.floor(variant, fault);
         // These lists refer to the runs of one seed.
-        (fault.occurrences, fault.messages) = (None, None);
+        fault.occurrences = None;
+        fault.messages = None;
         if !fault.scripted {
             let times = 1 << (2 * below(&mut rng, 4));
             hasten(fault, floor, times);
         } else if below(&mut rng, 2) == 0 {
             let mut time =
                 |least| Some(Span::exactly(Duration::from_millis(1 + below(&mut rng, safety_millis)).max(least)));
-            (fault.every, fault.lasts) = (time(floor.first), time(floor.lasts));
+            fault.every = time(floor.first);
+            fault.lasts = time(floor.lasts);
             if fault.scope == Scope::Node {
                 fault.targets = vec![neighbour(variant, fault, &mut rng)];
             }
         }
     }
-    other
+    candidate
 }
 
 /// A node of the same role as the fault's target.

@@ -24,12 +24,12 @@ pub fn script(search: &mut Search<'_>) -> bool {
             continue;
         }
         let base = search.current.clone();
-        let old = base.faults[slot].key;
-        let keys = old.into_iter().chain((0..KEYS).filter(move |key| Some(*key) != old));
-        let candidates = keys.map(move |key| scripted(&base, &decision, lasts, key));
-        if let Some(found) = search.trials.first(candidates) {
-            search.adopt(found);
-            (changed, at) = (true, 0);
+        let old_key = fault.key;
+        let keys = old_key.into_iter().chain((0..KEYS).filter(|key| Some(*key) != old_key));
+        if search.adopt_first(u64::MAX, keys.map(|key| scripted(&base, &decision, lasts, key))) {
+            changed = true;
+            // The new run has another list of injections.
+            at = 0;
         }
     }
     changed
@@ -50,11 +50,10 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> 
         occurrences: None,
         ..old.clone()
     };
-    let left = old.occurrences.as_mut().map_or(0, |occurrences| {
+    if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
-        occurrences.len()
-    });
-    if left == 0 {
+    }
+    if old.occurrences.as_ref().is_none_or(|left| left.is_empty()) {
         scenario.faults[slot] = moved;
     } else {
         scenario.faults.insert(slot + 1, moved);
@@ -65,7 +64,7 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> 
 /// Makes the times of scripted faults earlier, shorter and rounder, as long as the failure remains and its run gets no
 /// longer.
 pub fn simplify(search: &mut Search<'_>) -> bool {
-    let mut changed = in_order(search);
+    let mut changed = sort_by_time(search);
     let mut index = 0;
     while index < search.current.faults.len() {
         for part in [Part::Moment, Part::Length] {
@@ -97,18 +96,14 @@ fn simpler(search: &mut Search<'_>, index: usize, part: Part, times: fn(u64, u64
         *part.of(&mut scenario.faults[index]) = Some(Span::exactly(Duration::from_nanos(time)));
         scenario
     });
-    let found = search.trials.first_within(search.failing.events, candidates);
-    found.map(|found| search.adopt(found)).is_some()
+    search.adopt_first(search.failing.events, candidates)
 }
 
 /// Sorts scripted faults by time, after the others.
-fn in_order(search: &mut Search<'_>) -> bool {
+fn sort_by_time(search: &mut Search<'_>) -> bool {
     let mut sorted = search.current.clone();
     sorted.faults.sort_by_key(|fault| fault.every.filter(|_| fault.scripted).map(|span| span.least));
-    if sorted.faults == search.current.faults {
-        return false;
-    }
-    search.trials.first([sorted]).map(|found| search.adopt(found)).is_some()
+    sorted.faults != search.current.faults && search.adopt_first(u64::MAX, [sorted])
 }
 
 /// One of a fault's times.

@@ -8,37 +8,43 @@ use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
 use scenario::file::{FaultAsk, Scenario};
-use std::collections::BTreeSet;
 
-/// Dimensions searched before the storm is fixed: only those that make runs cheaper.
+/// Dimensions searched first: they make all later runs cheaper.
 const COARSE: [Dimension; 5] =
     [dimension::FAULTS, dimension::SETTINGS, dimension::NODES, dimension::REQUESTS, dimension::SAFETY_PHASE];
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
-    /// Keep the kinds of faults that the first result needs, but draw a new storm with less work.
+    /// Keep the kinds of faults that the first result needs, but draw a new schedule with less work.
     Redrawn,
-    /// Keep only the faults that the run needs, and draw a new storm with less work.
+    /// Keep only the faults that the run needs, and draw a new schedule with less work.
     CoarseRedrawn,
     /// Begin with the shortest of many runs at other seeds that resemble the best result so far.
     OtherSeeds,
 }
 
-/// The routes after the first result, how often each is tried, and after how many events in total no further attempt
-/// starts. Each time, the next storm that fails is used. They may draw thousands of storms before one fails, or none.
-const ROUTES: [(Route, u32, u64); 4] = [
-    (Route::Redrawn, 4, 8_000_000),
-    (Route::OtherSeeds, 3, 12_000_000),
-    (Route::CoarseRedrawn, 3, 16_000_000),
-    (Route::OtherSeeds, 6, 24_000_000),
+/// A route with its budget. One attempt may draw thousands of schedules before one fails.
+struct Stage {
+    route: Route,
+    attempts: u32,
+    /// No attempt starts once the whole search has run this many events.
+    events_max: u64,
+}
+
+/// The stages that follow the first result.
+const STAGES: [Stage; 4] = [
+    Stage { route: Route::Redrawn, attempts: 4, events_max: 8_000_000 },
+    Stage { route: Route::OtherSeeds, attempts: 3, events_max: 12_000_000 },
+    Stage { route: Route::CoarseRedrawn, attempts: 3, events_max: 16_000_000 },
+    Stage { route: Route::OtherSeeds, attempts: 6, events_max: 24_000_000 },
 ];
 /// A route is given up after so many attempts in a row without a smaller result.
 const FRUITLESS_MAX: u32 = 2;
 /// A run of one request and so few events is read at a glance. Other routes would try tens of thousands more.
 const SHORT_ENOUGH: u64 = 12;
 
-/// A result of the search.
+/// A state of the search that it can return to.
 struct Snapshot {
     cost: u64,
     minimal: bool,
@@ -57,7 +63,7 @@ pub struct Search<'a> {
     pub(super) trials: Trials<'a>,
     pub(super) current: Scenario,
     pub(super) failing: Failing,
-    /// Redrawn storms already tried on this route.
+    /// Redrawn schedules already tried on this route.
     pub(super) schedules: usize,
     /// Other seeds already tried.
     pub(super) seeds: u64,
@@ -82,16 +88,16 @@ impl<'a> Search<'a> {
 
     /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
     pub fn run(&mut self) -> bool {
-        let mut start = self.result(false);
+        let mut start = self.snapshot(false);
         let mut best = self.first_result(&start);
         // A run that needs another kind of fault probably shows another bug with the same signature.
         let needed = best.scenario.faults.iter().filter(|fault| !fault.is_disabled());
         start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.name() == fault.name()));
         start.scenario.swarm.liveness = best.scenario.swarm.liveness;
-        for (route, times, events_max) in ROUTES {
+        for Stage { route, attempts, events_max } in STAGES {
             self.schedules = 0;
             let mut fruitless = 0;
-            for _ in 0..times {
+            for _ in 0..attempts {
                 let is_spent = self.trials.is_stopped || self.trials.events > self.scaled(events_max);
                 if is_spent || fruitless == FRUITLESS_MAX || best.is_short_enough() {
                     break;
@@ -104,7 +110,8 @@ impl<'a> Search<'a> {
                 fruitless += 1;
                 if (minimal || !best.minimal) && self.cost() < best.cost && self.trials.failure.confirms(&self.current)
                 {
-                    (best, fruitless) = (self.result(minimal), 0);
+                    best = self.snapshot(minimal);
+                    fruitless = 0;
                 }
             }
         }
@@ -115,15 +122,14 @@ impl<'a> Search<'a> {
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
         // Faults that came after the failure must not take over when its own are removed.
-        let past = self.restricted(|fault| !fault.scripted, |_| false);
-        self.take_if_it_fails(past);
+        self.restrict(|fault| !fault.scripted, |_| false);
         self.drop_liveness_checks();
         for dimension in &COARSE {
             self.reduce(dimension);
         }
         let minimal = self.minimise();
         if self.trials.confirms_each || self.trials.failure.confirms(&self.current) {
-            return self.result(minimal);
+            return self.snapshot(minimal);
         }
         // Somewhere on the way, the stall became a run that is only slow.
         self.trials.confirms_each = true;
@@ -140,20 +146,20 @@ impl<'a> Search<'a> {
         if let Some(at) = self.failing.copied_at {
             alone.limits.safety = Duration::from_nanos(at.0.max(1));
         }
-        if let Some(found) = self.trials.first([alone]) {
-            self.adopt(found);
-        }
+        self.adopt_first(u64::MAX, [alone]);
     }
 
-    fn result(&self, minimal: bool) -> Snapshot {
+    fn snapshot(&self, minimal: bool) -> Snapshot {
         Snapshot { cost: self.cost(), minimal, scenario: self.current.clone(), failing: self.failing.clone() }
     }
 
     fn resume(&mut self, from: &Snapshot) {
-        (self.current, self.failing, self.tuned) = (from.scenario.clone(), from.failing.clone(), false);
+        self.current = from.scenario.clone();
+        self.failing = from.failing.clone();
+        self.tuned = false;
     }
 
-    /// What the original scenario allows.
+    /// The limits that the original scenario sets.
     pub(super) fn envelope(&self) -> Envelope<'a> {
         self.trials.failure.envelope
     }
@@ -163,12 +169,12 @@ impl<'a> Search<'a> {
         (usual / 100).saturating_mul(self.effort.into())
     }
 
-    /// Takes the first steps of a route. Returns `false` if no further storm fails.
+    /// Takes the first steps of a route. Returns `false` if no further schedule fails.
     fn begin_route(&mut self, route: Route, start: &Scenario) -> bool {
         if route == Route::OtherSeeds {
             return self.reported_step("elsewhere", events, |search| restart::restart(search, start));
         }
-        if route != Route::Redrawn {
+        if route == Route::CoarseRedrawn {
             for dimension in &COARSE {
                 self.reduce(dimension);
             }
@@ -185,28 +191,33 @@ impl<'a> Search<'a> {
         (injections.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
     }
 
-    /// Reduces a storm to a script. Returns whether it finished in time, so that no single removal still fails.
+    /// Reduces drawn faults to a script. Returns whether it finished in time, so that no single removal still fails.
+    ///
+    /// Each step may make further parts removable, so delta debugging follows each.
     fn minimise(&mut self) -> bool {
-        self.rounds();
-        self.freeze();
-        self.rounds();
+        self.reduce_all();
+        // Single occurrences and messages can only be removed once their faults list them.
+        self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
+        self.reduce_all();
+        // Scripting costs runs for each occurrence, so it waits until few are left.
         self.reported_step("script", unscripted, script::script);
-        self.rounds();
+        self.reduce_all();
         self.reported_step("times", events, script::simplify);
-        self.rounds();
+        self.reduce_all();
         while self.reported_step("turned", events, knobs::tune) && !self.trials.is_stopped {
             self.reported_step("times", events, script::simplify);
-            self.rounds();
+            self.reduce_all();
         }
         !self.trials.is_stopped
     }
 
     /// Repeats the dimensions until none makes progress. Then no single removal still fails.
-    fn rounds(&mut self) {
-        while !self.trials.is_stopped {
-            let moved = DIMENSIONS.iter().chain([&dimension::SETTINGS]).filter(|it| self.reduce(it)).count();
-            if moved == 0 {
-                return;
+    fn reduce_all(&mut self) {
+        let mut progressed = true;
+        while progressed && !self.trials.is_stopped {
+            progressed = false;
+            for dimension in DIMENSIONS.iter().chain([&dimension::SETTINGS]) {
+                progressed |= self.reduce(dimension);
             }
         }
     }
@@ -215,22 +226,22 @@ impl<'a> Search<'a> {
     /// ones. Returns whether it removed anything.
     fn reduce(&mut self, dimension: &Dimension) -> bool {
         let before = (dimension.count)(&self.current);
-        let mut moved = false;
+        let mut progressed = false;
         let mut chunk = before;
         while chunk > 0 {
             let mut from = 0;
             while let Some(found) = self.attempt(dimension, from, chunk) {
                 from += found.index * chunk;
-                moved = true;
+                progressed = true;
                 self.adopt(found);
             }
             chunk /= 2;
         }
         let after = (dimension.count)(&self.current);
-        if moved {
+        if progressed {
             (self.on_progress)(Progress { dimension: dimension.name, before, after, runs: self.trials.runs });
         }
-        moved
+        progressed
     }
 
     /// The first chunk of items at or after `from` that can be removed while the failure remains.
@@ -239,6 +250,7 @@ impl<'a> Search<'a> {
         let count = (dimension.count)(current);
         let starts = match dimension.shape {
             Shape::List => from..count,
+            // All chunks of one size give the same candidate.
             Shape::Number => 0..usize::from(count >= chunk),
         };
         let without = move |start: usize| dimension.without(current, &(start..(start + chunk).min(count)));
@@ -267,52 +279,54 @@ impl<'a> Search<'a> {
         changed
     }
 
-    /// Adopts a smaller scenario, and removes from it what no longer strikes.
+    /// Adopts the first candidate that fails the same way within `events_max` events. Returns whether there was one.
+    pub(super) fn adopt_first(
+        &mut self,
+        events_max: u64,
+        candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
+    ) -> bool {
+        let Some(found) = self.trials.first_within(events_max, candidates) else { return false };
+        self.adopt(found);
+        true
+    }
+
+    /// Adopts a smaller scenario, without the listed occurrences and messages that its run no longer has.
     pub(super) fn adopt(&mut self, found: Found) {
         self.current = found.scenario;
         self.failing = found.failing;
-        let restricted = self.restricted(|fault| fault.occurrences.is_some(), |fault| fault.messages.is_some());
-        self.take_if_it_fails(restricted);
+        self.restrict(|fault| fault.occurrences.is_some(), |fault| fault.messages.is_some());
     }
 
-    /// Restricts the faults to the occurrences and messages that they struck in this run.
-    fn freeze(&mut self) {
-        let frozen = self.restricted(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
-        self.take_if_it_fails(frozen);
-    }
-
-    /// Adopts a scenario that should run identically, after checking that it still fails.
-    fn take_if_it_fails(&mut self, restricted: Option<Scenario>) {
-        let events = self.failing.events;
-        if let Some(found) = restricted.and_then(|restricted| self.trials.first_within(events, [restricted])) {
+    /// Makes the selected faults list exactly the occurrences and messages that they had in the failing run. A fault
+    /// that had none is removed.
+    fn restrict(&mut self, lists_occurrences: fn(&FaultAsk) -> bool, lists_messages: fn(&FaultAsk) -> bool) {
+        let mut faults = Vec::new();
+        for (slot, mut fault) in self.current.faults.iter().cloned().enumerate() {
+            if !fault.is_disabled() {
+                let own = self.failing.injections.iter().filter(|it| it.slot() == slot).map(|it| it.decision);
+                let (messages, occurrences): (Vec<Decision>, Vec<Decision>) = own.partition(|it| it.message);
+                if lists_occurrences(&fault) {
+                    fault.occurrences = Some(occurrences.iter().map(|it| it.key as u32).collect());
+                }
+                if lists_messages(&fault) {
+                    fault.messages = Some(messages.iter().map(|it| it.key).collect());
+                }
+                let never_occurs = (lists_occurrences(&fault) || fault.scripted) && occurrences.is_empty();
+                if never_occurs || (lists_messages(&fault) && messages.is_empty()) {
+                    continue;
+                }
+            }
+            faults.push(fault);
+        }
+        if faults == self.current.faults {
+            return;
+        }
+        // The run should be the same, but only running it proves that.
+        let restricted = Scenario { faults, ..self.current.clone() };
+        if let Some(found) = self.trials.first_within(self.failing.events, [restricted]) {
             self.current = found.scenario;
             self.failing = found.failing;
         }
-    }
-
-    /// The scenario with occurrences and messages restricted to what struck, for the selected faults; `None` if that
-    /// changes nothing.
-    fn restricted(&self, occurrences: fn(&FaultAsk) -> bool, messages: fn(&FaultAsk) -> bool) -> Option<Scenario> {
-        let mut restricted = self.current.clone();
-        let mut slots = 0..;
-        restricted.faults.retain_mut(|fault| {
-            let slot = slots.next();
-            if fault.is_disabled() {
-                return true;
-            }
-            let mine =
-                self.failing.injections.iter().map(|injection| &injection.decision).filter(|it| Some(it.slot) == slot);
-            let (met, occurred): (Vec<&Decision>, Vec<&Decision>) = mine.partition(|decision| decision.message);
-            if occurrences(fault) {
-                fault.occurrences = Some(occurred.iter().map(|decision| decision.key as u32).collect());
-            }
-            if messages(fault) {
-                fault.messages = Some(met.iter().map(|decision| decision.key).collect::<BTreeSet<u64>>());
-            }
-            let fixed = occurrences(fault) || fault.scripted;
-            !(fixed && occurred.is_empty() || messages(fault) && met.is_empty())
-        });
-        (restricted.faults != self.current.faults).then_some(restricted)
     }
 }
 

@@ -10,11 +10,11 @@ use serde::Serialize;
 /// The size of one run, up to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Size {
-    /// Faults that may strike.
+    /// Faults that may occur.
     pub faults: u64,
-    /// Occurrences that struck.
+    /// Occurrences of faults.
     pub occurrences: u64,
-    /// Messages affected by faults that strike single messages.
+    /// Messages affected by faults that act on single messages.
     pub messages: u64,
     /// Operations that the workloads may issue.
     pub requests: u64,
@@ -53,12 +53,12 @@ impl Size {
         }
     }
 
-    /// What a reader of the file has to understand: strikes of faults, operations, nodes and knobs.
+    /// The number of things that a reader has to understand: occurrences of faults, operations, nodes and knobs.
     pub fn parts(&self) -> u64 {
         self.occurrences + self.messages + self.requests + self.nodes + self.knobs
     }
 
-    /// What the search minimises: the parts, each worth `PRICE` events, plus the events.
+    /// The number that the search minimises: the parts, each worth `PRICE` events, plus the events.
     pub fn cost(&self) -> u64 {
         self.parts() * super::knobs::PRICE + self.events
     }

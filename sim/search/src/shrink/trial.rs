@@ -40,9 +40,9 @@ pub struct Trials<'a> {
 #[derive(Clone)]
 pub struct Failing {
     pub injections: Vec<Injection>,
-    /// Its length. A stall counts up to the healing: the wait after that is not something to shorten.
+    /// The length of the run. A stall counts up to the healing: the wait after that is not something to shorten.
     pub events: u64,
-    /// If it failed in a copy, when that was healed.
+    /// The time of the liveness check, if the failure is in a healed copy of the run.
     pub copied_at: Option<Time>,
 }
 
@@ -86,7 +86,7 @@ enum Attempt {
 }
 
 impl<'a> Trials<'a> {
-    /// A bench for candidates that should show `failure`, until the time is up or `stop` is set.
+    /// Tries candidates for `failure`, until the time is up or `stop` is set.
     pub fn new(failure: Failure<'a>, options: &Options, stop: &'a AtomicBool) -> Self {
         Trials {
             failure,
@@ -132,33 +132,30 @@ impl<'a> Trials<'a> {
         candidates: &mut (dyn Iterator<Item = Scenario> + Send),
         hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
     ) -> Option<Found> {
-        let this = &*self;
-        let mut tried = Vec::new();
+        let mut attempts = Vec::new();
         parallel::in_order(
-            this.jobs,
+            self.jobs,
             candidates.enumerate(),
-            |(index, candidate)| this.attempt(index, hash(&candidate), candidate, events_max),
-            |result| {
-                let goes_on = matches!(result, Attempt::Skipped | Attempt::Passed { .. });
-                tried.push(result);
+            |(index, candidate)| self.attempt(index, hash(&candidate), candidate, events_max),
+            |attempt| {
+                let goes_on = matches!(attempt, Attempt::Skipped | Attempt::Passed { .. });
+                attempts.push(attempt);
                 goes_on
             },
         );
-        self.take(tried)
-    }
-
-    /// Records what was tried. Only the last candidate can have failed.
-    fn take(&mut self, tried: Vec<Attempt>) -> Option<Found> {
-        for result in tried {
-            match result {
+        // Recording only now keeps `passed` the same for every thread, whenever it looks.
+        for attempt in attempts {
+            match attempt {
                 Attempt::Skipped => {}
                 Attempt::Passed { hash, events } => {
                     if hash.is_none_or(|hash| self.passed.insert(hash)) {
-                        (self.runs, self.events) = (self.runs + 1, self.events + events);
+                        self.runs += 1;
+                        self.events += events;
                     }
                 }
                 Attempt::Fails { found, events } => {
-                    (self.runs, self.events) = (self.runs + 1, self.events + events);
+                    self.runs += 1;
+                    self.events += events;
                     return Some(*found);
                 }
                 Attempt::Stopped => self.is_stopped = true,
