@@ -26,7 +26,7 @@ pub enum Progress<'a> {
     Tried(&'a Found),
 }
 
-/// What the scenario does at a commit.
+/// The result of the scenario at a commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "result", content = "why")]
 pub enum Found {
@@ -37,7 +37,7 @@ pub enum Found {
     DoesNotRun(String),
 }
 
-/// What is known of the commits, by their age: 0 is the bad one.
+/// The results of the commits, by their age: 0 is the bad one.
 pub struct Search {
     pub found: BTreeMap<usize, Found>,
     pub builds: u32,
@@ -62,25 +62,28 @@ impl Search {
         tell: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), String> {
         let seeds: Vec<_> = scenario.seed.map(|seed| seed..seed + 1).into_iter().chain([seeds]).collect();
-        let (mut signature, mut unclear) = (scenario.expect.signature.clone(), 0);
-        while let Some(age) = self.next().filter(|_| unclear < UNCLEAR_MAX) {
-            let (commit, left) = (&commits[age], self.suspects());
+        let mut signature = scenario.expect.signature.clone();
+        let mut unclear = 0;
+        while unclear < UNCLEAR_MAX
+            && let Some(age) = self.next()
+        {
+            let commit = &commits[age];
+            let left = self.suspects();
             tell(Progress::Building { commit, left: left.len() });
             checkout.switch(&commit.hash)?;
             let built = checkout.build();
-            let found = built
-                .as_ref()
-                .map_or_else(|why| Found::DoesNotBuild(why.clone()), |it| test(it, &seeds, &mut signature));
+            let found = match &built {
+                Ok(built) => test(built, &seeds, &mut signature),
+                Err(why) => Found::DoesNotBuild(why.clone()),
+            };
             tell(Progress::Tried(&found));
             // Neighbours that differ only in files that the build did not read need no build of their own.
             let inputs = built.ok().map(|built| built.inputs());
             let is_same = |other: &usize| {
-                let changed =
-                    git(&["diff", "--name-only", "--no-renames", "--no-relative", &commit.hash, &commits[*other].hash])
-                        .ok();
-                changed
-                    .zip(inputs.as_ref())
-                    .is_some_and(|(changed, inputs)| !changed.iter().any(|file| inputs.has(file)))
+                let Some(inputs) = &inputs else { return false };
+                let other = &commits[*other].hash;
+                let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", &commit.hash, other]);
+                changed.is_ok_and(|changed| !changed.iter().any(|file| inputs.has(file)))
             };
             let same = (left.start..age).rev().take_while(is_same).chain((age + 1..left.end).take_while(is_same));
             self.found.extend(same.chain([age]).map(|age| (age, found.clone())));

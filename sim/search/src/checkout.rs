@@ -17,7 +17,7 @@ use std::process::{Command, Output};
 /// A clone of the repository around the current folder.
 pub struct Checkout {
     root: PathBuf,
-    /// What the current folder is in the clone.
+    /// The counterpart of the current folder in the clone.
     here: PathBuf,
     cargo: Vec<String>,
     /// Two commands in one clone would test each other's commits.
@@ -48,9 +48,10 @@ pub fn commit(name: &str) -> Result<String, String> {
 /// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
 pub type Changes = BTreeMap<PathBuf, Vec<Range<u32>>>;
 
-/// What differs between a commit and the working tree, including Rust files that git does not know yet.
+/// The differences between a commit and the working tree, including Rust files that git does not know yet.
 pub fn changes(since: &str) -> Result<Changes, String> {
-    let (commit, top) = (commit(since)?, git(&["rev-parse", "--show-toplevel"])?.concat());
+    let commit = commit(since)?;
+    let top = git(&["rev-parse", "--show-toplevel"])?.concat();
     let root = PathBuf::from(&top).canonicalize().map_err(|error| format!("{top}: {error}"))?;
     let plain =
         ["--no-color", "--no-ext-diff", "--no-textconv", "--dst-prefix=b/", "--inter-hunk-context=0", "--unified=0"];
@@ -62,10 +63,13 @@ pub fn changes(since: &str) -> Result<Changes, String> {
 }
 
 fn hunks(diff: &[String], root: &Path) -> Changes {
-    let (mut changes, mut file, mut is_header) = (Changes::new(), None, false);
+    let mut changes = Changes::new();
+    let mut file = None;
+    let mut is_header = false;
     for line in diff {
         if line.starts_with("diff ") {
-            (file, is_header) = (None, true);
+            file = None;
+            is_header = true;
         } else if let Some(path) = line.strip_prefix("+++ b/").filter(|_| is_header) {
             // Git ends a name that has a space with a tab.
             file = Some(root.join(path.trim_end_matches('\t')));
@@ -92,20 +96,35 @@ pub fn scratch() -> Result<PathBuf, String> {
     Ok(folder)
 }
 
-fn output(command: &mut Command) -> Result<Output, String> {
+/// Why git, Cargo or a built program gave no result.
+#[derive(Debug, thiserror::Error)]
+enum CommandError {
+    #[error("cannot run {program}: {error}")]
+    Spawn { program: PathBuf, error: std::io::Error },
+    #[error("{}", complaint(.0))]
+    Failed(Output),
+}
+
+impl From<CommandError> for String {
+    fn from(error: CommandError) -> String {
+        error.to_string()
+    }
+}
+
+fn output(command: &mut Command) -> Result<Output, CommandError> {
     // Git sets the first three for its hooks. They would lead from the clone back to the user's repository.
     for name in ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE", "STORMPROOF_SEED"] {
         command.env_remove(name);
     }
-    command.output().map_err(|error| format!("cannot run {}: {error}", command.get_program().display()))
+    command.output().map_err(|error| CommandError::Spawn { program: command.get_program().into(), error })
 }
 
-fn succeeds(command: &mut Command) -> Result<String, String> {
+fn succeeds(command: &mut Command) -> Result<String, CommandError> {
     let output = output(command)?;
     if output.status.success() {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     } else {
-        Err(complaint(&output))
+        Err(CommandError::Failed(output))
     }
 }
 
@@ -177,7 +196,7 @@ impl Built {
             .collect())
     }
 
-    /// What it was built from.
+    /// The files that the program was built from.
     pub fn inputs(&self) -> Inputs {
         Inputs(fs::read_to_string(self.program.with_extension("d")).ok().map(|rule| rule.replace("\\ ", " ")))
     }

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
 use crate::shrink;
-use crate::sweep::{Options, recipe::Recipe};
+use crate::sweep::{Options, error::Error, recipe::Recipe};
 use scenario::draw::{Draws, below};
 use scenario::file::Strategy;
 use scenario::verdict::{Verdict, seconds};
@@ -92,7 +92,8 @@ pub fn pairs(cases: &[Case], count: usize) -> Vec<Case> {
         let partners = cases.iter().filter(|(partner, other)| partner.id != defect.id && fits(other));
         pairs.extend(partners.map(|(partner, _)| (defect, scenario, partner.id)));
     }
-    let (mut rng, count) = (Draws { seed: 0 }.stream("pairs"), count.min(pairs.len()));
+    let mut rng = Draws { seed: 0 }.stream("pairs");
+    let count = count.min(pairs.len());
     let draw = |_| {
         let (defect, scenario, partner) = pairs.swap_remove(below(&mut rng, pairs.len() as u64) as usize);
         let mut both = scenario.clone();
@@ -120,17 +121,17 @@ pub fn detect(
         searched.push(found);
         true
     });
-    let (hits, asserted): (Vec<_>, Vec<u64>) = searched.into_iter().collect::<Result<_, _>>()?;
-    let hits: Vec<Hit> = hits.into_iter().flatten().collect();
+    let searched: Vec<Searched> = searched.into_iter().collect::<Result<_, _>>()?;
+    let hits: Vec<&Hit> = searched.iter().filter_map(|range| range.hit.as_ref()).collect();
     let quantile = |percent: usize, value: fn(&Hit) -> u64| {
-        let mut values: Vec<u64> = hits.iter().map(value).collect();
+        let mut values: Vec<u64> = hits.iter().copied().map(value).collect();
         values.sort_unstable();
         values.get(values.len() * percent / 100).or(values.last()).copied()
     };
     let processor = |percent| quantile(percent, |hit| hit.processor_time.as_nanos() as u64).map(seconds::of);
     let mut found = Detection {
         missed: search.ranges - hits.len() as u64,
-        asserted: asserted.iter().sum(),
+        asserted: searched.iter().map(|range| range.panics).sum(),
         seeds_median: quantile(50, |hit| hit.seeds),
         seeds_p90: quantile(90, |hit| hit.seeds),
         seeds_max: quantile(100, |hit| hit.seeds),
@@ -146,33 +147,44 @@ pub fn detect(
         ..Detection::default()
     };
     for Hit { verdict, .. } in &hits {
-        *found.first_by.entry(verdict.oracle.clone().unwrap_or_else(|| verdict.exit.word().to_owned())).or_default() +=
-            1;
+        let by = verdict.oracle.as_deref().unwrap_or(verdict.exit.word());
+        *found.first_by.entry(by.to_owned()).or_default() += 1;
     }
     if let (Some(hit), Some(_), None) = (hits.first(), shrink, strategy) {
-        let (begun, options) = (Instant::now(), shrink::Options::new(shrink, jobs));
+        let begun = Instant::now();
+        let options = shrink::Options::new(shrink, jobs);
         let shrunk =
             shrink::shrink(scenario, registry, hit.verdict.seed, &options, &mut |_| {}).map_err(|it| it.why)?;
-        (found.shrunk_events, found.shrunk_faults) = (Some(shrunk.after.events), Some(shrunk.after.occurrences));
-        (found.shrunk_nodes, found.shrunk_minimal) = (Some(shrunk.after.nodes), Some(shrunk.minimal));
+        found.shrunk_events = Some(shrunk.after.events);
+        found.shrunk_faults = Some(shrunk.after.occurrences);
+        found.shrunk_nodes = Some(shrunk.after.nodes);
+        found.shrunk_minimal = Some(shrunk.minimal);
         found.shrink_seconds = Some(begun.elapsed().as_secs_f64());
     }
     Ok(found)
 }
 
-/// Searches a range of seeds. Also returns how many runs panicked before the first failure.
-fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<(Option<Hit>, u64), String> {
-    let (begun, worked, mut asserted) = (Instant::now(), trail::processor_time(), 0);
+/// The result of one range of seeds.
+struct Searched {
+    hit: Option<Hit>,
+    /// Runs that panicked before the hit.
+    panics: u64,
+}
+
+fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<Searched, Error> {
+    let begun = Instant::now();
+    let worked = trail::processor_time();
+    let mut panics = 0;
     for seeds in 1..=budget {
-        let verdict = recipe.run(start + seeds - 1)?;
+        let verdict = recipe.run_seed(start + seeds - 1)?;
         if verdict.exit == Exit::Panicked {
-            asserted += 1;
+            panics += 1;
         } else if verdict.failed() {
             // Where the system does not tell a thread's time, the clock stands in.
             let processor_time = Some(trail::processor_time() - worked).filter(|it| !it.is_zero());
             let processor_time = processor_time.unwrap_or_else(|| begun.elapsed());
-            return Ok((Some(Hit { verdict, seeds, processor_time }), asserted));
+            return Ok(Searched { hit: Some(Hit { verdict, seeds, processor_time }), panics });
         }
     }
-    Ok((None, asserted))
+    Ok(Searched { hit: None, panics })
 }

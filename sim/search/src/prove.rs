@@ -5,7 +5,6 @@
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background, Base, Subject};
 use contract::Time;
-use contract::plan::PlanError;
 use scenario::explore::lessons;
 use scenario::file::{Fork, Strategy};
 use scenario::run::{self, Keep};
@@ -65,22 +64,23 @@ pub enum Progress<'a> {
 
 type Tell<'a> = &'a mut dyn FnMut(Progress<'_>);
 /// How a check ended, and why.
-type Checked = Result<(Exit, String), String>;
+type Checked = Result<(Exit, String), Box<dyn std::error::Error>>;
 
 impl Proof {
     /// Runs the next check, cheapest first; `None` once all are done or one has found a failure.
     pub fn advance(&mut self, claim: &Claim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
-        let (check, (verdict, says)) = match self.checks.len() {
+        let (check, checked) = match self.checks.len() {
             _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
-            0 => ("replay", claim.replay()),
-            1 => ("judges", claim.oracles()?),
-            2 => ("schedules", claim.schedules(tell)?),
-            3 => ("seeds", claim.seeds(tell, Strategy::Uniform, "fresh seeds")?),
-            4 => ("biased", claim.seeds(tell, Strategy::Biased, "seeds of the strategy `biased`")?),
-            5 => ("crashes", claim.crashes(tell)?),
-            6 => ("before", claim.before(tell, &mut self.failed_before)?),
+            0 => ("replay", Ok(claim.replay())),
+            1 => ("judges", claim.oracles()),
+            2 => ("schedules", claim.schedules(tell)),
+            3 => ("seeds", claim.seeds(tell, Strategy::Uniform, "fresh seeds")),
+            4 => ("biased", claim.seeds(tell, Strategy::Biased, "seeds of the strategy `biased`")),
+            5 => ("crashes", claim.crashes(tell)),
+            6 => ("before", claim.before(tell, &mut self.failed_before)),
             _ => return Ok(None),
         };
+        let (verdict, says) = checked.map_err(|error| error.to_string())?;
         self.exit = self.exit.or_graver(verdict);
         self.checks.push(Check { check, verdict, says });
         Ok(self.checks.last())
@@ -89,7 +89,8 @@ impl Proof {
     /// The conclusion.
     pub fn sentence(&self, claim: &Claim<'_>) -> String {
         let open: Vec<&str> = self.checks.iter().filter(|it| it.verdict == self.exit).map(|it| it.check).collect();
-        let (failed, runs) = (self.failed_before, claim.runs);
+        let failed = self.failed_before;
+        let runs = claim.runs;
         match self.exit {
             // The rule of three.
             Exit::Passed => format!(
@@ -142,7 +143,7 @@ impl Claim<'_> {
         })
     }
 
-    /// The run itself, with new timing from moments all over its storm.
+    /// The run itself, with new timing from moments all over its safety phase.
     fn schedules(&self, tell: Tell<'_>) -> Checked {
         let safety = self.own.virtual_time.min(contract::time::nanos(self.scenario.limits.safety));
         self.all(tell, "other schedules of that run", |nth| {
@@ -155,7 +156,7 @@ impl Claim<'_> {
     }
 
     fn seeds(&self, tell: Tell<'_>, strategy: Strategy, what: &str) -> Checked {
-        let lessons = lessons::learn(&self.loose, self.registry).map_err(|PlanError(why)| why)?;
+        let lessons = lessons::learn(&self.loose, self.registry)?;
         self.all(tell, what, |nth| {
             let seed = self.own.seed + 1 + nth;
             (strategy.plan(&self.loose, seed, &lessons), seed)
@@ -164,12 +165,15 @@ impl Claim<'_> {
 
     /// Runs what `plan` makes of each number, until one fails.
     fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Scenario>, u64) + Sync) -> Checked {
-        let (registry, runs) = (self.registry, self.runs);
+        let registry = self.registry;
+        let runs = self.runs;
         let one = |nth| {
             let (scenario, seed) = plan(nth);
             (nth, run::run(&scenario, registry, seed, Keep::LITTLE).map(|finished| finished.verdict))
         };
-        let (mut end, mut has_fired, mut distinct) = (None, false, BTreeSet::new());
+        let mut end = None;
+        let mut has_fired = false;
+        let mut distinct = BTreeSet::new();
         parallel::in_order(parallel::threads(self.crashes.jobs), 0..runs, one, |(nth, verdict)| {
             tell(Progress::Running { what, done: nth, of: runs });
             match verdict {
@@ -178,20 +182,23 @@ impl Claim<'_> {
                     has_fired |= it.faults.iter().any(|(_, count)| count.fired > 0);
                     distinct.insert(it.fingerprint);
                 }
-                Err(PlanError(why)) => end = Some(Err(why)),
+                Err(error) => end = Some(Err(error.into())),
             }
             end.is_none()
         });
-        end.unwrap_or(Ok(match has_fired || self.scenario.faults.is_empty() {
-            true => (Exit::Passed, format!("{runs} {what} pass ({} distinct)", distinct.len())),
-            false => (Exit::Vacuous, format!("{runs} {what} pass, but no fault fires any more")),
+        end.unwrap_or(Ok(if has_fired || self.scenario.faults.is_empty() {
+            (Exit::Passed, format!("{runs} {what} pass ({} distinct)", distinct.len()))
+        } else {
+            (Exit::Vacuous, format!("{runs} {what} pass, but no fault fires any more"))
         }))
     }
 
     fn crashes(&self, tell: Tell<'_>) -> Checked {
-        let (scenario, registry, seed) = (&self.scenario, self.registry, self.own.seed);
+        let scenario = &self.scenario;
+        let registry = self.registry;
+        let seed = self.own.seed;
         let subject = Subject { scenario, registry, seed, background: Background::Drawn };
-        let base = Base::new(subject, Keep::LITTLE).map_err(|PlanError(why)| why)?;
+        let base = Base::new(subject, Keep::LITTLE)?;
         let replay = |points: &[_]| program::command(&crash_points::command(points, &base));
         if base.verdict.failed() {
             return Ok(failure(&base.verdict, &replay(&[])));
@@ -199,27 +206,22 @@ impl Claim<'_> {
         let certificate = crash_points::certify(&base, self.crashes, &mut |what, done, of| {
             tell(Progress::Running { what, done, of });
         });
-        let (first, second) = (certificate.struck, certificate.second.0);
+        let first = counted(certificate.struck, "crash point");
+        let second = counted(certificate.second.0, "second crash");
         Ok(match certificate.failure {
-            Some(it) => {
-                failure(&it.verdict, &replay(&it.struck.into_iter().map(|(_, point)| point).collect::<Vec<_>>()))
+            Some(failed) => {
+                let points: Vec<_> = failed.struck.into_iter().map(|(_, point)| point).collect();
+                failure(&failed.verdict, &replay(&points))
             }
-            None if certificate.cut_short => {
-                (Exit::Vacuous, format!("time was up after {}", counted(first, "crash point")))
-            }
-            None => (
-                Exit::Passed,
-                format!(
-                    "it recovers at all {}, and from {}",
-                    counted(first, "crash point"),
-                    counted(second, "second crash")
-                ),
-            ),
+            None if certificate.cut_short => (Exit::Vacuous, format!("time was up after {first}")),
+            None => (Exit::Passed, format!("it recovers at all {first}, and from {second}")),
         })
     }
 
     fn before(&self, tell: Tell<'_>, failed: &mut u64) -> Checked {
-        let (name, seed, runs) = (self.before_name, self.own.seed, self.runs);
+        let name = self.before_name;
+        let seed = self.own.seed;
+        let runs = self.runs;
         tell(Progress::Building);
         let checkout = Checkout::open(&self.loose, self.cargo)?;
         checkout.switch(&self.before)?;

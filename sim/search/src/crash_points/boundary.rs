@@ -129,27 +129,25 @@ impl CrashPoint {
 
     /// Parses what [`CrashPoint::write_all`] wrote; an error says what is wrong.
     pub fn read_all(text: &str, plan: &Plan) -> Result<Vec<CrashPoint>, String> {
-        let points = text.split('+').map(|one| CrashPoint::read(one, plan)).collect::<Result<Vec<_>, _>>()?;
+        let mut points = Vec::new();
+        for one in text.split('+') {
+            let remedy = "write PROCESS@NANOSECONDS:crash or :power0, as a certificate prints it";
+            let malformed = || format!("`{one}` is not a crash point: {remedy}");
+            let (name, rest) = one.rsplit_once('@').ok_or_else(malformed)?;
+            let (moment, kind) = rest.split_once(':').ok_or_else(malformed)?;
+            let process = plan.processes.iter().position(|process| process.name == name);
+            let process = process.ok_or_else(|| format!("no process `{name}` in this scenario"))?;
+            let kind = match kind.strip_prefix("power") {
+                Some(variant) => CrashKind::PowerLoss(variant.parse().map_err(|_| malformed())?),
+                None if kind == "crash" => CrashKind::Process,
+                None => return Err(malformed()),
+            };
+            let moment = Time(moment.parse().map_err(|_| malformed())?);
+            points.push(CrashPoint { process: ProcessId(process as u32), moment, kind });
+        }
         if points.len() > 2 || points.windows(2).any(|pair| pair[0].moment >= pair[1].moment) {
             return Err(format!("`{text}` must be one crash, or two in the order of time"));
         }
         Ok(points)
-    }
-
-    fn read(text: &str, plan: &Plan) -> Result<CrashPoint, String> {
-        let bad = || {
-            format!("`{text}` is no boundary: write PROCESS@NANOSECONDS:crash or :power0, as a certificate prints it")
-        };
-        let (name, rest) = text.rsplit_once('@').ok_or_else(bad)?;
-        let (moment, kind) = rest.split_once(':').ok_or_else(bad)?;
-        let process = plan.processes.iter().position(|process| process.name == name);
-        let process = process.ok_or_else(|| format!("no process `{name}` in this scenario"))?;
-        let kind = match kind.strip_prefix("power") {
-            Some(variant) => CrashKind::PowerLoss(variant.parse().map_err(|_| bad())?),
-            None if kind == "crash" => CrashKind::Process,
-            None => return Err(bad()),
-        };
-        let moment = Time(moment.parse().map_err(|_| bad())?);
-        Ok(CrashPoint { process: ProcessId(process as u32), moment, kind })
     }
 }

@@ -98,7 +98,8 @@ impl Run<'_> {
 
     /// Crashes at every boundary; returns the recoveries, in which a second crash can happen.
     fn first_crashes(&self, certificate: &mut Certificate, tick: Tick<'_>) -> Vec<Recovery> {
-        let (list, plan) = (&self.base.boundaries.list, &self.base.drawn.plan);
+        let list = &self.base.boundaries.list;
+        let plan = &self.base.drawn.plan;
         let mut recoveries = Vec::new();
         parallel::in_order(
             parallel::threads(self.options.jobs),
@@ -113,7 +114,8 @@ impl Run<'_> {
                 certificate.struck += 1;
                 certificate.runs += result.runs;
                 recoveries.extend(result.recoveries);
-                let (boundary, failure) = (&list[result.boundary], &result.failure);
+                let boundary = &list[result.boundary];
+                let failure = &result.failure;
                 let failed_by = failure.as_ref().map(|failure| failure.struck[0].1.kind);
                 certificate.tally.first(boundary, plan, CrashKind::Process, failed_by != Some(CrashKind::Process));
                 if boundary.first_on_node && failed_by != Some(CrashKind::Process) {
@@ -155,7 +157,8 @@ impl Run<'_> {
 
     /// Tries a sample of the possible second crashes.
     fn second_crashes(&self, recoveries: &[Recovery], certificate: &mut Certificate, tick: Tick<'_>) {
-        let (list, plan) = (&self.base.boundaries.list, &self.base.drawn.plan);
+        let list = &self.base.boundaries.list;
+        let plan = &self.base.drawn.plan;
         let total = sample::possible(recoveries);
         let numbers = self.options.second.of(total, self.base.drawn.seed);
         let picks = sample::picks(recoveries, &numbers);
@@ -193,7 +196,8 @@ impl Run<'_> {
             for pick in alike {
                 let second = &recovery[pick.place];
                 let _ = engine.run_to(second.moment);
-                let (again, mut engine) = (second.crash(pick.second), engine.clone());
+                let again = second.crash(pick.second);
+                let mut engine = engine.clone();
                 self.base.hit(&mut engine, again);
                 self.base.recover(&mut engine, again);
                 let verdict = self.base.end(engine).verdict;

@@ -90,7 +90,8 @@ pub struct Replayed {
 /// Runs a scenario with these crashes, which must be in time order. For the replay command of a certificate.
 pub fn replay(subject: Subject<'_>, points: &[CrashPoint]) -> Result<Replayed, PlanError> {
     let base = Base::new(subject, Keep::ALL)?;
-    let (mut met, mut events) = (Vec::new(), Vec::new());
+    let mut met = Vec::new();
+    let mut events = Vec::new();
     let mut places = base.boundaries.list.clone();
     let first = points.first().map_or(Time::ZERO, |point| point.moment);
     // A walk yields a copy for every moment, even for one after the end of the run.

@@ -2,7 +2,7 @@
 //! runs to convergence and checks the result; then again with a second crash during each recovery.
 //!
 //! ```text
-//! base run ──▶ boundaries ──▶ walk: the run once more, a copy at each boundary ──▶ workers: strike the copy,
+//! base run ──▶ boundaries ──▶ walk: the run once more, a copy at each boundary ──▶ workers: crash the copy,
 //! lists effects  in order      (when a worker is free: few copies exist at a time)  run it to its end, judge
 //! ```
 //!

@@ -14,9 +14,9 @@ pub enum Second {
 
 impl Second {
     /// Reads `all` or a number.
-    pub fn parse(text: &str) -> Result<Second, String> {
-        let bad = || format!("`{text}` is no sample: write a number of second crashes, or all");
-        if text == "all" { Ok(Second::All) } else { text.parse().map(Second::Sample).map_err(|_| bad()) }
+    pub fn parse(text: &str) -> Result<Second, &'static str> {
+        let remedy = "write a number of second crashes, or all";
+        if text == "all" { Ok(Second::All) } else { text.parse().map(Second::Sample).map_err(|_| remedy) }
     }
 
     /// The numbers below `total` that are selected, in ascending order.
@@ -27,7 +27,8 @@ impl Second {
         };
         let edge = |stratum: u64| (u128::from(stratum) * u128::from(total) / u128::from(count)) as u64;
         let draw = |stratum: u64| {
-            let (first, end) = (edge(stratum), edge(stratum + 1));
+            let first = edge(stratum);
+            let end = edge(stratum + 1);
             first + xxh3_64_with_seed(&stratum.to_le_bytes(), seed) % (end - first)
         };
         (0..count).map(draw).collect()
@@ -62,7 +63,8 @@ pub fn possible(recoveries: &[Recovery]) -> u64 {
 /// The second crashes with these numbers, grouped by the boundary of the first crash.
 pub fn picks(recoveries: &[Recovery], numbers: &[u64]) -> Vec<(usize, Vec<Pick>)> {
     let second = |it: &Recovery, place| {
-        let (boundary, first) = (it.boundary, it.kind);
+        let boundary = it.boundary;
+        let first = it.kind;
         KINDS.map(|second| (boundary, Pick { first, place, second }))
     };
     let all = recoveries.iter().flat_map(|it| (0..it.places as usize).flat_map(move |place| second(it, place)));

@@ -20,7 +20,7 @@ const AIMED: u64 = 4;
 /// Turns in a round, after which the order repeats.
 const TURNS: usize = 1_000;
 
-/// What one scenario gets of a sweep.
+/// One scenario's share of a sweep.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Portion {
     /// Its path.
@@ -61,27 +61,31 @@ pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<
         }
         // Each changed file counts the same.
         let most = each.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
-        weights.iter_mut().zip(each).for_each(|(sum, weight)| *sum = f64::max(*sum, weight / most));
+        for (best, weight) in weights.iter_mut().zip(each) {
+            *best = f64::max(*best, weight / most);
+        }
     }
     let is_unrelated = weights.iter().all(|weight| *weight == 0.0);
-    let portion = |((scenario, reach), weight): ((&Scenario, &Reach), f64)| {
+    let mut portions = Vec::new();
+    for ((scenario, reach), weight) in scenarios.iter().zip(&reaches).zip(weights) {
         let finds = scenarios.iter().filter(|saved| saved.expect.origin.as_ref() == Some(&scenario.path)).count();
         // An old failure has a seed of its own, and nothing was learned about it. So has a scenario that the change adds.
         let is_old = reach.marks.is_empty() && weight == 0.0;
         let time = match scenario.saved_seed().or(scenario.seed.filter(|_| is_old)) {
             Some(_) => 0.0,
             None if is_unrelated => 1.0,
-            None if weight < LEAST => return None,
+            None if weight < LEAST => continue,
             None => weight * (1.0 + finds as f64).sqrt(),
         };
         // A fault that waits for a rare mark would hardly ever occur.
         let common = reach.marks.iter().filter(|(_, share)| share.seen >= share.of / 2).map(|(mark, _)| mark);
         let aims = common.filter(|mark| changes.iter().any(|change| change.in_file.contains(*mark))).cloned().collect();
-        Some(Portion { scenario: scenario.path.clone(), time, aims, millis: reach.millis.max(1) })
-    };
-    let mut portions: Vec<Portion> = scenarios.iter().zip(&reaches).zip(weights).filter_map(portion).collect();
+        portions.push(Portion { scenario: scenario.path.clone(), time, aims, millis: reach.millis.max(1) });
+    }
     let sum = portions.iter().map(|portion| portion.time).sum::<f64>().max(f64::MIN_POSITIVE);
-    portions.iter_mut().for_each(|portion| portion.time /= sum);
+    for portion in &mut portions {
+        portion.time /= sum;
+    }
     scenarios.retain(|scenario| portions.iter().any(|portion| portion.scenario == scenario.path));
     Ok(portions)
 }
@@ -101,16 +105,17 @@ pub(super) fn round(portions: &[Portion]) -> Vec<usize> {
 
 /// The mark that this seed aims its faults at, if any.
 pub(super) fn aim(aims: &[String], seed: u64) -> Option<&str> {
-    let nth = (seed / AIMED).checked_rem(aims.len() as u64).filter(|_| seed % AIMED == AIMED - 1)?;
-    Some(&aims[nth as usize])
+    let is_aimed = seed % AIMED == AIMED - 1 && !aims.is_empty();
+    is_aimed.then(|| &*aims[(seed / AIMED % aims.len() as u64) as usize])
 }
 
 impl Change<'_> {
-    /// A deleted file still has a crate.
+    /// Reads the file and the sources of its crate. A deleted file still has a crate.
     fn read(path: &Path) -> Change<'_> {
         let is_source = path.extension() == Some("rs".as_ref());
         let root = path.ancestors().skip(1).find(|folder| is_source && folder.join("Cargo.toml").exists());
-        let (file, all) = (sources(path), root.map(|root| sources(&root.join("src"))).unwrap_or_default());
+        let file = sources(path);
+        let all = root.map(|root| sources(&root.join("src"))).unwrap_or_default();
         let literals = |text: &str| text.split('"').map(str::to_owned).collect::<BTreeSet<_>>();
         // A typed fact is declared as `Name { fields } = "kind"`, perhaps in another file.
         let fact = |(at, _): (usize, &str)| {
@@ -121,12 +126,12 @@ impl Change<'_> {
         Change { path, is_source, in_file, in_crate: literals(&all) }
     }
 
-    /// How much each scenario has to do with it.
+    /// The relevance of each scenario to this change.
     fn weights(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
-        let is_it =
+        let is_changed =
             |it: &Scenario| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
-        if scenarios.iter().any(is_it) {
-            return scenarios.iter().map(|it| f64::from(is_it(it))).collect();
+        if scenarios.iter().any(is_changed) {
+            return scenarios.iter().map(|it| f64::from(is_changed(it))).collect();
         }
         let of_crate = |reach: &Reach| {
             let own: f64 =
@@ -139,7 +144,9 @@ impl Change<'_> {
             let each: Vec<f64> = reaches.iter().map(share).collect();
             // The rarer a mark is even in its best scenario, the more runs it needs.
             let rarity = 1.0 / each.iter().copied().fold(0.01, f64::max);
-            of_file.iter_mut().zip(parts(&each)).for_each(|(sum, part)| *sum += part * rarity);
+            for (sum, part) in of_file.iter_mut().zip(parts(&each)) {
+                *sum += part * rarity;
+            }
         }
         let of_crate: Vec<f64> = reaches.iter().map(of_crate).collect();
         parts(&of_crate).zip(parts(&of_file)).map(|(one, other)| one + other).collect()

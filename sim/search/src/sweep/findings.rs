@@ -5,6 +5,7 @@
 
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
+use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Tracee, page, story};
 use scenario::run::Keep;
@@ -12,7 +13,7 @@ use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, draw, explore};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -39,13 +40,13 @@ pub struct Finding<'a> {
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
 /// that they hide no real one.
 pub fn all<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
-    let mut seen = BTreeMap::new();
+    let mut seen = BTreeSet::new();
     let mut findings = Vec::new();
     let mut swept: Vec<_> = scenarios.iter().zip(tallies).collect();
     swept.sort_by_key(|(scenario, _)| scenario.is_negative());
     for (scenario, tally) in swept {
         for (signature, group) in tally.failures() {
-            if seen.insert(signature, ()).is_none() {
+            if seen.insert(signature) {
                 findings.push(Finding { scenario, verdict: &group.first, signature });
             }
         }
@@ -55,10 +56,9 @@ pub fn all<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'
 
 impl Finding<'_> {
     /// The scenario of the run, with the changes of its strategy and its forks.
-    fn planned(&self, registry: &Registry) -> Result<Scenario, String> {
+    fn planned(&self, registry: &Registry) -> Result<Scenario, PlanError> {
         let Verdict { seed, strategy, aim, forks, .. } = self.verdict;
         explore::again(self.scenario, registry, *seed, *strategy, aim.as_deref(), forks)
-            .map_err(|error| error.to_string())
     }
 
     /// A short name for the signature, with its digest: signatures with the same short name get separate folders.
@@ -90,7 +90,7 @@ impl Finding<'_> {
         if options.time == Some(Duration::ZERO) {
             return Err("not shrunk: --shrink-time is 0".to_owned());
         }
-        let planned = self.planned(registry)?;
+        let planned = self.planned(registry).map_err(|error| error.to_string())?;
         let shrunk = shrink::shrink(&planned, registry, self.verdict.seed, options, &mut |_| {});
         shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
@@ -104,7 +104,8 @@ impl Finding<'_> {
         registry: &Registry,
         tracee: &dyn Fn(String) -> Option<Tracee>,
     ) -> Result<Vec<String>, String> {
-        let (path, temporary) = (folder.join(self.name()), folder.join(format!(".{}", self.name())));
+        let path = folder.join(self.name());
+        let temporary = folder.join(format!(".{}", self.name()));
         if path.join(FACTS).exists() {
             return Ok(Vec::new());
         }
@@ -117,7 +118,7 @@ impl Finding<'_> {
             if let Ok(text) = minimal {
                 std::fs::write(temporary.join(MINIMAL), text)?;
             }
-            let report = self.report((&path, &temporary), minimal.as_ref().ok(), registry, tracee);
+            let report = self.report(&path, &temporary, minimal.as_ref().ok(), registry, tracee);
             let facts = self.facts(minimal.as_ref().err(), report.as_ref());
             let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
             std::fs::write(temporary.join(FACTS), text)?;
@@ -130,7 +131,7 @@ impl Finding<'_> {
         write().map_err(|error| format!("cannot write {}: {error}", path.display()))
     }
 
-    /// What the folder of a sweep has about it, for the summary; `None` if it has nothing.
+    /// The finding's entry in the summary; `None` if the sweep wrote no folder for it.
     pub fn kept(&self, out: &Path) -> Option<serde_json::Value> {
         let folder = format!("{}/{}", super::journal::FAILURES, self.name());
         let text = std::fs::read_to_string(out.join(&folder).join(FACTS)).ok()?;
@@ -148,19 +149,21 @@ impl Finding<'_> {
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
         lines.extend(not_shrunk.cloned());
-        let smallest = report.filter(|_| not_shrunk.is_none());
-        lines.extend(
-            smallest.map(|report| format!("The smallest run has {}.", counted(report.failing.verdict.events, "event"))),
-        );
-        lines.extend(report.into_iter().flat_map(story::look));
+        if let Some(report) = report {
+            if not_shrunk.is_none() {
+                lines.push(format!("The smallest run has {}.", counted(report.failing.verdict.events, "event")));
+            }
+            lines.extend(story::look(report));
+        }
         lines
     }
 
-    /// Explains the shrunk run, whose scenario is in the folder `now` and will be moved to `path`. If there is none,
+    /// Explains the shrunk run, whose scenario is in the folder `temporary` and will be moved to `path`. If there is none,
     /// explains the original run.
     fn report(
         &self,
-        (path, now): (&Path, &Path),
+        path: &Path,
+        temporary: &Path,
         minimal: Option<&String>,
         registry: &Registry,
         tracee: &dyn Fn(String) -> Option<Tracee>,
@@ -175,14 +178,11 @@ impl Finding<'_> {
         let seed = read.as_ref().and_then(|read| read.seed).unwrap_or(self.verdict.seed);
         let drawn = draw::draw(scenario, seed, Keep::ALL.trace, true).ok()?;
         let subject = match read {
-            Some(_) => now.join(MINIMAL).to_string_lossy().into_owned(),
+            Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
             None => self.verdict.token().to_string(),
         };
-        Some(
-            Report::new(scenario, registry, &drawn, |_| {})
-                .with_curve(scenario, registry, &drawn)
-                .with_spots(tracee(subject).as_ref()),
-        )
+        let report = Report::new(scenario, registry, &drawn, |_| {}).with_curve(scenario, registry, &drawn);
+        Some(report.with_spots(tracee(subject).as_ref()))
     }
 
     /// Saves the smallest scenario among the regressions, never over another; `None` if this failure is already there.

@@ -10,7 +10,8 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
-use crate::sweep::Options;
+use super::Options;
+use super::error::Error;
 use contract::time::nanos;
 use scenario::file::Scenario;
 use scenario::verdict::{Verdict, hex};
@@ -25,7 +26,7 @@ pub const RESULTS: &str = "results.jsonl";
 pub const HEADER: &str = "sweep.json";
 /// Written last: its presence says that the sweep has finished.
 pub const SUMMARY: &str = "summary.json";
-/// The same as a page.
+/// The summary as a web page.
 pub const INDEX: &str = "index.html";
 /// Holds a folder for each signature.
 pub const FAILURES: &str = "failures";
@@ -75,19 +76,21 @@ pub struct Past {
 impl Past {
     /// Reads the next result, which must be of this seed; `None` after the last. Cuts off a torn last line.
     pub fn next(&mut self, scenario: &Scenario, seed: u64) -> Result<Option<Verdict>, String> {
+        Ok(self.read(scenario, seed)?)
+    }
+
+    pub(super) fn read(&mut self, scenario: &Scenario, seed: u64) -> Result<Option<Verdict>, Error> {
         self.buffer.clear();
-        let path = self.path.display();
-        let unreadable = |error: io::Error| format!("cannot read {path}: {error}");
+        let unreadable = |error| Error::ReadResults { path: self.path.clone(), error };
         self.lines.read_until(b'\n', &mut self.buffer).map_err(unreadable)?;
         if !self.buffer.ends_with(b"\n") {
             self.lines.get_ref().set_len(self.length).map_err(unreadable)?;
             return Ok(None);
         }
-        (self.number, self.length) = (self.number + 1, self.length + self.buffer.len() as u64);
-        Verdict::read(&self.buffer, scenario, seed).map(Some).map_err(|why| {
-            let number = self.number;
-            format!("{path}:{number}: {why}; cut the file before that line, or leave out --resume to start over")
-        })
+        self.number += 1;
+        self.length += self.buffer.len() as u64;
+        let damaged = |why| Error::DamagedResults { path: self.path.clone(), line: self.number, why };
+        Verdict::read(&self.buffer, scenario, seed).map(Some).map_err(damaged)
     }
 }
 
@@ -96,23 +99,24 @@ pub fn begin(folder: &Path, header: &Value) -> Result<BufWriter<File>, String> {
     super::folder::check(folder)?;
     let start = || -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
+        // If this process is killed, no summary may outlive its results, and no old results may get the new header.
         remove_summary(folder)?;
         ignore_missing(std::fs::remove_file(folder.join(RESULTS)))?;
         super::folder::clear_failures(folder)?;
         output::replace(&folder.join(HEADER), format!("{header:#}\n").as_bytes())?;
-        OpenOptions::new().write(true).create(true).truncate(true).open(folder.join(RESULTS))
+        File::create(folder.join(RESULTS))
     };
     start().map(BufWriter::new).map_err(|error| format!("cannot write results to {}: {error}", folder.display()))
 }
 
 /// Resumes the sweep in the folder, or starts it. Returns its results so far, and the file for new ones.
 pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<File>), String> {
-    let said = match std::fs::read_to_string(folder.join(HEADER)) {
-        Ok(said) => said,
+    let stored = match std::fs::read_to_string(folder.join(HEADER)) {
+        Ok(stored) => stored,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return begin(folder, header).map(|out| (None, out)),
         Err(error) => return Err(format!("cannot read {}: {error}", folder.join(HEADER).display())),
     };
-    check(folder, &said, header)?;
+    check(folder, &stored, header)?;
     super::folder::check(folder)?;
     let path = folder.join(RESULTS);
     let open = || -> io::Result<(File, File)> {
@@ -120,37 +124,27 @@ pub fn resume(folder: &Path, header: &Value) -> Result<(Option<Past>, BufWriter<
         let out = OpenOptions::new().append(true).create(true).open(&path)?;
         Ok((OpenOptions::new().read(true).write(true).open(&path)?, out))
     };
-    let (lines, out) = open().map_err(|error| format!("cannot go on with {}: {error}", path.display()))?;
+    let (lines, out) = open().map_err(|error| format!("cannot resume from {}: {error}", path.display()))?;
     // All old lines are read before the first new one is written.
     let past = Past { lines: BufReader::new(lines), path, number: 0, length: 0, buffer: Vec::new() };
     Ok((Some(past), BufWriter::new(out)))
 }
 
 /// Refuses to resume a sweep with other options.
-fn check(folder: &Path, said: &str, header: &Value) -> Result<(), String> {
+fn check(folder: &Path, stored: &str, header: &Value) -> Result<(), Error> {
     let path = folder.join(HEADER);
-    let remedy = "leave out --resume to start over, or name another folder with --out";
-    let old: Value = serde_json::from_str(said)
-        .map_err(|error| format!("{} is damaged: {error}; name another folder with --out", path.display()))?;
+    let old: Value =
+        serde_json::from_str(stored).map_err(|error| Error::DamagedHeader { path: path.clone(), error })?;
+    let difference =
+        |key: &str| (old[key] != header[key]).then(|| format!("`{key}` {}, this one has {}", old[key], header[key]));
     // Options of another format or build cannot be compared, and no flag would make them match.
-    if let Some(key) = ["format", "build"].into_iter().find(|key| old[key] != header[key]) {
-        let (path, then, now) = (path.display(), &old[key], &header[key]);
-        return Err(format!(
-            "{path}: another version of this program began the sweep (it had `{key}` {then}, this one has {now}): \
-             resume with that version, {remedy}"
-        ));
+    if let Some(difference) = difference("format").or_else(|| difference("build")) {
+        return Err(Error::OtherVersion { path, difference });
     }
-    let keys = header.as_object().into_iter().flatten();
-    for (key, now) in keys {
-        let then = &old[key.as_str()];
-        if then != now {
-            return Err(format!(
-                "{}: the sweep in this folder had `{key}` {then}, this one has {now}: go on with what it had, {remedy}",
-                path.display()
-            ));
-        }
+    match header.as_object().and_then(|header| header.keys().find_map(|key| difference(key))) {
+        Some(difference) => Err(Error::OtherOptions { path, difference }),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// When the sweep in the folder was first started, in milliseconds since 1970.
@@ -165,7 +159,8 @@ pub fn replace(path: &Path, text: &str) -> Result<(), String> {
 }
 
 fn remove_summary(folder: &Path) -> io::Result<()> {
-    [SUMMARY, INDEX].into_iter().try_for_each(|name| ignore_missing(std::fs::remove_file(folder.join(name))))
+    ignore_missing(std::fs::remove_file(folder.join(SUMMARY)))?;
+    ignore_missing(std::fs::remove_file(folder.join(INDEX)))
 }
 
 /// Treats a missing file or folder as removed.

@@ -2,10 +2,15 @@
 //!
 //! Workers take numbered chunks of seeds. Their results are processed in the order of the numbers, so that everything
 //! after that (results, groups, when to stop) sees one fixed sequence.
+//!
+//! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
+//! up the verdicts of a scenario. [`journal`] keeps them for resuming. Afterwards, [`findings`] shrinks and explains the
+//! failures, and [`reports`] and [`night`] write the summaries.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
 pub mod changed;
+pub(crate) mod error;
 pub mod findings;
 #[doc(hidden)]
 pub mod folder;
@@ -26,6 +31,7 @@ pub use options::Options;
 pub use schedule::{CHUNK, Shard};
 
 use contract::time::Duration;
+use error::Error;
 use journal::Past;
 use recipe::Recipe;
 use scenario::verdict::Verdict;
@@ -46,7 +52,7 @@ pub trait Watcher {
     fn note(&mut self, _message: &str) {}
 }
 
-/// What the workers of a sweep share.
+/// The state that the workers of a sweep share. Each list has one entry per scenario.
 struct Sweep<'a> {
     recipes: Vec<Recipe<'a>>,
     schedule: Schedule,
@@ -58,6 +64,7 @@ struct Sweep<'a> {
 /// Seeds of one scenario.
 struct Chunk {
     number: u64,
+    /// The index of the scenario.
     index: usize,
     seeds: Vec<u64>,
     /// Seeds before this one were already run before the sweep was resumed.
@@ -67,7 +74,7 @@ struct Chunk {
 /// The results of a chunk.
 struct ChunkResult {
     index: usize,
-    verdicts: Result<Vec<Verdict>, String>,
+    verdicts: Result<Vec<Verdict>, Error>,
     wall: Duration,
 }
 
@@ -103,7 +110,7 @@ impl Sweep<'_> {
         let begun = Instant::now();
         let seeds = seeds.into_iter().filter(|seed| *seed >= first);
         let wanted = seeds.take_while(|_| !self.is_interrupted() && !self.is_closed(index));
-        let verdicts = wanted.map(|seed| self.recipes[index].run(seed)).collect();
+        let verdicts = wanted.map(|seed| self.recipes[index].run_seed(seed)).collect();
         ChunkResult { index, verdicts, wall: begun.elapsed() }
     }
 }
@@ -125,20 +132,41 @@ pub fn sweep(
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
     let tallies = Tally::of_recipes(&sweep.recipes, options)?;
-    let mut totals = Totals { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, end: None };
-    let start = past.map_or(Ok(Some(Position::default())), |past| totals.add_past(past))?;
-    let Some(start) = start else { return Ok(totals.tallies) };
-    let watcher = RefCell::new(watcher);
-    let take = |done: ChunkResult| totals.take(done, &mut **watcher.borrow_mut());
-    let note = |message: &str| watcher.borrow_mut().note(message);
-    match &options.posting {
-        Some(posting) => queue::dispatch(&sweep, start, posting, take, &note)?,
-        None => parallel::in_order(options.threads(), sweep.chunks(start), |chunk| sweep.run(chunk), take),
+    let mut totals = Totals { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, is_complete: false };
+    let start = match past {
+        Some(past) => totals.add_past(past)?,
+        None => Position::default(),
+    };
+    if totals.is_complete {
+        return Ok(totals.tallies);
     }
-    match totals.end {
-        Some(Err(why)) => return Err(why),
-        None if sweep.is_interrupted() => totals.tallies.iter_mut().for_each(|tally| tally.cut_short = true),
-        _ => {}
+    let watcher = RefCell::new(watcher);
+    let mut outcome = Ok(());
+    let collect = |result: ChunkResult| {
+        // A chunk that ends after the interruption may be incomplete: it is run again on resuming.
+        if sweep.is_interrupted() {
+            return false;
+        }
+        let mut watcher = watcher.borrow_mut();
+        outcome = totals.add_chunk(result, *watcher);
+        watcher.tick(totals.runs, sweep.schedule.planned(), totals.failed);
+        let goes_on = outcome.is_ok() && !totals.is_complete;
+        if !goes_on {
+            // Workers would otherwise finish their chunks first.
+            for closed in &sweep.closed {
+                closed.store(true, Relaxed);
+            }
+        }
+        goes_on
+    };
+    match &options.posting {
+        Some(posting) => queue::dispatch(&sweep, start, posting, collect, &|note| watcher.borrow_mut().note(note))?,
+        None => parallel::in_order(options.threads(), sweep.chunks(start), |chunk| sweep.run(chunk), collect),
+    }
+    outcome?;
+    let cut_short = sweep.is_interrupted() && !totals.is_complete;
+    for tally in &mut totals.tallies {
+        tally.cut_short = cut_short;
     }
     Ok(totals.tallies)
 }
@@ -151,48 +179,29 @@ struct Totals<'a> {
     runs: u64,
     failed: u64,
     events: u64,
-    /// Set if the sweep ends before its last seed: `Ok` if a limit was reached, `Err` if something went wrong.
-    end: Option<Result<(), String>>,
+    /// Whether the sweep needs no more runs, even if seeds are left.
+    is_complete: bool,
 }
 
 impl Totals<'_> {
-    /// Adds the results of the next chunk; `false` when the sweep is over.
-    fn take(&mut self, done: ChunkResult, watcher: &mut dyn Watcher) -> bool {
-        // A chunk that ends after the interruption may be incomplete: it is run again on resuming.
-        if self.sweep.is_interrupted() {
-            return false;
-        }
-        self.end = match self.add_all(done, watcher) {
-            Ok(true) => None,
-            Ok(false) => Some(Ok(())),
-            Err(why) => Some(Err(why)),
-        };
-        watcher.tick(self.runs, self.sweep.schedule.planned(), self.failed);
-        if self.end.is_some() {
-            self.sweep.closed.iter().for_each(|closed| closed.store(true, Relaxed));
-        }
-        self.end.is_none()
-    }
-
-    fn add_all(&mut self, done: ChunkResult, watcher: &mut dyn Watcher) -> Result<bool, String> {
-        self.tallies[done.index].wall += done.wall;
-        let verdicts = done.verdicts?;
-        self.tallies[done.index].timed += verdicts.len() as u64;
+    /// Adds the runs of the next chunk, as far as they are needed.
+    fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Watcher) -> Result<(), Error> {
+        let ChunkResult { index, verdicts, wall } = result;
+        let verdicts = verdicts?;
+        self.tallies[index].wall += wall;
+        self.tallies[index].timed += verdicts.len() as u64;
         for verdict in verdicts {
-            if self.tallies[done.index].is_over() {
+            // Workers run ahead. Counting their surplus would make the report depend on timing.
+            if self.is_complete || self.tallies[index].is_over() {
                 break;
             }
-            let seen = watcher.finished(&self.sweep.recipes[done.index].scenario, &verdict);
-            seen.map_err(|error| format!("cannot write results: {error}"))?;
-            if !self.add(done.index, &verdict) {
-                return Ok(false);
-            }
+            watcher.finished(&self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;
+            self.add(index, &verdict);
         }
-        Ok(true)
+        Ok(())
     }
 
-    /// Adds the next run; `false` when the sweep is over.
-    fn add(&mut self, index: usize, verdict: &Verdict) -> bool {
+    fn add(&mut self, index: usize, verdict: &Verdict) {
         let tally = &mut self.tallies[index];
         tally.add(verdict);
         if tally.is_over() {
@@ -201,28 +210,29 @@ impl Totals<'_> {
         self.runs += 1;
         self.failed += u64::from(verdict.failed() && !tally.is_negative());
         self.events += verdict.events;
-        let Options { stop_after_failures, events, .. } = self.options;
-        let is_enough = |limit: &Option<u64>, count: u64| limit.is_some_and(|limit| count >= limit);
-        !is_enough(stop_after_failures, self.failed)
-            && !is_enough(events, self.events)
-            && !self.tallies.iter().all(Tally::is_over)
+        self.is_complete = self.options.stop_after_failures.is_some_and(|limit| self.failed >= limit)
+            || self.options.events.is_some_and(|limit| self.events >= limit)
+            || self.tallies.iter().all(Tally::is_over);
     }
 
-    /// Adds the runs from before the sweep was resumed. Returns where to continue, or `None` if all is done.
-    fn add_past(&mut self, mut past: Past) -> Result<Option<Position>, String> {
-        for number in 0.. {
-            let Some((index, seeds)) = self.sweep.schedule.chunk(number) else { break };
+    /// Adds the runs from before the sweep was resumed, skipping the same seeds as `add_chunk`. Returns where to continue.
+    fn add_past(&mut self, mut past: Past) -> Result<Position, Error> {
+        let mut chunk = 0;
+        while !self.is_complete
+            && let Some((index, seeds)) = self.sweep.schedule.chunk(chunk)
+        {
             for seed in seeds {
-                if self.tallies[index].is_over() {
+                if self.is_complete || self.tallies[index].is_over() {
                     break;
                 }
-                match past.next(&self.sweep.recipes[index].scenario, seed)? {
-                    Some(verdict) if self.add(index, &verdict) => {}
-                    Some(_) => return Ok(None),
-                    None => return Ok(Some(Position { chunk: number, seed })),
+                match past.read(&self.sweep.recipes[index].scenario, seed)? {
+                    Some(verdict) => self.add(index, &verdict),
+                    None => return Ok(Position { chunk, seed }),
                 }
             }
+            chunk += 1;
         }
-        Ok(None)
+        self.is_complete = true;
+        Ok(Position { chunk, seed: 0 })
     }
 }

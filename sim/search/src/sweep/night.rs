@@ -1,4 +1,4 @@
-//! What a finished sweep adds to its folder: `summary.json` for programs, `index.html` for people, and a line in
+//! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
 use super::findings::Finding;
@@ -25,7 +25,12 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
     let tonight = json!({
         "began": journal::began(folder), "sweep": summary["sweep"], "runs": summary["runs"], "failures": failures,
     });
-    let nights = remember(&folder.join(NIGHTS), tonight)?;
+    let mut nights = read(&folder.join(NIGHTS))?;
+    // A resumed sweep replaces its own line.
+    nights.retain(|night| night["began"] != tonight["began"]);
+    nights.push(tonight);
+    nights.drain(..nights.len().saturating_sub(NIGHTS_MAX));
+    journal::replace(&folder.join(NIGHTS), &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
     // Speed is known only of the runs since the sweep was last resumed.
     let speeds: Vec<f64> = tallies.iter().map(|tally| tally.timed as f64 / tally.wall.as_secs_f64()).collect();
     let data = json!({ "summary": summary, "nights": nights, "speeds": speeds });
@@ -33,7 +38,7 @@ pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[F
     journal::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
 }
 
-/// The earlier nights.
+/// The summaries of earlier sweeps, oldest first.
 #[doc(hidden)]
 pub fn read(file: &Path) -> Result<Vec<Value>, String> {
     let text = match input::Text::open(file).and_then(|text| text.bytes_max(HISTORY_BYTES_MAX).whole()) {
@@ -45,14 +50,4 @@ pub fn read(file: &Path) -> Result<Vec<Value>, String> {
         night.ok_or_else(|| format!("{}:{number}: this is no night; delete the line", file.display()))
     };
     text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()).map(night).collect()
-}
-
-/// Adds a night to the history, and returns all of it. A resumed sweep replaces its own line.
-fn remember(file: &Path, tonight: Value) -> Result<Vec<Value>, String> {
-    let mut nights = read(file)?;
-    nights.retain(|night| night["began"] != tonight["began"]);
-    nights.push(tonight);
-    nights.drain(..nights.len().saturating_sub(NIGHTS_MAX));
-    journal::replace(file, &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
-    Ok(nights)
 }

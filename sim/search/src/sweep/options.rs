@@ -68,7 +68,7 @@ pub struct Options {
     /// marks, and saved failures. Needs reach.txt, which --learn writes.
     #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
     pub changed: Option<Vec<PathBuf>>,
-    /// What each scenario gets of such a sweep.
+    /// Each scenario's share of a sweep with `--changed`.
     #[arg(skip)]
     pub portions: Vec<Portion>,
     /// The queue, once connected.
@@ -114,7 +114,7 @@ pub fn time_or_zero(text: &str) -> Result<Duration, String> {
 }
 
 /// A probability above 0 and below 1.
-fn chance(text: &str) -> Result<f64, String> {
+fn chance(text: &str) -> Result<f64, &'static str> {
     let chance = text.parse::<f64>().ok().filter(|chance| *chance > 0.0 && *chance < 1.0);
-    chance.ok_or_else(|| format!("`{text}` is not a chance: write a number above 0 and below 1, as in 1e-3"))
+    chance.ok_or("this is not a chance: write a number above 0 and below 1, as in 1e-3")
 }

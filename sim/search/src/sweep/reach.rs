@@ -1,4 +1,4 @@
-//! What scenarios normally reach, and what has fallen silent since.
+//! The marks that each scenario normally reaches, so that a sweep notices when one is no longer reached.
 //!
 //! `reach.txt` lies beside the scenario files and belongs in the repository. Each line says in how many runs of a
 //! scenario a kind of mark was seen: `edge_custody.toml edge.requeued 412/1000`. One more says about how long a run
@@ -6,6 +6,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
+use super::error::Error;
 use super::tally::Tally;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,7 +16,7 @@ const HEAD: &str = "# In how many runs each scenario reached each kind of mark, 
 /// A silence counts if luck explains it less often than this: with a thousand marks, once in a million sweeps.
 const LUCK: f64 = 1e-9;
 
-/// What was learned about one scenario.
+/// The entries of one scenario in `reach.txt`.
 #[derive(Clone, Debug, Default)]
 pub struct Reach {
     /// By the kind of mark.
@@ -45,14 +46,14 @@ impl Share {
     }
 }
 
-/// What was learned about a scenario; empty if nothing was.
+/// Reads the entries of a scenario; empty if it has none.
 pub fn usual(scenario: &str) -> Result<Reach, String> {
     Ok(usual_of([scenario])?.pop().unwrap_or_default())
 }
 
-/// What was learned about each of the scenarios. Reads each file once.
-pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Reach>, String> {
-    let places: Vec<(PathBuf, String)> = scenarios.into_iter().map(place).collect();
+/// The entries of each scenario. Reads each file once.
+pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Reach>, Error> {
+    let places: Vec<(PathBuf, String)> = scenarios.into_iter().map(|path| (file(path), name(path))).collect();
     let names: BTreeSet<&str> = places.iter().map(|(_, name)| &**name).collect();
     let mut files = BTreeMap::new();
     for file in places.iter().map(|(file, _)| file).collect::<BTreeSet<_>>() {
@@ -63,39 +64,42 @@ pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Resu
 
 /// Replaces what is known about the tally's scenario, and returns the file.
 pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
-    let (file, name) = place(&tally.path);
+    let file = file(&tally.path);
     let mut all = read(&file, |_| true)?;
     let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
     let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
-    all.insert(name, Reach { marks: shares.collect(), millis });
-    let lines = all.iter().filter(|(name, _)| file.with_file_name(name).exists()).flat_map(|(name, reach)| {
-        let marks = reach.marks.iter().map(move |(mark, Share { seen, of })| format!("{name} {mark} {seen}/{of}\n"));
-        std::iter::once(format!("{name} {}ms\n", reach.millis)).chain(marks)
-    });
-    super::journal::replace(&file, &(HEAD.to_owned() + &lines.collect::<String>()))?;
+    all.insert(name(&tally.path), Reach { marks: shares.collect(), millis });
+    let mut text = HEAD.to_owned();
+    for (name, reach) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
+        text += &format!("{name} {}ms\n", reach.millis);
+        for (mark, Share { seen, of }) in &reach.marks {
+            text += &format!("{name} {mark} {seen}/{of}\n");
+        }
+    }
+    super::journal::replace(&file, &text)?;
     Ok(file)
 }
 
 /// The file that holds what was learned about a scenario.
 #[doc(hidden)]
 pub fn file(scenario: &str) -> PathBuf {
-    place(scenario).0
+    Path::new(scenario).with_file_name("reach.txt")
 }
 
-fn place(scenario: &str) -> (PathBuf, String) {
-    let path = Path::new(scenario);
-    (path.with_file_name("reach.txt"), path.file_name().unwrap_or_default().to_string_lossy().into_owned())
+/// The scenario's name in that file.
+fn name(scenario: &str) -> String {
+    Path::new(scenario).file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// Checks all lines, but keeps only the marks of the wanted scenarios.
-fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, String> {
+fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, Error> {
     let text = match input::read(file) {
         Err(error) if error.is_missing() => String::new(),
-        text => text.map_err(|error| format!("cannot read {error}"))?,
+        text => text?,
     };
     let mut all = BTreeMap::<String, Reach>::new();
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#')) {
-        let wrong = || format!("{}:{number}: expected `FILE MARK SEEN/RUNS`; delete the line", file.display());
+        let wrong = || Error::MalformedReach { path: file.to_owned(), line: number };
         if let Some((name, millis)) = line.trim_end().strip_suffix("ms").and_then(|line| line.rsplit_once(' ')) {
             all.entry(name.to_owned()).or_default().millis = millis.parse().map_err(|_| wrong())?;
             continue;

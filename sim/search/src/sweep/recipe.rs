@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
 use super::changed;
+use super::error::Error;
 use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
@@ -44,7 +45,7 @@ impl<'a> Recipe<'a> {
     pub fn new(scenario: Scenario, registry: &'a Registry, options: &Options) -> Result<Self, String> {
         let learn = |strategy| lessons::learn(&scenario, registry).map(|lessons| (strategy, lessons));
         let strategy = options.strategy.map(learn).transpose();
-        let strategy = strategy.map_err(|error| format!("{}: {error}", scenario.path))?;
+        let strategy = strategy.map_err(|error| Error::Plan { path: scenario.path.clone(), error })?;
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
         let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
         let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
@@ -53,21 +54,26 @@ impl<'a> Recipe<'a> {
 
     /// Runs a seed, and a sample of the seeds a second time to check determinism. Fails if the plan cannot be built.
     pub fn run(&self, seed: u64) -> Result<Verdict, String> {
-        self.run_and_check(seed).map_err(|PlanError(why)| format!("{}: {why}", self.scenario.path))
+        Ok(self.run_seed(seed)?)
+    }
+
+    pub(crate) fn run_seed(&self, seed: u64) -> Result<Verdict, Error> {
+        self.run_and_check(seed).map_err(|error| Error::Plan { path: self.scenario.path.clone(), error })
     }
 
     fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
-        let planned = self.strategy.as_ref().map(|(strategy, lessons)| strategy.plan(&self.scenario, seed, lessons));
-        let aimed = || changed::aim(&self.aims, seed).map(|mark| Cow::Owned(bias::aimed(&self.scenario, seed, mark)));
-        let planned = planned.or_else(aimed);
-        let scenario = planned.as_deref().unwrap_or(&self.scenario);
+        let scenario = &*match (&self.strategy, changed::aim(&self.aims, seed)) {
+            (Some((strategy, lessons)), _) => strategy.plan(&self.scenario, seed, lessons),
+            (None, Some(mark)) => Cow::Owned(bias::aimed(&self.scenario, seed, mark)),
+            (None, None) => Cow::Borrowed(&self.scenario),
+        };
         let Finished { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed))?;
         if !self.rechecks(seed) || verdict.is_late() {
             return Ok(verdict);
         }
         let details = world.take_details();
         drop(world);
-        // Nothing is remembered now, so that a memoized function that is not pure shows.
+        // The second run does not memoize, so an impure memoized function makes it differ.
         let mut again = self.run_once(scenario, seed)?;
         let details_again = again.world.take_details();
         if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
@@ -98,7 +104,8 @@ impl<'a> Recipe<'a> {
             return Ok(run::finished(scenario, seed, engine.run()));
         };
         let mut ended = engine.recording().run();
-        let (mut watch, mut own) = (Watch::new(&drawn.plan), Seen::default());
+        let mut watch = Watch::new(&drawn.plan);
+        let mut own = Seen::default();
         let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
         let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
         let mut finished = run::finished(scenario, seed, ended);
@@ -110,7 +117,8 @@ impl<'a> Recipe<'a> {
     /// does not turn slow runs into failures.
     fn alarm(&self) -> Option<Alarm> {
         let limit = self.limit?;
-        let (start, worked) = (Instant::now(), processor_time());
+        let start = Instant::now();
+        let worked = processor_time();
         let is_waiting =
             move || processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit);
         Some(Arc::new(move || start.elapsed() > limit && !is_waiting()))

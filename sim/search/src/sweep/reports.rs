@@ -8,7 +8,6 @@ use scenario::Exit;
 use scenario::units::counted;
 use scenario::verdict::seconds;
 use serde_json::{Value, json};
-use std::fmt::Write;
 
 /// The sweep as one JSON object, the last line of `--json`. Its keys are part of the command line's stable interface.
 pub fn json(tallies: &[Tally], wall: Duration, exit: Exit) -> Value {
@@ -68,7 +67,8 @@ pub fn junit(tallies: &[Tally]) -> String {
 fn test_case(tally: &Tally) -> String {
     let (exit, why) = tally.outcome();
     let (folder, file) = tally.path.rsplit_once('/').unwrap_or(("stormproof", &tally.path));
-    let (class, name) = (xml(&folder.replace('/', ".")), xml(file.trim_end_matches(".toml")));
+    let class = xml(&folder.replace('/', "."));
+    let name = xml(file.trim_end_matches(".toml"));
     let wall = tally.wall.as_secs_f64();
     let mut case = format!("    <testcase classname=\"{class}\" name=\"{name}\" time=\"{wall:.3}\">\n");
     if exit != Exit::Passed {
@@ -79,12 +79,10 @@ fn test_case(tally: &Tally) -> String {
             details.push(signature.to_owned());
             details.extend(group.lines().chain([group.first.replay()]).map(|line| format!("  {line}")));
         }
-        let (headline, details) = (xml(&headline), xml(&details.join("\n")));
-        let _ = writeln!(
-            case,
-            "      <failure type=\"{}\" message=\"{headline}\">{details}\n      </failure>",
-            exit.word()
-        );
+        let headline = xml(&headline);
+        let details = xml(&details.join("\n"));
+        let kind = exit.word();
+        case += &format!("      <failure type=\"{kind}\" message=\"{headline}\">{details}\n      </failure>\n");
     }
     let notes: Vec<String> = std::iter::once(tally.summary()).chain(tally.warnings()).collect();
     case + &format!("      <system-out>{}</system-out>\n    </testcase>\n", xml(&notes.join("\n")))
@@ -93,8 +91,7 @@ fn test_case(tally: &Tally) -> String {
 /// Escapes text for XML; characters that XML 1.0 forbids become `?`.
 fn xml(text: &str) -> String {
     let is_forbidden = |c: char| c < ' ' && c != '\n' && c != '\t' || c == '\u{fffe}' || c == '\u{ffff}';
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
-    text.replace(is_forbidden, "?")
+    output::escape_html(text).replace(is_forbidden, "?")
 }
 
 /// GitHub's workflow commands that annotate the scenario files, one for each failure.
@@ -124,23 +121,25 @@ fn annotation(path: &str, title: &str, text: &str) -> String {
 pub fn github_summary(tallies: &[Tally]) -> String {
     let mut lines =
         vec!["## Stormproof\n\n| scenario | result | runs | vacuous | events |\n|---|---|---|---|---|".to_owned()];
-    lines.extend(tallies.iter().map(|tally| {
-        let (Counts { runs, events, .. }, word) = (&tally.counts, tally.outcome().0.word());
-        format!("| {} | {word} | {runs} | {} | {events} |", code(&tally.path).replace('|', "\\|"), tally.vacuous)
-    }));
     for tally in tallies {
-        lines.extend(
-            tally.warnings().into_iter().map(|warning| format!("\n{}: {}", code(&tally.path), markdown(&warning))),
-        );
+        let Counts { runs, events, .. } = &tally.counts;
+        let path = code(&tally.path).replace('|', "\\|");
+        lines.push(format!("| {path} | {} | {runs} | {} | {events} |", tally.outcome().0.word(), tally.vacuous));
+    }
+    for tally in tallies {
+        for warning in tally.warnings() {
+            lines.push(format!("\n{}: {}", code(&tally.path), markdown(&warning)));
+        }
     }
     for tally in tallies.iter().filter(|tally| tally.outcome().0 != Exit::Passed) {
         lines.push(format!("\n### {}\n\n{}\n", code(&tally.path), markdown(&tally.summary())));
         lines.extend(tally.outcome().1.iter().map(|reason| format!("- {}", markdown(reason))));
-        lines.extend(tally.failures().into_iter().map(|(signature, group)| {
-            let (count, seed, replay) = (group.count, group.first.seed, group.first.replay());
-            let (signature, fence) = (markdown(signature), fence(&replay, 3));
-            format!("- {signature}: {}, first seed {seed}\n\n{fence}sh\n{replay}\n{fence}", counted(count, "run"))
-        }));
+        for (signature, group) in tally.failures() {
+            let runs = counted(group.count, "run");
+            lines.push(format!("- {}: {runs}, first seed {}\n", markdown(signature), group.first.seed));
+            let replay = group.first.replay();
+            lines.push(format!("{fence}sh\n{replay}\n{fence}", fence = fence(&replay, 3)));
+        }
     }
     lines.join("\n") + "\n"
 }
@@ -158,7 +157,8 @@ fn markdown(text: &str) -> String {
 
 /// Text as a code span of Markdown.
 fn code(text: &str) -> String {
-    let (fence, padding) = (fence(text, 1), if text.contains('`') { " " } else { "" });
+    let fence = fence(text, 1);
+    let padding = if text.contains('`') { " " } else { "" };
     format!("{fence}{padding}{}{padding}{fence}", text.replace(char::is_control, " "))
 }
 

@@ -54,20 +54,25 @@ pub struct Schedule {
     deadline: Option<Instant>,
 }
 
+/// The `nth` chunk of the scenario with this index.
+struct Turn {
+    scenario: usize,
+    nth: u64,
+}
+
 impl Schedule {
     /// The chunks of a sweep.
     pub fn new(scenarios: &[Scenario], options: &Options) -> Schedule {
+        let endless = options.time.is_some()
+            || options.events.is_some()
+            || (options.until_quiet.is_some() && options.seeds.is_none());
         let range = |scenario: &Scenario| {
-            let of_file = || scenario.seeds.clone().or_else(|| scenario.saved_seed().map(|seed| seed..seed + 1));
-            let range = options.seeds.clone().or_else(of_file).unwrap_or(USUAL_SEEDS);
-            let endless = options.time.is_some()
-                || options.events.is_some()
-                || (options.until_quiet.is_some() && options.seeds.is_none());
-            let is_once =
-                options.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0);
-            if let Some(seed) = scenario.seed.filter(|_| is_once) {
+            let runs_once = options.portions.iter().any(|it| it.scenario == scenario.path && it.time == 0.0);
+            if runs_once && let Some(seed) = scenario.seed {
                 return seed..seed + 1;
             }
+            let of_file = || scenario.seeds.clone().or_else(|| scenario.saved_seed().map(|seed| seed..seed + 1));
+            let range = options.seeds.clone().or_else(of_file).unwrap_or(USUAL_SEEDS);
             if endless { range.start..u64::MAX } else { range }
         };
         Schedule {
@@ -76,7 +81,8 @@ impl Schedule {
             chunk: options.chunk(),
             round: match options.changed {
                 Some(_) => changed::round(&options.portions),
-                None => (0..scenarios.len()).filter(|_| options.is_round_robin()).collect(),
+                None if options.is_round_robin() => (0..scenarios.len()).collect(),
+                None => Vec::new(),
             },
             deadline: options.time.map(|time| Instant::now() + time),
         }
@@ -84,11 +90,11 @@ impl Schedule {
 
     /// The scenario and the seeds of a chunk; `None` when there is nothing left to do.
     pub fn chunk(&self, number: u64) -> Option<(usize, impl Iterator<Item = u64> + use<>)> {
-        let (file, index) = if self.round.is_empty() { self.in_order(number)? } else { self.round(number)? };
-        let range = &self.ranges[file];
-        let start = range.start.checked_add(index.checked_mul(self.width())?)?;
+        let Turn { scenario, nth } = if self.round.is_empty() { self.in_order(number)? } else { self.round(number)? };
+        let range = &self.ranges[scenario];
+        let start = range.start.checked_add(nth.checked_mul(self.width())?)?;
         let end = start.saturating_add(self.width()).min(range.end);
-        Some((file, self.shard.of(start..end)))
+        Some((scenario, self.shard.of(start..end)))
     }
 
     /// Whether the sweep's time limit has passed. Checked before a chunk's number is taken, so that every number that
@@ -103,26 +109,29 @@ impl Schedule {
         self.round.is_empty().then(|| self.ranges.iter().map(count).sum())
     }
 
-    fn round(&self, number: u64) -> Option<(usize, u64)> {
-        let (rounds, place) = (number / self.round.len() as u64, (number % self.round.len() as u64) as usize);
-        let file = self.round[place];
-        let turns = |part: &[usize]| part.iter().filter(|other| **other == file).count() as u64;
-        let left = |range: &Range<u64>| rounds < (range.end - range.start).div_ceil(self.width());
-        self.ranges.iter().any(left).then(|| (file, rounds * turns(&self.round) + turns(&self.round[..place])))
+    fn round(&self, number: u64) -> Option<Turn> {
+        let rounds = number / self.round.len() as u64;
+        let place = (number % self.round.len() as u64) as usize;
+        let scenario = self.round[place];
+        let turns = |part: &[usize]| part.iter().filter(|other| **other == scenario).count() as u64;
+        let nth = rounds * turns(&self.round) + turns(&self.round[..place]);
+        let has_seeds_left = |range: &Range<u64>| rounds < (range.end - range.start).div_ceil(self.width());
+        self.ranges.iter().any(has_seeds_left).then_some(Turn { scenario, nth })
     }
 
-    fn in_order(&self, number: u64) -> Option<(usize, u64)> {
+    fn in_order(&self, number: u64) -> Option<Turn> {
         let mut rest = number;
-        for (file, range) in self.ranges.iter().enumerate() {
+        for (scenario, range) in self.ranges.iter().enumerate() {
             let chunks = (range.end - range.start).div_ceil(self.width());
             if rest < chunks {
-                return Some((file, rest));
+                return Some(Turn { scenario, nth: rest });
             }
             rest -= chunks;
         }
         None
     }
 
+    /// The seeds that a chunk spans, including those of other shards.
     fn width(&self) -> u64 {
         self.chunk.saturating_mul(self.shard.count)
     }

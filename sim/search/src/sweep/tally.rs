@@ -1,5 +1,6 @@
 //! The results of a sweep for one scenario.
 
+use crate::sweep::error::Error;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe};
@@ -55,7 +56,7 @@ pub struct Tally {
     pub unlisted: u64,
     /// How rare new behaviour has become.
     pub novelty: Novelty,
-    /// What a strategy found, if one chose the runs.
+    /// The statistics of the strategy, if one chose the runs.
     pub explored: Option<Exploration>,
     /// Whether the sweep was interrupted.
     pub cut_short: bool,
@@ -72,10 +73,11 @@ pub struct Tally {
     /// The marks that the scenario demands, and those that it normally reaches.
     demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
+    /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
-    /// How long faults may strike in a run.
+    /// The longest safety phase of a run.
     safety: Duration,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
@@ -87,7 +89,7 @@ pub struct Tally {
     negative: Option<Negative>,
 }
 
-/// What a strategy learned and found.
+/// The statistics of a strategy.
 #[derive(Clone, Debug)]
 pub struct Exploration {
     /// Which strategy.
@@ -162,7 +164,7 @@ impl Counts {
 
 impl Tally {
     /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
-    pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, String> {
+    pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
@@ -209,12 +211,16 @@ impl Tally {
         self.novelty.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
-        verdict.coverage.keys().for_each(|mark| *self.reached.entry(mark.clone()).or_default() += 1);
+        for mark in verdict.coverage.keys() {
+            *self.reached.entry(mark.clone()).or_default() += 1;
+        }
         self.virtual_time += u128::from(verdict.virtual_time);
         self.time_under_faults += u128::from(verdict.time_under_faults);
         if let (Some(sum), Some(explored)) = (&mut self.explored, &verdict.explored) {
             sum.runs += 1;
-            explored.states.iter().for_each(|state| _ = sum.new.add(*state));
+            for state in &explored.states {
+                sum.new.add(*state);
+            }
         }
         if verdict.failed() {
             self.fail(verdict);
@@ -243,23 +249,17 @@ impl Tally {
 
     /// One line: how much was run, and how much of it under faults.
     pub fn summary(&self) -> String {
-        let Counts { runs, events, .. } = &self.counts;
-        let vacuous = if self.vacuous == 0 { String::new() } else { format!(", {} vacuous", self.vacuous) };
-        let title = self.title.replace(char::is_control, " ");
+        let mut line = format!("{}: {}", self.title.replace(char::is_control, " "), counted(self.counts.runs, "run"));
+        if self.vacuous > 0 {
+            line += &format!(", {} vacuous", self.vacuous);
+        }
         let seconds = self.virtual_time / 1_000_000_000;
-        let harshness = match self.requested_faults.is_empty() {
-            true => String::new(),
-            false => format!(
-                ", {} % of it under faults, {:.1} faults a run",
-                self.percent_under_faults(),
-                self.faults_per_run()
-            ),
-        };
-        format!(
-            "{title}: {}{vacuous}, {}, {seconds} s of virtual time{harshness}",
-            counted(runs, "run"),
-            counted(events, "event")
-        )
+        line += &format!(", {}, {seconds} s of virtual time", counted(self.counts.events, "event"));
+        if !self.requested_faults.is_empty() {
+            let percent = self.percent_under_faults();
+            line += &format!(", {percent} % of it under faults, {:.1} faults a run", self.faults_per_run());
+        }
+        line
     }
 
     /// How much of the virtual time at least one fault was active.
@@ -273,17 +273,14 @@ impl Tally {
 
     /// Lines on how much new behaviour and how many new states the runs showed, if requested.
     pub fn novelties(&self) -> Vec<String> {
-        let rarity = self.quiet_below.map(|limit| self.rarity(limit));
-        let explored = self.explored.as_ref().map(|it| {
-            let (strategy, known, new, runs) = (it.strategy.name(), it.known, it.new.count(), it.runs);
-            format!(
-                "{strategy}: {} known from {RUNS} lessons, {} in {}",
-                counted(known, "state"),
-                counted(new, "new one"),
-                counted(runs, "run")
-            )
-        });
-        rarity.into_iter().chain(explored).collect()
+        let mut lines = Vec::from_iter(self.quiet_below.map(|limit| self.rarity(limit)));
+        if let Some(Exploration { strategy, known, new, runs, .. }) = &self.explored {
+            let known = counted(known, "state");
+            let new = counted(new.count(), "new one");
+            let runs = counted(runs, "run");
+            lines.push(format!("{}: {known} known from {RUNS} lessons, {new} in {runs}", strategy.name()));
+        }
+        lines
     }
 
     fn rarity(&self, limit: f64) -> String {
@@ -307,43 +304,36 @@ impl Tally {
 
     /// Sentences on what the result does not prove.
     pub fn warnings(&self) -> Vec<String> {
-        let runs = self.counts.runs;
-        let warned = self.warning.as_ref().map(|(seed, warning)| {
-            format!(
-                "{} of {} passed with a warning, the first with seed {seed}: {warning}",
-                self.warned,
-                counted(runs, "run")
-            )
-        });
-        warned.into_iter().chain(self.few_faults_warning()).chain(self.idle_oracle_warnings()).collect()
+        let mut lines = Vec::new();
+        if let Some((seed, warning)) = &self.warning {
+            let share = format!("{} of {}", self.warned, counted(self.counts.runs, "run"));
+            lines.push(format!("{share} passed with a warning, the first with seed {seed}: {warning}"));
+        }
+        lines.extend(self.few_faults_warning());
+        for (oracle, &idle) in &self.idle {
+            // An oracle that was idle in all runs makes the result vacuous instead.
+            if !self.is_regression && idle * 2 > self.passed && idle < self.passed {
+                let share = format!("{idle} of {}", counted(self.passed, "run"));
+                lines.push(format!("oracle {oracle} judged nothing in {share}: give them more to do (`requests`)"));
+            }
+        }
+        lines
     }
 
-    /// Says so if hardly any fault struck. Many such runs prove little.
+    /// Warns if hardly any fault occurred. Many such runs prove little.
     fn few_faults_warning(&self) -> Option<String> {
         let each = self.faults_per_run();
         if self.is_regression || self.is_negative() || self.requested_faults.is_empty() || each >= 1.0 {
             return None;
         }
-        let (lasted, safety) = (self.virtual_time as f64 / 1e9 / self.counts.runs as f64, self.safety.as_secs_f64());
+        let lasted = self.virtual_time as f64 / 1e9 / self.counts.runs as f64;
+        let safety = self.safety.as_secs_f64();
         let remedy = if lasted < safety {
             format!("the work was done after {lasted:.1} s, and faults may strike for {safety} s: raise `requests`, or")
         } else {
             "to prove more,".to_owned()
         };
         Some(format!("only {each:.2} faults a run; {remedy} shorten `every`"))
-    }
-
-    /// Names the oracles that judged nothing in most runs. If it was in all, the result says so.
-    fn idle_oracle_warnings(&self) -> Vec<String> {
-        let passed = self.passed;
-        let often = self.idle.iter().filter(|(_, runs)| !self.is_regression && **runs * 2 > passed && **runs < passed);
-        let line = |(oracle, runs): (&Name, &u64)| {
-            format!(
-                "oracle {oracle} judged nothing in {runs} of {}: give them more to do (`requests`)",
-                counted(passed, "run")
-            )
-        };
-        often.map(line).collect()
     }
 
     /// The failures, ordered by their first seed.
@@ -378,22 +368,29 @@ impl Tally {
         !self.is_regression && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
     }
 
-    /// Names the marks that should have been reached, and were not.
-    fn missing_marks(&self) -> impl Iterator<Item = String> {
-        let (runs, is_silent) = (self.counts.runs, |mark: &str| !self.reached.contains_key(mark));
-        let demanded = self.demanded.iter().filter(move |mark| !self.is_brief && is_silent(mark)).map(move |mark| {
+    /// Names the faults, actions, oracles and marks that the scenario asks for, and that no run exercised.
+    fn unmet_requests(&self) -> Vec<String> {
+        let runs = counted(self.counts.runs, "run");
+        let mut lines = Vec::new();
+        for kind in &self.requested_faults {
+            if self.counts.faults.get(kind).is_none_or(|count| count.fired == 0) {
+                let remedy = "ask for it more often, or run more seeds";
+                lines.push(format!("fault {} never took effect in {runs}: {remedy}", kind.name()));
+            }
+        }
+        for action in self.actions.iter().filter(|action| !self.reached.contains_key(&*action.done())) {
+            let name = action.name();
+            lines.push(format!("action {name} was never done in {runs}: ask for it earlier, or run more seeds"));
+        }
+        for (oracle, idle) in self.idle.iter().filter(|(_, idle)| **idle == self.passed) {
+            lines.push(format!("oracle {oracle} judged nothing in {}", counted(idle, "run")));
+        }
+        for mark in self.demanded.iter().filter(|mark| !self.reached.contains_key(mark.as_str())) {
             let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
             let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
-            format!("mark {mark} of `expect.reached` was not reached in {}{hint}", counted(runs, "run"))
-        });
-        let usual =
-            self.usual.iter().filter(move |(mark, share)| is_silent(mark) && share.is_missed_in(runs - self.aimed));
-        demanded.chain(usual.map(move |(mark, Share { seen, of })| {
-            format!(
-                "mark {mark} has fallen silent: in {seen} of {} before, in 0 of {runs} now; --learn accepts that",
-                counted(of, "run")
-            )
-        }))
+            lines.push(format!("mark {mark} of `expect.reached` was not reached in {runs}{hint}"));
+        }
+        lines
     }
 
     fn interruption(&self) -> String {
@@ -413,45 +410,29 @@ impl Tally {
         if self.is_regression {
             return (Exit::Passed, Vec::new());
         }
-        let Counts { runs, faults, .. } = &self.counts;
-        let unmet = self.requested_faults.iter().filter(|kind| faults.get(kind).is_none_or(|count| count.fired == 0));
-        let unmet = unmet.map(|kind| {
-            format!(
-                "fault {} never took effect in {}: ask for it more often, or run more seeds",
-                kind.name(),
-                counted(runs, "run")
-            )
-        });
-        let undone = self.actions.iter().filter(|action| !self.reached.contains_key(&*action.done()));
-        let unmet = unmet.chain(undone.map(|action| {
-            format!(
-                "action {} was never done in {}: ask for it earlier, or run more seeds",
-                action.name(),
-                counted(runs, "run")
-            )
-        }));
-        let idle = self.idle.iter().filter(|(_, runs)| **runs == self.passed);
-        let idle = idle.map(|(oracle, runs)| format!("oracle {oracle} judged nothing in {}", counted(runs, "run")));
-        let why: Vec<String> = unmet.chain(idle).filter(|_| !self.is_brief).chain(self.missing_marks()).collect();
+        let mut why = if self.is_brief { Vec::new() } else { self.unmet_requests() };
+        let runs = self.counts.runs;
+        for (mark, share) in &self.usual {
+            if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {
+                let counts = format!("in {} of {} before, in 0 of {runs} now", share.seen, counted(share.of, "run"));
+                why.push(format!("mark {mark} has fallen silent: {counts}; --learn accepts that"));
+            }
+        }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 }
 
 impl Negative {
     fn outcome(&self, runs: u64) -> (Exit, Vec<String>) {
-        let (defect, caught_by) = (self.defect, self.caught_by.unwrap_or("any oracle"));
+        let defect = self.defect;
+        let caught_by = self.caught_by.unwrap_or("any oracle");
+        let seeds = counted(runs, "seed");
         let Some(found) = &self.found else {
-            return (
-                Exit::Violated,
-                vec![format!("defect {defect} was missed by {caught_by} in {}", counted(runs, "seed"))],
-            );
+            return (Exit::Violated, vec![format!("defect {defect} was missed by {caught_by} in {seeds}")]);
         };
         let by = found.oracle.as_deref().unwrap_or(found.exit.word());
         if self.caught_by.is_none_or(|caught_by| caught_by == by) {
-            return (
-                Exit::Passed,
-                vec![format!("defect {defect} caught by {by} after {} (seed {})", counted(runs, "seed"), found.seed)],
-            );
+            return (Exit::Passed, vec![format!("defect {defect} caught by {by} after {seeds} (seed {})", found.seed)]);
         }
         let why = format!(
             "defect {defect} was to be caught by {caught_by}, but seed {} was first stopped by {by}",

@@ -3,12 +3,14 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "what the queue lost is posted again in time")]
 
 use super::message::{Outcome, Range};
-use super::{Keep, Posted, Posting, RECOVERED};
+use super::{Keep, OUTAGE_TIMEOUT, Posted, Posting, RECOVERED};
+use crate::sweep::error::Error;
 use crate::sweep::{Chunk, ChunkResult, Position, Sweep};
 use contract::time::Duration;
 use scenario::verdict::Verdict;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::time::Instant;
 
 /// The most ranges posted ahead of the one that is processed next. This limits how many threads can work at once, and
@@ -18,8 +20,6 @@ const AHEAD_MAX: usize = 1_024;
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// After this long without a result, all awaited ranges are posted again; the queue ignores those it still has.
 const QUIET_MAX: Duration = Duration::from_secs(15);
-/// How long to retry when the queue cannot be reached.
-const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
@@ -31,17 +31,25 @@ pub fn dispatch(
     posting: &Posting,
     take: impl FnMut(ChunkResult) -> bool,
     note: &dyn Fn(&str),
-) -> Result<(), String> {
-    let (chunks, id, last_activity) = (sweep.chunks(start), posting.sweep(), Instant::now());
-    let (awaited, done, next) = (BTreeMap::new(), BTreeMap::new(), start.chunk);
-    let outage = Outage { note, why: RefCell::default() };
-    let mut dispatcher =
-        Dispatcher { sweep, posting, id, chunks, awaited, done, next, take, last: 0, last_activity, outage };
-    let stop = dispatcher.run();
+) -> Result<(), Error> {
+    let mut dispatcher = Dispatcher {
+        sweep,
+        posting,
+        id: posting.sweep(),
+        chunks: sweep.chunks(start),
+        awaited: BTreeMap::new(),
+        done: BTreeMap::new(),
+        next: start.chunk,
+        take,
+        last: 0,
+        last_activity: Instant::now(),
+        outage: Outage { note, why: RefCell::default() },
+    };
+    let Err(stop) = dispatcher.run();
     let keep = if matches!(stop, Stop::Done) { Keep::Nothing } else { Keep::Results };
     // An error does not matter: ranges that stay in the queue only cost workers time.
     let _ = posting.queue.close(&dispatcher.id, keep);
-    if let Stop::Failed(why) = stop { Err(why) } else { Ok(()) }
+    if let Stop::Failed(why) = stop { Err(Error::Queue(why)) } else { Ok(()) }
 }
 
 /// Why a dispatcher stops.
@@ -80,22 +88,21 @@ struct Outage<'a> {
 }
 
 impl Outage<'_> {
-    fn see<T>(&self, outcome: Result<T, String>) -> Result<T, String> {
-        let now = outcome.as_ref().err();
+    /// Takes the error of the latest call to the queue, if it had one.
+    fn observe(&self, now: Option<&String>) {
         if self.why.replace(now.cloned()).as_ref() != now {
             (self.note)(&now.map_or(RECOVERED.to_owned(), |why| format!("{why}; trying again")));
         }
-        outcome
     }
 }
 
 impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatcher<'_, Chunks, Take> {
-    fn run(&mut self) -> Stop {
-        let mut going = self.with_retries(Self::open).map(drop);
-        while going.is_ok() {
-            going = self.post().and_then(|()| self.collect());
+    fn run(&mut self) -> Result<Infallible, Stop> {
+        self.with_retries(Self::open)?;
+        loop {
+            self.post()?;
+            self.collect()?;
         }
-        going.err().unwrap_or(Stop::Done)
     }
 
     /// Posts as many chunks as there is room for.
@@ -103,7 +110,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
         while self.awaited.len() + self.done.len() < AHEAD_MAX
             && let Some(chunk) = self.chunks.next()
         {
-            let (number, index) = (chunk.number, chunk.index);
+            let Chunk { number, index, .. } = chunk;
             if chunk.seeds.is_empty() || self.sweep.is_closed(index) {
                 self.finish(number, index, Vec::new(), Duration::ZERO)?;
                 continue;
@@ -133,9 +140,12 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
         if self.awaited.is_empty() {
             return Err(Stop::Done);
         }
-        match self.outage.see(self.posting.queue.next_result(&self.id, self.last)) {
+        let next = self.posting.queue.next_result(&self.id, self.last);
+        self.outage.observe(next.as_ref().err());
+        match next {
             Ok(Some(posted)) => {
-                (self.last, self.last_activity) = (posted.place, Instant::now());
+                self.last = posted.place;
+                self.last_activity = Instant::now();
                 self.hand_over(&posted)
             }
             Ok(None) if self.last_activity.elapsed() < QUIET_MAX => {
@@ -213,7 +223,9 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
     fn with_retries<T>(&self, attempt: impl Fn(&Self) -> Result<T, String>) -> Result<T, Stop> {
         let start = Instant::now();
         loop {
-            match self.outage.see(attempt(self)) {
+            let outcome = attempt(self);
+            self.outage.observe(outcome.as_ref().err());
+            match outcome {
                 Err(_) if start.elapsed() < OUTAGE_TIMEOUT && !self.sweep.is_interrupted() => {
                     std::thread::sleep(RETRY_EVERY);
                 }

@@ -5,6 +5,17 @@ use scenario::Scenario;
 use scenario::verdict::{Verdict, hex};
 use serde::{Deserialize, Serialize};
 
+/// Why a message in the queue cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BadMessage {
+    #[error("the queue holds a malformed range of seeds: {0}")]
+    Range(serde_json::Error),
+    #[error("the queue holds a malformed result: {0}")]
+    Outcome(serde_json::Error),
+    #[error("{worker} says: {why}")]
+    Worker { worker: String, why: String },
+}
+
 /// Seeds of one scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Range {
@@ -44,8 +55,8 @@ impl Range {
     }
 
     /// Reads what [`Range::write`] wrote.
-    pub fn read(body: &[u8]) -> Result<Range, String> {
-        serde_json::from_slice(body).map_err(|error| format!("the queue holds what is no range of seeds: {error}"))
+    pub fn read(body: &[u8]) -> Result<Range, BadMessage> {
+        serde_json::from_slice(body).map_err(BadMessage::Range)
     }
 }
 
@@ -59,21 +70,20 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
-    pub fn write(&self) -> Result<Vec<u8>, String> {
-        serde_json::to_vec(self).map_err(|error| error.to_string())
+    pub fn write(&self) -> serde_json::Result<Vec<u8>> {
+        serde_json::to_vec(self)
     }
 
     /// Reads the runs of exactly these seeds of the scenario, and the time that they took.
-    pub fn read(body: &[u8], scenario: &Scenario, seeds: &[u64]) -> Result<(Vec<Verdict>, Duration), String> {
-        let read = serde_json::from_slice(body).map_err(|error| format!("a result that cannot be read: {error}"));
-        let Outcome { worker, wall_nanos, runs } = read?;
+    pub fn read(body: &[u8], scenario: &Scenario, seeds: &[u64]) -> Result<(Vec<Verdict>, Duration), BadMessage> {
+        let Outcome { worker, wall_nanos, runs } = serde_json::from_slice(body).map_err(BadMessage::Outcome)?;
         let checked = runs.and_then(|runs| {
             if runs.len() != seeds.len() {
                 return Err(format!("{} runs of {} seeds", runs.len(), seeds.len()));
             }
             runs.into_iter().zip(seeds).map(|(run, seed)| run.checked(scenario, *seed)).collect()
         });
-        let runs = checked.map_err(|why| format!("{worker} says: {why}"))?;
+        let runs = checked.map_err(|why| BadMessage::Worker { worker, why })?;
         Ok((runs, Duration::from_nanos(wall_nanos)))
     }
 }
@@ -89,7 +99,7 @@ mod tests {
     #[test]
     fn a_range_is_read_as_it_was_written() {
         let range = range(5, 3, 4);
-        assert_eq!(Range::read(&range.write()), Ok(range.clone()));
+        assert_eq!(Range::read(&range.write()).unwrap(), range);
         assert_eq!(range.seeds().collect::<Vec<_>>(), [5, 8, 11, 14]);
     }
 

@@ -19,6 +19,9 @@ use std::sync::Arc;
 /// A range that was taken this often without a result probably kills its workers, and is given up.
 pub const ATTEMPTS_MAX: u64 = 5;
 
+/// How long to retry when the queue cannot be reached.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Shown when an outage ends.
 const RECOVERED: &str = "the queue works again";
 

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long work takes and is waited for")]
 
 use super::message::{Outcome, Range};
-use super::{ATTEMPTS_MAX, Lease, RECOVERED, WorkQueue};
+use super::{ATTEMPTS_MAX, Lease, OUTAGE_TIMEOUT, RECOVERED, WorkQueue};
 use crate::sweep::Options;
 use crate::sweep::recipe::Recipe;
 use contract::time::{Duration, nanos};
@@ -18,8 +18,6 @@ use std::time::Instant;
 
 /// How long a thread waits for a range before it looks for other sweeps and for Ctrl-C.
 const WAIT: Duration = Duration::from_secs(1);
-/// How long to retry when the queue cannot be reached.
-const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A seed may run four times: alone, again, and twice in lock-step. A lease covers that many run limits.
 const RUNS_A_SEED: u32 = 4;
 /// The time of a run that has no limit: a year.
@@ -43,7 +41,7 @@ pub struct Worker<'a> {
     pub interrupted: &'a AtomicBool,
 }
 
-/// What a worker reports while it works.
+/// A progress report of a worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
     /// A range is done.
@@ -73,6 +71,23 @@ impl From<String> for Trouble {
     }
 }
 
+/// Why this worker cannot run a sweep.
+#[derive(Debug, thiserror::Error)]
+enum Mismatch {
+    #[error("a sweep of another version is on the queue ({0}): start the worker from that version")]
+    Version(#[from] serde_json::Error),
+    #[error("the sweep on the queue is of build {theirs}, this worker is of build {ours}: use the same executable")]
+    Build { theirs: String, ours: String },
+    #[error("the sweep's scenario {0} cannot be read: start the worker in a folder with the sweep's own files")]
+    Unreadable(String),
+    #[error(
+        "{file} has the hash {ours}, the sweep's has {theirs}: start the worker in a folder with the sweep's own files"
+    )]
+    Changed { file: String, theirs: String, ours: String },
+    #[error("{0}")]
+    Plan(String),
+}
+
 /// The parts of a sweep's header that decide its runs.
 #[derive(Deserialize)]
 struct Header {
@@ -89,11 +104,11 @@ struct Named {
     hash: String,
 }
 
-/// What the threads of a worker share.
+/// The state that the threads of a worker share.
 #[derive(Default)]
 struct Shared<'a> {
     /// For each open sweep, how its scenarios are run, or why they cannot be run here.
-    sweeps: BTreeMap<String, Result<Arc<Vec<Recipe<'a>>>, String>>,
+    sweeps: BTreeMap<String, Result<Arc<Vec<Recipe<'a>>>, Mismatch>>,
     /// Since when the queue has been unreachable.
     outage_since: Option<Instant>,
     /// Whether the end of an outage is still to be reported.
@@ -107,7 +122,7 @@ impl Shared<'_> {
     }
 }
 
-/// What a thread reports after one attempt to run a range.
+/// The result of one attempt to run a range.
 struct Round {
     news: Option<News>,
     /// Whether it was the first to succeed after an outage.
@@ -119,7 +134,8 @@ impl<'a> Worker<'a> {
     pub fn work(&self, tell: &mut dyn FnMut(Option<News>)) -> Result<(), Trouble> {
         let shared = Mutex::new(Shared::default());
         let rounds = std::iter::repeat(()).take_while(|()| !self.interrupted.load(Relaxed));
-        let (mut busy, mut ended) = (Instant::now(), Ok(()));
+        let mut busy = Instant::now();
+        let mut ended = Ok(());
         parallel::in_order(
             self.jobs,
             rounds,
@@ -175,18 +191,20 @@ impl<'a> Worker<'a> {
                 if !shared.sweeps.contains_key(&id) {
                     let Some(header) = self.queue.header(&id)? else { continue };
                     let prepared = self.prepare(&header).map(Arc::new);
-                    let refused = prepared.as_ref().err().cloned();
+                    let refused = prepared.as_ref().err().map(Mismatch::to_string);
                     shared.sweeps.insert(id.clone(), prepared);
                     if let Some(why) = refused {
                         return Ok(Some(News::Note(why)));
                     }
                 }
-                mine.extend(shared.sweeps[&id].as_ref().ok().map(|recipes| (id, Arc::clone(recipes))));
+                if let Ok(recipes) = &shared.sweeps[&id] {
+                    mine.push((id, Arc::clone(recipes)));
+                }
             }
             if mine.is_empty()
                 && let Some(why) = shared.sweeps.values().find_map(|sweep| sweep.as_ref().err())
             {
-                return Err(Trouble::Refused(why.clone()));
+                return Err(Trouble::Refused(why.to_string()));
             }
         }
         if mine.is_empty() {
@@ -195,47 +213,37 @@ impl<'a> Worker<'a> {
         for (id, recipes) in mine {
             let began = Instant::now();
             if let Some(lease) = self.queue.take(&id, WAIT)? {
-                // Running the range may take longer than the worker's patience.
+                // Running the range may take longer than `OUTAGE_TIMEOUT`.
                 shared.lock().unwrap_or_else(PoisonError::into_inner).reached(began);
-                return Ok(self.serve(&recipes, &*lease)?);
+                return self.serve(&recipes, &*lease);
             }
         }
         Ok(None)
     }
 
     /// Reads the scenarios of a sweep; an error says why it cannot be run here.
-    fn prepare(&self, header: &str) -> Result<Vec<Recipe<'a>>, String> {
-        let header: Header = serde_json::from_str(header)
-            .map_err(|error| format!("a sweep of another version is on the queue ({error}): use its program"))?;
-        let (theirs, ours) = (header.build.as_deref().unwrap_or("?"), self.build.as_deref().unwrap_or("?"));
-        if header.build.is_none() || theirs != ours {
-            return Err(format!(
-                "the sweep on the queue is of build {theirs}, this worker is of build {ours}: \
-                 start the workers from the very program that the sweep was started from"
-            ));
+    fn prepare(&self, header: &str) -> Result<Vec<Recipe<'a>>, Mismatch> {
+        let Header { build, scenarios, strategy, recheck, run_limit_nanos } = serde_json::from_str(header)?;
+        if build.is_none() || build != self.build {
+            let name = |build: Option<String>| build.unwrap_or_else(|| "?".to_owned());
+            return Err(Mismatch::Build { theirs: name(build), ours: name(self.build.clone()) });
         }
-        let Header { strategy, recheck, run_limit_nanos, .. } = header;
         let run_limit = Duration::from_nanos(run_limit_nanos);
         let options = Options { strategy, recheck, run_limit, ..Options::default() };
-        let recipe = |named| Recipe::new(self.load(named)?, self.registry, &options);
-        header.scenarios.iter().map(recipe).collect()
+        let recipe = |named| Recipe::new(self.load(named)?, self.registry, &options).map_err(Mismatch::Plan);
+        scenarios.iter().map(recipe).collect()
     }
 
-    fn load(&self, named: &Named) -> Result<Scenario, String> {
+    fn load(&self, named: &Named) -> Result<Scenario, Mismatch> {
         let Named { path, hash } = named;
-        let place = std::env::current_dir().map_or_else(|_| String::new(), |dir| format!(" in {}", dir.display()));
-        let remedy = "start the worker in a folder with the sweep's own files";
-        let scenario = Scenario::load(path, self.registry)
-            .map_err(|_| format!("the sweep's scenario {path} cannot be read{place}: {remedy}"))?;
-        if hex(scenario.hash) == *hash {
-            return Ok(scenario);
-        }
+        let file = std::env::current_dir().map_or_else(|_| path.clone(), |dir| format!("{path} in {}", dir.display()));
+        let Ok(scenario) = Scenario::load(path, self.registry) else { return Err(Mismatch::Unreadable(file)) };
         let ours = hex(scenario.hash);
-        Err(format!("{path}{place} has the hash {ours}, the sweep's has {hash}: {remedy}"))
+        if ours == *hash { Ok(scenario) } else { Err(Mismatch::Changed { file, theirs: hash.clone(), ours }) }
     }
 
     /// Runs a range and posts its results, unless it was interrupted.
-    fn serve(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Option<News>, String> {
+    fn serve(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Option<News>, Trouble> {
         let start = Instant::now();
         let runs = if lease.attempt() > ATTEMPTS_MAX {
             let attempts = lease.attempt() - 1;
@@ -248,12 +256,13 @@ impl<'a> Worker<'a> {
             return Ok(None);
         }
         let mut outcome = Outcome { worker: self.name.clone(), wall_nanos: nanos(start.elapsed()), runs };
-        let mut body = outcome.write()?;
-        let (bytes, room) = (body.len(), self.queue.room());
+        let mut body = outcome.write().map_err(|error| error.to_string())?;
+        let bytes = body.len();
+        let room = self.queue.room();
         if bytes > room {
             let why = format!("its results are {bytes} bytes, the queue takes {room}: sweep with a smaller --range");
             outcome.runs = Err(why);
-            body = outcome.write()?;
+            body = outcome.write().map_err(|error| error.to_string())?;
         }
         lease.complete(&body)?;
         let runs = outcome.runs.unwrap_or_default();
@@ -263,7 +272,7 @@ impl<'a> Worker<'a> {
 
     /// The runs of a range, up to an interruption, or why there are none.
     fn run(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Vec<Verdict>, String> {
-        let range = Range::read(lease.body())?;
+        let range = Range::read(lease.body()).map_err(|error| error.to_string())?;
         let is_named = |it: &&Recipe<'_>| it.scenario.path == range.scenario && hex(it.scenario.hash) == range.hash;
         let recipe = recipes.iter().find(is_named);
         let recipe = recipe.ok_or_else(|| format!("the sweep's header names no {} with this hash", range.scenario))?;

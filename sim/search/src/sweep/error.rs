@@ -1,0 +1,42 @@
+//! The reasons for which a sweep cannot go on. A run that fails is not among them: it has a verdict.
+
+use contract::plan::PlanError;
+use std::io;
+use std::path::PathBuf;
+
+const START_OVER: &str = "leave out --resume to start over, or name another folder with --out";
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{path}: {error}")]
+    Plan { path: String, error: PlanError },
+    #[error("cannot read {0}")]
+    Input(#[from] input::Error),
+    #[error("{path}:{line}: expected `FILE MARK SEEN/RUNS`; delete the line")]
+    MalformedReach { path: PathBuf, line: u64 },
+    #[error("cannot write results: {0}")]
+    WriteResults(io::Error),
+    #[error("cannot read {path}: {error}")]
+    ReadResults { path: PathBuf, error: io::Error },
+    #[error("{path}:{line}: {why}; cut the file before that line, or leave out --resume to start over")]
+    DamagedResults { path: PathBuf, line: u64, why: String },
+    #[error("{path} is damaged: {error}; name another folder with --out")]
+    DamagedHeader { path: PathBuf, error: serde_json::Error },
+    #[error(
+        "{path}: another version of this program began the sweep (it had {difference}): \
+         resume with that version, {START_OVER}"
+    )]
+    OtherVersion { path: PathBuf, difference: String },
+    #[error("{path}: the sweep in this folder had {difference}: use the same options, {START_OVER}")]
+    OtherOptions { path: PathBuf, difference: String },
+    /// The queue and its workers report only text.
+    #[error("{0}")]
+    Queue(String),
+}
+
+/// The public functions return their errors as text.
+impl From<Error> for String {
+    fn from(error: Error) -> String {
+        error.to_string()
+    }
+}
