@@ -88,13 +88,16 @@ impl Slice {
 }
 
 fn raise(near: &mut [Near], level: Near, events: impl IntoIterator<Item = usize>) {
-    events.into_iter().for_each(|event| near[event] = near[event].max(level));
+    for event in events {
+        near[event] = near[event].max(level);
+    }
 }
 
 /// All events that one of `ends` depends on, including `ends`; `direct` ignores program order and shared files.
 fn ancestors(because: &Causes, ends: &[usize], direct: bool) -> BTreeSet<usize> {
     let wanted = |why: Because| !direct || !matches!(why, Because::Before | Because::File);
-    let (mut found, mut open) = (BTreeSet::new(), ends.to_vec());
+    let mut found = BTreeSet::new();
+    let mut open = ends.to_vec();
     while let Some(event) = open.pop() {
         if found.insert(event) {
             open.extend(because[event].iter().filter(|(_, why)| wanted(*why)).map(|(cause, _)| *cause));
@@ -142,7 +145,7 @@ struct Harm {
     event: usize,
     /// The event that began the fault or stopped the receiver.
     by: usize,
-    /// Sender and receiver of a lost message; otherwise only the process that was struck.
+    /// Sender and receiver of a lost message; otherwise only the process that was affected.
     whom: (Option<usize>, Option<usize>),
 }
 
@@ -182,7 +185,9 @@ fn causes(run: &Run) -> Causes {
     for (index, event) in run.events.iter().enumerate() {
         let mut causes = Vec::new();
         let mut edge = |from: usize, why: Because| causes.push((from, why));
-        event.met.iter().for_each(|window| edge(run.windows[*window].event, Because::Fault));
+        for window in &event.met {
+            edge(run.windows[*window].event, Because::Fault);
+        }
         // A lost message depends only on its sender: the receiver never saw it.
         if let Some(process) = event.process.filter(|_| event.what != What::Drop) {
             if let Some(before) = last[process].replace(index) {

@@ -19,14 +19,16 @@ pub fn between(before: &str, after: &str) -> Vec<String> {
     if before.is_empty() || after.is_empty() {
         return Vec::new();
     }
-    let (old, new) = (values(before), values(after));
+    let old = values(before);
+    let new = values(after);
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let mut told: Vec<String> = Vec::new();
     let mut last: Option<&String> = None;
     for path in paths {
         let inside =
             last.and_then(|last| path.strip_prefix(last.as_str())).is_some_and(|rest| rest.starts_with(['[', '.']));
-        let (was, is) = (old.get(path), new.get(path));
+        let was = old.get(path);
+        let is = new.get(path);
         if was == is || inside {
             continue;
         }
@@ -35,7 +37,8 @@ pub fn between(before: &str, after: &str) -> Vec<String> {
         told.push(format!("{path}: {} -> {}", side(was), side(is)));
     }
     if told.len() > TOLD_MAX {
-        let (all, mut siblings) = (told.len(), BTreeMap::new());
+        let all = told.len();
+        let mut siblings = BTreeMap::new();
         told.retain(|change| {
             let path = change.split(": ").next().unwrap_or_default();
             let count =
@@ -62,7 +65,8 @@ struct Open {
 /// The trimmed lines of a state, without the table of open requests that the framework prints after each service. Its
 /// fields would be taken for the service's own.
 fn own_lines(state: &str) -> Vec<&str> {
-    let (mut own, mut lines) = (Vec::<&str>::new(), state.lines());
+    let mut own = Vec::<&str>::new();
+    let mut lines = state.lines();
     while let Some(line) = lines.next() {
         let follows_value = own.last().is_some_and(|last| !last.ends_with([',', '{', '[', '(']));
         match line.strip_suffix("Asking {").filter(|_| follows_value) {
@@ -188,7 +192,10 @@ mod tests {
             Member { commit: 5, peers: vec![1, 2], leader: None, pass: Some(pass.clone()), state: State::Idle };
         let mut after = before.clone();
         assert!(told(&before, &after).is_empty());
-        (after.commit, after.leader, after.pass, after.state) = (6, Some(4), None, State::Busy(pass));
+        after.commit = 6;
+        after.leader = Some(4);
+        after.pass = None;
+        after.state = State::Busy(pass);
         after.peers.push(3);
         let expected = [
             "commit: 5 -> 6",

@@ -21,7 +21,8 @@ use std::mem::{Discriminant, discriminant};
 const BUDGET: u64 = 500_000;
 const PROBES_MAX: usize = 200;
 /// The forks of a probe: as many as the budget allows.
-const FORKS: (u64, u64) = (4, 32);
+const FORKS_MIN: u64 = 4;
+const FORKS_MAX: u64 = 32;
 
 /// How the chance to fail grows during a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,10 +90,10 @@ impl Prober<'_> {
     /// The curve up to event `last`, if a fork takes about `cost` events.
     fn search(&self, start: &Engine, last: u64, cost: u64) -> Option<Curve> {
         let search = (cost * u64::from(last.checked_ilog2()? + 1)).max(self.events);
-        if search * FORKS.0 > 20 * BUDGET {
+        if search * FORKS_MIN > 20 * BUDGET {
             return None;
         }
-        let forks = (BUDGET / search).clamp(FORKS.0, FORKS.1);
+        let forks = (BUDGET / search).clamp(FORKS_MIN, FORKS_MAX);
         let Probe { failed, events: mut spent } = self.probe(start, forks);
         let mut curve = Curve { forks, points: vec![(0, failed), (last, forks)] };
         let mut engines = vec![start.clone()];
@@ -127,7 +128,8 @@ impl Curve {
 
     /// The same for a known course. `start` is the run before its first event.
     pub(crate) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
-        let (end, all) = (&course.end, course.end.world().events());
+        let end = &course.end;
+        let all = course.end.world().events();
         let safety_end = end.healed_at().unwrap_or(end.world().now());
         let full =
             Prober { check: course.check(), failure: ending(end), safety_end, events: all, seed, horizon: u64::MAX };
@@ -171,7 +173,8 @@ impl Curve {
             let evidence = format!("If the run is healed at its start, {} of {forks} forks fail.", self.points[0].1);
             return ["No single event decides.".to_owned(), evidence];
         };
-        let ((_, before), (number, after)) = (self.points[step], self.points[step + 1]);
+        let (_, before) = self.points[step];
+        let (number, after) = self.points[step + 1];
         let evidence =
             format!("If the faults end just before it, {before} of {forks} forks fail; just after it, {after} do.");
         let Some(index) = run.index(number) else {
@@ -182,7 +185,8 @@ impl Curve {
         let deed = deed
             .filter(|_| event.what != What::Crash)
             .map_or(String::new(), |effect| format!(" ({:.100})", effect.words(run)));
-        let (at, process) = (Time(event.at), run.place(event));
+        let at = Time(event.at);
+        let process = run.place(event);
         [format!("Event {number} decides, at {at}: {process} {}{deed}.", phrase(run, event)), evidence]
     }
 }

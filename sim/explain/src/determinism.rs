@@ -82,7 +82,8 @@ const OUTSIDE: &str = "the real time, a static or thread-local variable, random 
 /// Records two more runs, and says where in the code they part, and what the usual reasons for that are.
 fn reasons(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Vec<String>, PlanError> {
     let drawn = draw::draw(scenario, seed, Keep::ALL.trace, true)?;
-    let (one, other) = (record::record(scenario, registry, &drawn), record::record(scenario, registry, &drawn));
+    let one = record::record(scenario, registry, &drawn);
+    let other = record::record(scenario, registry, &drawn);
     let Some(found) = difference::first(&one, &other) else { return Ok(vec![format!("likely: {OUTSIDE}")]) };
     let letters = |text: &str| {
         let mut letters: Vec<char> = text.chars().filter(|c| c.is_alphanumeric()).collect();
@@ -110,7 +111,8 @@ fn explain(other: &str, mut one: World, mut two: World, after_one: &Engine, afte
     let end = after_one.world().now().max(after_two.world().now());
     loop {
         let stepped = (one.step_until(end), two.step_until(end));
-        let (of_one, of_two) = (one.take_details(), two.take_details());
+        let of_one = one.take_details();
+        let of_two = two.take_details();
         if let Some(lines) = differing_detail(other, one.plan(), &of_one, &of_two) {
             return lines;
         }

@@ -41,33 +41,28 @@ pub fn telling(here: &Run, there: &Run, slice: &Slice) -> Option<Difference> {
     if first.part != "time" && !(of_timers && matches!(first.part, "next event" | "content" | "cause")) {
         return Some(first);
     }
-    let pairs = (0..here.processes.len()).filter_map(|process| part_of_process((here, there), process, slice));
+    let pairs = (0..here.processes.len()).filter_map(|process| part_of_process(here, there, process, slice));
     let most = pairs.min_by_key(|(weight, (one, _))| (std::cmp::Reverse(*weight), *one));
     let Some((_, (one, two))) = most else { return Some(first) };
-    let same = two.filter(|two| same_kind((here, one), (there, *two)));
-    let differs = same.and_then(|two| differ_in_deeds((here, one), (there, two)));
+    let same = two.filter(|two| same_kind(here, one, there, *two));
+    let differs = same.and_then(|two| differ_in_deeds(here, one, there, two));
     let there_says = two.map_or("nothing more".to_owned(), |two| event_words(there, two));
     let (part, here_says, there_says) = differs.unwrap_or(("next event", event_words(here, one), there_says));
     Some(Difference { at: here.events[one].at, here: Some(one), there: two, part, here_says, there_says, later: true })
 }
 
 /// The first event of a process that goes differently in the other run, ignoring time, and how much that explains.
-fn part_of_process(
-    (here, there): (&Run, &Run),
-    process: usize,
-    slice: &Slice,
-) -> Option<(u32, (usize, Option<usize>))> {
+fn part_of_process(here: &Run, there: &Run, process: usize, slice: &Slice) -> Option<(u32, (usize, Option<usize>))> {
     let of = |run: &Run| -> Vec<usize> {
         let wanted =
             |event: &usize| run.events[*event].process == Some(process) && run.events[*event].what != What::Timer;
         (0..run.events.len()).filter(wanted).collect()
     };
-    let (ours, theirs) = (of(here), of(there));
+    let ours = of(here);
+    let theirs = of(there);
     let mut pairs = ours.into_iter().enumerate().map(|(place, one)| (one, theirs.get(place).copied()));
     let parted = |one: usize, two: Option<usize>| {
-        two.is_none_or(|two| {
-            !same_kind((here, one), (there, two)) || differ_in_deeds((here, one), (there, two)).is_some()
-        })
+        two.is_none_or(|two| !same_kind(here, one, there, two) || differ_in_deeds(here, one, there, two).is_some())
     };
     let (one, two) = pairs.find(|(one, two)| parted(*one, *two))?;
     if slice.near[one] < Near::Direct {
@@ -81,7 +76,7 @@ fn part_of_process(
 }
 
 /// Whether two events are of the same kind, ignoring time and content.
-fn same_kind((here, one): (&Run, usize), (there, two): (&Run, usize)) -> bool {
+fn same_kind(here: &Run, one: usize, there: &Run, two: usize) -> bool {
     let of = |run: &Run, event: usize| {
         let event = &run.events[event];
         (event.what, event.message.as_ref().map(|message| (message.from, run.kinds[message.kind])))
@@ -90,11 +85,12 @@ fn same_kind((here, one): (&Run, usize), (there, two): (&Run, usize)) -> bool {
 }
 
 /// The first effect in which two handlers differ, ignoring time, with both sides in words.
-fn differ_in_deeds((here, one): (&Run, usize), (there, two): (&Run, usize)) -> Option<(&'static str, String, String)> {
+fn differ_in_deeds(here: &Run, one: usize, there: &Run, two: usize) -> Option<(&'static str, String, String)> {
     let words = |run: &Run, event: usize| -> Vec<String> {
         run.events[event].effects.iter().map(|effect| effect.words(run)).collect()
     };
-    let (ours, theirs) = (words(here, one), words(there, two));
+    let ours = words(here, one);
+    let theirs = words(there, two);
     let place = (0..ours.len().max(theirs.len())).find(|place| ours.get(*place) != theirs.get(*place))?;
     let said = |words: &[String], run: &Run, event: usize| {
         let words = words.get(place).map_or("nothing more", String::as_str);
@@ -111,11 +107,13 @@ pub fn first(here: &Run, there: &Run) -> Option<Difference> {
         let wanted = |index: &usize| !matches!(run.events[*index].what, What::Strike | What::Relief);
         (0..run.events.len()).filter(wanted).collect::<Vec<usize>>()
     };
-    let (ours, theirs) = (of_processes(here), of_processes(there));
+    let ours = of_processes(here);
+    let theirs = of_processes(there);
     for place in 0..ours.len().max(theirs.len()) {
-        let (one, two) = (ours.get(place).copied(), theirs.get(place).copied());
+        let one = ours.get(place).copied();
+        let two = theirs.get(place).copied();
         let found = match (one, two) {
-            (Some(one), Some(two)) => differ((here, one), (there, two)),
+            (Some(one), Some(two)) => differ(here, one, there, two),
             (Some(one), None) => Some(("end", event_words(here, one), "it is over".to_owned())),
             (None, Some(two)) => Some(("end", "it is over".to_owned(), event_words(there, two))),
             (None, None) => None,
@@ -130,8 +128,9 @@ pub fn first(here: &Run, there: &Run) -> Option<Difference> {
 }
 
 /// The first part in which two events differ, with both sides in words.
-fn differ((here, one): (&Run, usize), (there, two): (&Run, usize)) -> Option<(&'static str, String, String)> {
-    let (a, b) = (&here.events[one], &there.events[two]);
+fn differ(here: &Run, one: usize, there: &Run, two: usize) -> Option<(&'static str, String, String)> {
+    let a = &here.events[one];
+    let b = &there.events[two];
     let sender = |event: &Event| event.message.as_ref().and_then(|message| message.from);
     let parts = [
         ("next event", a.what != b.what || a.process != b.process || sender(a) != sender(b)),
@@ -143,7 +142,8 @@ fn differ((here, one): (&Run, usize), (there, two): (&Run, usize)) -> Option<(&'
         return Some((part, event_words(here, one), event_words(there, two)));
     }
     for place in 0..a.effects.len().max(b.effects.len()) {
-        let (mine, other) = (a.effects.get(place), b.effects.get(place));
+        let mine = a.effects.get(place);
+        let other = b.effects.get(place);
         let same = match (mine, other) {
             (Some(mine), Some(other)) => same_effect(mine, other),
             _ => false,
@@ -163,8 +163,10 @@ fn differ((here, one): (&Run, usize), (there, two): (&Run, usize)) -> Option<(&'
 
 /// What a handler did differently in the failing run, or the sending of the message that differs.
 pub fn deed<'r>(here: &'r Run, there: &Run, found: &Difference) -> Option<&'r Effect> {
-    let (one, two) = (found.here?, found.there?);
-    let (event, others) = (&here.events[one], &there.events[two].effects);
+    let one = found.here?;
+    let two = found.there?;
+    let event = &here.events[one];
+    let others = &there.events[two].effects;
     if matches!(found.part, "next event" | "time" | "content" | "cause") {
         let sends = |effect: &&Effect| matches!(effect.deed, Deed::Send { fate, .. } if fate == Some(one));
         return here.events[event.cause?].effects.iter().find(sends);

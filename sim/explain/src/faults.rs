@@ -36,7 +36,9 @@ struct Met {
 fn sentence(run: &Run, index: usize) -> String {
     let window = &run.windows[index];
     if let Some(action) = window.action(run) {
-        let (name, from, to) = (window.name(run), moment(window.from), moment(window.to));
+        let name = window.name(run);
+        let from = moment(window.from);
+        let to = moment(window.to);
         return format!("{name}, {from} to {to}, {}{}", action.about(), action_details(run, index));
     }
     let events: Vec<&Event> = run.events.iter().filter(|event| event.met.contains(&index)).collect();

@@ -3,6 +3,8 @@
 //! [`record`] repeats the run with notes and builds its [`model`]. [`causes`] finds the causal slice and [`sites`] the
 //! code behind the evidence. [`nearest`] searches for the nearest passing run, and [`difference`] compares the two. The
 //! resulting [`Report`] becomes a self-contained page ([`page`]), a Perfetto trace ([`perfetto`]) or text ([`story`]).
+//! [`locate`] adds the lines that probably hold the bug, by experiments on a traced process.
+//!
 //! [`debug`] steps through a run, and [`recording`] keeps one for another build.
 //!
 //! Hidden items serve the crates `search` and `runner`, and may change in any release.

@@ -60,7 +60,7 @@ pub struct Window {
     pub occurrence: u32,
     /// The number shown in reports.
     pub number: u32,
-    /// The nodes it struck.
+    /// The nodes it affected.
     pub nodes: Vec<usize>,
     /// When it began, in nanoseconds.
     pub from: u64,

@@ -37,9 +37,9 @@ pub enum Change {
         /// Its number, from 1.
         occurrence: u32,
     },
-    /// One fault never strikes.
+    /// One fault never occurs.
     Slot(usize),
-    /// No fault strikes.
+    /// No fault occurs.
     Quiet,
     /// Another seed.
     Seed(u64),
@@ -66,7 +66,8 @@ pub fn find(
     slice: &Slice,
     mut tick: impl FnMut(u64),
 ) -> Result<Nearest, String> {
-    let (mut tried, mut events) = (0, 0);
+    let mut tried = 0;
+    let mut events = 0;
     let mut failures: BTreeMap<String, u64> = BTreeMap::new();
     for change in candidates(drawn, run, slice) {
         if events > EVENTS_MAX {
@@ -109,24 +110,19 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
 /// The same run, for when only its verdict is needed.
 pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
     let mut quiet = drawn.clone();
-    (quiet.settings.trace_capacity, quiet.settings.narrate) = (Keep::LITTLE.trace, false);
+    quiet.settings.trace_capacity = Keep::LITTLE.trace;
+    quiet.settings.narrate = false;
     quiet
 }
 
 /// What to try: the smallest change first; among equals, those in the causal cone first, then the latest.
 fn candidates(drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Change> {
     let mut found = messages(run, slice);
-    let mut windows: Vec<usize> = (0..run.windows.len()).collect();
-    windows.sort_by_key(|&it| {
-        let window = &run.windows[it];
-        std::cmp::Reverse((slice.holds(window.event), window.from))
-    });
-    let occurrences = windows.iter().map(|&it| &run.windows[it]);
-    found.extend(
-        occurrences
-            .map(|window| Change::Occurrence { slot: window.slot, occurrence: window.occurrence })
-            .take(OCCURRENCES_MAX),
-    );
+    let mut windows: Vec<_> = run.windows.iter().collect();
+    windows.sort_by_key(|window| std::cmp::Reverse((slice.holds(window.event), window.from)));
+    for window in windows.into_iter().take(OCCURRENCES_MAX) {
+        found.push(Change::Occurrence { slot: window.slot, occurrence: window.occurrence });
+    }
     let slots: BTreeSet<usize> = run.windows.iter().map(|window| window.slot).collect();
     found.extend(slots.into_iter().map(Change::Slot));
     if !run.windows.is_empty() {
@@ -170,7 +166,11 @@ fn apply(scenario: &Scenario, drawn: &Drawn, run: &Run, change: &Change) -> Opti
             faults[*slot].occurrences = Some(Arc::new(begun.filter(|begun| begun != occurrence).collect()));
         }
         Change::Slot(slot) => faults[*slot].limit = 0,
-        Change::Quiet => faults.iter_mut().for_each(|fault| fault.limit = 0),
+        Change::Quiet => {
+            for fault in faults {
+                fault.limit = 0;
+            }
+        }
         Change::Seed(seed) => changed = draw::draw(scenario, *seed, Keep::LITTLE.trace, false).ok()?,
     }
     Some(changed)

@@ -30,7 +30,7 @@ const CODE_LINES: u32 = 3;
 pub fn html(report: &Report) -> String {
     let title = format!("{} (seed {})", report.title, report.failing.verdict.seed);
     let values = [
-        ("{{title}}", escape(&title)),
+        ("{{title}}", output::escape_html(&title)),
         ("{{style}}", STYLE.to_owned()),
         ("{{script}}", SCRIPTS.join("\n")),
         ("{{data}}", embeddable(&data(report))),
@@ -57,10 +57,6 @@ pub fn tables(script: &str, data: &Value) -> String {
 /// JSON that is safe inside a script element: nothing in it can end the element or start a comment.
 fn embeddable(data: &Value) -> String {
     data.to_string().replace('<', "\\u003c").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029")
-}
-
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.

@@ -49,13 +49,14 @@ fn names(run: &Run) -> Vec<Value> {
         |(node, name)| json!({"ph": "M", "name": "process_name", "pid": pid(node), "tid": 0, "args": {"name": name}}),
     );
     let processes = run.processes.iter().enumerate().map(|(process, it)| {
-        let (pid, tid) = (pid(it.node), tid(process));
+        let pid = pid(it.node);
+        let tid = tid(process);
         json!({"ph": "M", "name": "thread_name", "pid": pid, "tid": tid, "args": {"name": it.name}})
     });
     nodes.chain(processes).collect()
 }
 
-/// The beginning and end of a fault on each node it struck.
+/// The beginning and end of a fault on each node it affected.
 fn window(run: &Run, index: usize) -> Vec<Value> {
     let it = &run.windows[index];
     let name = format!("{} #{}", it.kind_name(run), it.number);
@@ -127,7 +128,8 @@ fn effects(run: &Run, event: &Event, track: Track, out: &mut Vec<Value>) {
                 let end = fate.map(|fate| &run.events[fate]).filter(|end| end.what == What::Deliver);
                 let Some((end, receiver)) = end.and_then(|end| Some((end, end.process?))) else { continue };
                 let name = run.kinds[*kind];
-                let (id, to_pid) = (end.number, pid(run.processes[receiver].node));
+                let id = end.number;
+                let to_pid = pid(run.processes[receiver].node);
                 out.push(
                     json!({"ph": "s", "cat": "message", "name": name, "id": id, "pid": track.pid, "tid": track.tid,
                     "ts": micros(effect.at)}),

@@ -24,13 +24,16 @@ pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
 pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let quiet = nearest::quiet(drawn);
     let mut drawn = drawn.clone();
-    (drawn.settings.trace_capacity, drawn.settings.narrate) = (EVENTS_MAX, true);
+    drawn.settings.trace_capacity = EVENTS_MAX;
+    drawn.settings.narrate = true;
     drawn.settings.finder = kernel::Finder(scenario::places::here);
     let mut engine = run::checked(scenario, registry, &drawn).recording();
     let mut outline = oracles::Outline::default();
     while course.continues(&engine) {
         course.advance(&mut engine);
-        engine.take_history().iter().for_each(|seen| outline.see(seen));
+        for seen in &engine.take_history() {
+            outline.see(seen);
+        }
     }
     let healed = engine.healed_at().map(|at| at.0);
     let verdict = run::finished(scenario, drawn.seed, course.end.clone().run()).verdict;
@@ -180,7 +183,8 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
         });
         let nodes = affected.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
         let kind = drawn.settings.faults[slot as usize].kind;
-        let (from, to) = (happening.at.0, limit.max(happening.at.0));
+        let from = happening.at.0;
+        let to = limit.max(happening.at.0);
         open.insert(slot, run.windows.len());
         run.events[at].window = Some(run.windows.len());
         run.windows.push(Window { kind, slot: slot as usize, occurrence, number: 0, nodes, from, to, event: at });
@@ -222,7 +226,8 @@ pub fn number_like(windows: &mut [Window], others: &[Window]) {
 fn taken_back(run: &mut Run) {
     let mut last: Vec<Option<usize>> = vec![None; run.processes.len()];
     for at in 0..run.events.len() {
-        let (what, time) = (run.events[at].what, run.events[at].at);
+        let what = run.events[at].what;
+        let time = run.events[at].at;
         let Some(process) = run.events[at].process else { continue };
         match what {
             What::Deliver | What::Timer | What::Boot => last[process] = Some(at),
@@ -264,7 +269,8 @@ fn fates(run: &mut Run) {
             }
         }
         if let (Some(identity), Some(message)) = (original, &mut run.events[at].message) {
-            (message.identity, message.copy) = (identity, true);
+            message.identity = identity;
+            message.copy = true;
         }
     }
     let mut ends: BTreeMap<u64, usize> = BTreeMap::new();

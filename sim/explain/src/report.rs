@@ -117,7 +117,8 @@ impl Report {
             Vec::new()
         };
         let oracle = registry.oracles.iter().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
-        let (title, sentence) = (scenario.title.clone(), sentence(&failing, &drawn.plan));
+        let title = scenario.title.clone();
+        let sentence = sentence(&failing, &drawn.plan);
         Report {
             title,
             sentence,

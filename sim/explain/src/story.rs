@@ -10,42 +10,44 @@ use contract::Time;
 use kernel::What;
 use scenario::places::Place;
 use scenario::units::counted;
-use std::fmt::Write;
+use std::fmt::{self, Formatter};
 
 /// How many of the first and of the last causes of a stall are listed. Its retries form long chains.
 const STALL_ENDS: usize = 20;
 
 /// The whole report as text.
 pub fn text(report: &Report) -> String {
-    let mut out = String::new();
+    fmt::from_fn(|out| write_report(out, report)).to_string()
+}
+
+fn write_report(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     let run = &report.failing;
-    let _ = writeln!(out, "{}", report.sentence);
+    writeln!(out, "{}", report.sentence)?;
     for fact in &run.verdict.facts {
-        let _ = writeln!(out, "  {fact}");
+        writeln!(out, "  {fact}")?;
     }
     if let Some(about) = report.about {
-        let _ = writeln!(out, "  the oracle checks: {about}");
+        writeln!(out, "  the oracle checks: {about}")?;
     }
-    let _ = writeln!(out);
+    writeln!(out)?;
     let look = look(report);
     if !look.is_empty() {
-        let _ = writeln!(out, "{}\n", look.join("\n"));
+        writeln!(out, "{}\n", look.join("\n"))?;
     }
-    code(&mut out, report);
+    code(out, report)?;
     if !report.faults.is_empty() {
-        let _ = writeln!(out, "what went wrong on the way");
+        writeln!(out, "what went wrong on the way")?;
         for fault in &report.faults {
-            let _ = writeln!(out, "  {}", fault.did);
+            writeln!(out, "  {}", fault.did)?;
         }
-        let _ = writeln!(out);
+        writeln!(out)?;
     }
     if !run.tree.is_empty() {
-        let _ = writeln!(out, "supervision\n  {}\n", run.tree.join("\n  "));
+        writeln!(out, "supervision\n  {}\n", run.tree.join("\n  "))?;
     }
-    tell(&mut out, run, &report.slice);
-    compare(&mut out, report);
-    let _ = writeln!(out, "replay: {}", run.verdict.replay());
-    out
+    tell(out, run, &report.slice)?;
+    compare(out, report)?;
+    writeln!(out, "replay: {}", run.verdict.replay())
 }
 
 /// Where to look first: the deciding event, the changes of state, and each place with its evidence or why there is none.
@@ -69,68 +71,63 @@ pub fn look(report: &Report) -> Vec<String> {
 }
 
 /// The code that stated the facts, and what it changed.
-fn code(out: &mut String, report: &Report) {
+fn code(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     let run = &report.failing;
     for site in &report.sites {
         let event = &run.events[site.event];
-        let _ = writeln!(out, "in the code, event {}, {}: {}", event.number, run.place(event), site.deed);
+        writeln!(out, "in the code, event {}, {}: {}", event.number, run.place(event), site.deed)?;
         for (nth, line) in site.lines.iter().enumerate() {
             let how = if nth == 0 { "at" } else { "from" };
-            let _ = writeln!(out, "  {how:>4} {}:{} in {}", line.file, line.line, line.function);
+            writeln!(out, "  {how:>4} {}:{} in {}", line.file, line.line, line.function)?;
             for (_, code) in line.around(0) {
-                let _ = writeln!(out, "         {}", code.trim());
+                writeln!(out, "         {}", code.trim())?;
             }
         }
         for change in &site.changes {
-            let _ = writeln!(out, "       {change}");
+            writeln!(out, "       {change}")?;
         }
     }
     if !report.sites.is_empty() {
-        let _ = writeln!(out);
+        writeln!(out)?;
     }
+    Ok(())
 }
 
-fn tell(out: &mut String, run: &Run, slice: &Slice) {
+fn tell(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
     if !run.verdict.failed() {
-        let _ = writeln!(out, "the run passed, so there is nothing to explain; `--perfetto` shows the whole run\n");
-        return;
+        return writeln!(out, "the run passed, so there is nothing to explain; `--perfetto` shows the whole run\n");
     }
-    let (direct, cone) = (slice.count(Near::Direct), slice.count(Near::Before));
+    let direct = counted(slice.count(Near::Direct), "direct one");
+    let cone = counted(slice.count(Near::Before), "event");
     let all = run.events.len();
-    let _ = writeln!(
-        out,
-        "causes: {} among {} in the causal cone, of {all} recorded",
-        counted(direct, "direct one"),
-        counted(cone, "event")
-    );
+    writeln!(out, "causes: {direct} among {cone} in the causal cone, of {all} recorded")?;
     let told: Vec<usize> = (0..all).filter(|index| slice.near[*index] >= Near::Direct).collect();
     let begin = beginning(run, slice, &told);
     if begin > 0 {
-        let _ = writeln!(out, "          {begin} earlier ones, before the first fault or evidence, are omitted");
+        writeln!(out, "          {begin} earlier ones, before the first fault or evidence, are omitted")?;
     }
     let omitted = if run.has_evidence() { 0..0 } else { begin + STALL_ENDS..told.len().saturating_sub(STALL_ENDS) };
     for (nth, &index) in told.iter().enumerate().skip(begin) {
         if omitted.contains(&nth) {
             if nth == omitted.start {
-                let _ = writeln!(out, "          {} more are omitted; the page has them", omitted.len());
+                writeln!(out, "          {} more are omitted; the page has them", omitted.len())?;
             }
             continue;
         }
         let event = &run.events[index];
         let sign = if slice.near[index] == Near::Evidence { "*" } else { " " };
-        let _ =
-            writeln!(out, "{sign}{:>7}  {}  {} {}", event.number, Time(event.at), run.place(event), phrase(run, event));
+        writeln!(out, "{sign}{:>7}  {}  {} {}", event.number, Time(event.at), run.place(event), phrase(run, event))?;
         if !event.text.is_empty() && !matches!(event.what, What::Refuse | What::Halt) {
-            let _ = writeln!(out, "{:22}{}", "", event.text);
+            writeln!(out, "{:22}{}", "", event.text)?;
         }
         for effect in event.effects.iter().filter(|effect| matters(effect)) {
-            let _ = writeln!(out, "{:22}- {}", "", effect.words(run));
+            writeln!(out, "{:22}- {}", "", effect.words(run))?;
         }
     }
     if run.tail() > 0 {
-        let _ = writeln!(out, "          the run goes on for {} without converging", counted(run.tail(), "more event"));
+        writeln!(out, "          the run goes on for {} without converging", counted(run.tail(), "more event"))?;
     }
-    let _ = writeln!(out, "(* {})\n", summary::evidence(run));
+    writeln!(out, "(* {})\n", summary::evidence(run))
 }
 
 /// Where the story begins: a few steps before the first event that a fault affected or that stated a fact of the
@@ -144,18 +141,18 @@ fn beginning(run: &Run, slice: &Slice, told: &[usize]) -> usize {
     told.iter().position(matters).unwrap_or_default().saturating_sub(RUN_UP)
 }
 
-fn compare(out: &mut String, report: &Report) {
+fn compare(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     let Some(passing) = &report.passing else {
         if let Some(why) = &report.alone {
-            let _ = writeln!(out, "no passing run was found nearby: {why}");
+            writeln!(out, "no passing run was found nearby: {why}")?;
         }
-        return;
+        return Ok(());
     };
-    let _ = writeln!(out, "the nearest passing run is {}", passing.words);
+    writeln!(out, "the nearest passing run is {}", passing.words)?;
     if let Some(difference) = &passing.difference {
-        let _ = writeln!(out, "{} is at {}, in the {}", difference.which(), Time(difference.at), difference.part);
-        let _ = writeln!(out, "  failing: {}", difference.here_says);
-        let _ = writeln!(out, "  passing: {}", difference.there_says);
+        writeln!(out, "{} is at {}, in the {}", difference.which(), Time(difference.at), difference.part)?;
+        writeln!(out, "  failing: {}", difference.here_says)?;
+        writeln!(out, "  passing: {}", difference.there_says)?;
     }
-    let _ = writeln!(out);
+    writeln!(out)
 }

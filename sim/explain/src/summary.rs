@@ -36,7 +36,9 @@ pub(crate) fn state_changes(report: &Report) -> Vec<StateChange<'_>> {
     let mut all = Vec::from_iter(first.map(|site| StateChange { site, what: introduction(report, site) }));
     if let Some(site) = last {
         let event = &run.events[site.event];
-        let (number, at, process) = (event.number, Time(event.at), run.place(event));
+        let number = event.number;
+        let at = Time(event.at);
+        let process = run.place(event);
         let shows = format!("Event {number} shows the failure, at {at}: {process} {}", phrase(run, event));
         // A crash and the restart after it have the same changes.
         all.retain(|it| it.site.changes != site.changes || site.changes.is_empty());

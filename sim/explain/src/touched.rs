@@ -19,13 +19,15 @@ pub struct Touch {
 /// The effects of a run's faults on anything but messages, in order.
 pub(crate) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
     let mut engine = run::checked(scenario, registry, drawn);
-    let (mut found, mut decided) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut decided = 0;
     let mut known: Vec<u64> = Vec::new();
     while course.continues(&engine) {
         let first = engine.world().events() + 1;
         course.step(&mut engine);
         let world = engine.world();
-        let (counts, decisions) = (world.slot_counts(), world.decisions());
+        let counts = world.slot_counts();
+        let decisions = world.decisions();
         known.resize(counts.len(), 0);
         for (slot, (count, known)) in
             counts.iter().zip(&mut known).enumerate().filter(|(_, (it, known))| it.fired > **known)

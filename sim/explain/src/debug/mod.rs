@@ -59,39 +59,31 @@ impl Debugger {
     /// Executes one line. If the line is wrong, returns the reason and changes nothing.
     pub fn execute(&mut self, line: &str) -> Result<Answer, String> {
         let words = command::words(line)?;
-        let mut answer = Answer { quit: words == ["quit"], lines: Vec::new() };
-        if answer.quit || words.is_empty() {
-            return Ok(answer);
+        if words.is_empty() || words == ["quit"] {
+            return Ok(Answer { lines: Vec::new(), quit: !words.is_empty() });
         }
         if let Some(lines) = show::look(self, &words)? {
-            answer.lines = lines;
-            return Ok(answer);
+            return Ok(Answer { lines, quit: false });
         }
-        answer.lines.extend(self.go(&words)?);
-        answer.lines.extend(show::standing(self));
-        Ok(answer)
-    }
-
-    /// Moves through the run or intervenes in it. Returns a message if the run ended before the target.
-    fn go(&mut self, words: &[&str]) -> Result<Option<String>, String> {
         let timeline = &mut self.timeline;
         let second = words.get(1).copied();
         let kind = second.unwrap_or_default();
         let mut reached = true;
         match words[0] {
-            "next" => {
-                let moves = count(second, 1)?;
-                reached = (0..moves).all(|_| timeline.step());
-            }
+            "next" => reached = (0..count(second, 1)?).all(|_| timeline.step()),
             "back" => timeline.back(count(second, 1)?),
             "mark" => reached = timeline.to_mark(kind),
             "backmark" if timeline.back_to_mark(kind) => {}
             "backmark" => return Err(format!("there is no earlier mark `{kind}`")),
             "run" => while timeline.step() {},
             "goto" => timeline.go(target(kind)?),
-            _ => timeline.act(words)?,
+            _ => timeline.act(&words)?,
         }
-        Ok((!reached).then(|| "the run ended before".to_owned()))
+        let mut lines = show::standing(self);
+        if !reached {
+            lines.insert(0, "the run ended before that point".to_owned());
+        }
+        Ok(Answer { lines, quit: false })
     }
 
     /// The manual interventions as a script that repeats them from the start, with the moves in between. Empty if there

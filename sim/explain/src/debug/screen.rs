@@ -47,6 +47,7 @@ pub struct Screen {
     prompt: Option<String>,
     /// The output of the last command, or its error.
     message: Vec<String>,
+    is_error: bool,
     /// The open page of help, from 1; 0 for none.
     help: usize,
 }
@@ -55,7 +56,7 @@ impl Screen {
     /// A screen for `debugger`, in colour or not.
     pub fn new(debugger: Debugger, colour: bool) -> Screen {
         let message = Vec::new();
-        Screen { debugger, colour, panel: 0, process: 0, scroll: 0, prompt: None, message, help: 0 }
+        Screen { debugger, colour, panel: 0, process: 0, scroll: 0, prompt: None, message, is_error: false, help: 0 }
     }
 
     /// Handles a key press. Returns `false` to leave the debugger.
@@ -118,7 +119,9 @@ impl Screen {
     }
 
     fn execute(&mut self, line: &str) -> bool {
-        match self.debugger.execute(line) {
+        let result = self.debugger.execute(line);
+        self.is_error = result.is_err();
+        match result {
             Ok(answer) => {
                 // The headline is already shown at the top.
                 self.message = answer.lines.into_iter().filter(|line| !line.starts_with("event ")).collect();
@@ -132,12 +135,14 @@ impl Screen {
     }
 
     fn show(&mut self, panel: usize) {
-        (self.panel, self.scroll) = (panel, 0);
+        self.panel = panel;
+        self.scroll = 0;
     }
 
     fn select(&mut self, process: usize) {
         let last = self.debugger.timeline.here.engine.world().plan().processes.len().saturating_sub(1);
-        (self.process, self.scroll) = (process.min(last), 0);
+        self.process = process.min(last);
+        self.scroll = 0;
     }
 
     /// The names of the selected process and its node.
@@ -208,8 +213,7 @@ impl Screen {
         }
         let lines: Vec<Line<'_>> = self.message.iter().map(|line| Line::raw(line.trim_start())).collect();
         let over = matches!(self.debugger.timeline.here.engine.phase(), Phase::Over(_));
-        let bad = over || self.message.first().is_some_and(|line| line.starts_with("error:"));
-        let style = if bad { self.paint(Color::Yellow) } else { Style::new() };
+        let style = if over || self.is_error { self.paint(Color::Yellow) } else { Style::new() };
         frame.render_widget(Paragraph::new(lines).wrap(Wrap { trim: true }).style(style), area);
     }
 

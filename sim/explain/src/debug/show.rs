@@ -1,12 +1,11 @@
 //! Formats what the debugger shows as lines of text.
 
-use super::command::{count, help, node, process};
+use super::command::{Error, count, help, node, process};
 use super::{Debugger, hex};
 use contract::{NodeId, ProcessId, Time};
 use kernel::{TraceLine, World};
 use scenario::engine::{End, Phase};
-use scenario::units::counted;
-use scenario::units::show_ppm;
+use scenario::units::{counted, show_ppm};
 use scenario::verdict;
 use std::ops::Range;
 
@@ -16,9 +15,10 @@ const TRACED: u64 = 20;
 const MARKS_SHOWN: usize = 8;
 
 /// The output of a command that only shows something, at least one line; `None` for other commands.
-pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, String> {
+pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, Error> {
     let world = debugger.timeline.here.engine.world();
-    let (plan, second) = (world.plan(), words.get(1).copied());
+    let plan = world.plan();
+    let second = words.get(1).copied();
     let name = second.unwrap_or_default();
     let (lines, none) = match words[0] {
         "trace" => {
@@ -77,12 +77,8 @@ pub fn headline(debugger: &Debugger) -> String {
         Phase::Calm(until) => format!("healed, must converge until {until}"),
         Phase::Over(end) => format!("OVER: {}", end_in_words(end)),
     };
-    format!(
-        "event {}  move {}  {}  {phase}",
-        engine.world().events(),
-        debugger.timeline.here.moves,
-        engine.world().now()
-    )
+    let world = engine.world();
+    format!("event {}  move {}  {}  {phase}", world.events(), debugger.timeline.here.moves, world.now())
 }
 
 fn end_in_words(end: &End) -> &'static str {
@@ -164,7 +160,9 @@ fn clocks(world: &World) -> Vec<String> {
         let off = Time(it.wall_ahead.unsigned_abs());
         let slow = if it.drift_ppm < 0 { "-" } else { "+" };
         let drift = show_ppm(it.drift_ppm.unsigned_abs());
-        let (name, monotonic, boot) = (&node.name, it.monotonic, it.boot);
+        let name = &node.name;
+        let monotonic = it.monotonic;
+        let boot = it.boot;
         lines.push(format!("{name:<12} boot {boot}  monotonic {monotonic}  wall {off} {sign}  drift {slow}{drift}"));
     }
     lines
@@ -194,9 +192,8 @@ fn faults(debugger: &Debugger) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(debugger.timeline.acts.iter().map(|(at, act)| format!("by hand   move {at}: {act}")));
     lines.extend(world.in_force().iter().map(|(kind, nodes)| format!("in force  {kind} on {}", names(nodes))));
-    let counts = world.fault_counts().into_iter();
-    lines.extend(
-        counts.map(|(kind, count)| format!("{:<18} asked {}, fired {}", kind.name(), count.asked, count.fired)),
-    );
+    for (kind, count) in world.fault_counts() {
+        lines.push(format!("{:<18} asked {}, fired {}", kind.name(), count.asked, count.fired));
+    }
     lines
 }

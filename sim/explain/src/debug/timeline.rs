@@ -64,7 +64,9 @@ impl Moment {
             None => {
                 self.engine.step();
                 self.marks = self.engine.take_history();
-                self.marks.iter().for_each(|seen| self.outline.see(seen));
+                for seen in &self.marks {
+                    self.outline.see(seen);
+                }
             }
         }
         true
@@ -180,7 +182,7 @@ impl Timeline {
         self.checkpoints.truncate(from + 1);
         self.here = self.checkpoints[from].clone();
         while on(&mut self.here) && self.step() {}
-        drop(self.acts.split_off(&(self.here.moves + 1)));
+        self.acts.retain(|at, _| *at <= self.here.moves);
     }
 
     /// Drops old checkpoints. One stays if its number is a multiple of a power of two that grows with its age.

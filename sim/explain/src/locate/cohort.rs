@@ -45,7 +45,8 @@ impl Cohort {
 
 impl Runs {
     fn like(own: &Trial, lab: &mut Lab<'_>, variant: fn(u64) -> Variant) -> Runs {
-        let (mut runs, mut spent) = (Runs::default(), Duration::ZERO);
+        let mut runs = Runs::default();
+        let mut spent = Duration::ZERO;
         for nth in 0..LOOKED_AT * u64::from(EXTENSION) {
             let variant = variant(nth);
             let Some(plain) = lab.plain(variant, EVENTS_MAX) else { continue };

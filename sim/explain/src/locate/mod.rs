@@ -1,8 +1,8 @@
-//! Finds the places in the code that evidence sets apart, by repeating the failure and tracing it line by line.
+//! Fault localisation: finds the lines that probably hold the bug, by repeating the failure in a [`tracee`].
 //!
-//! There are two experiments, and each names at most one place. The [suspects](switching) are conditions and constants
-//! that remove the failure when they are changed. The [spectrum](spectrum) finds a line that only failing runs reach.
-//! Neither knows what is correct. If the tracee knows recent changes, those are examined first.
+//! Two experiments compare the failure with a `cohort` of similar runs, and each names at most one [`Spot`].
+//! [`switching`] finds a condition or constant that removes the failure when it is changed. [`spectrum`] finds a line
+//! that only failing runs reach. Neither knows what is correct. `recent` changes, if known, are examined first.
 
 mod cohort;
 mod recent;
@@ -22,9 +22,9 @@ use spectrum::{Spectrum, Telltale, telltale};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
-use switching::{Case, Edits, Similar, Suspect, suspect};
+use switching::{Edits, Similar, Suspect, suspect};
 use tracee::Tracee;
-use trail::Line;
+use trail::{Line, Program};
 
 /// A place to look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,11 +68,36 @@ impl Spot {
     }
 }
 
+/// The failure that is examined.
+pub(crate) struct Case<'a> {
+    run: &'a Run,
+    tracee: &'a Tracee,
+    program: &'a Program,
+    cohort: &'a Cohort,
+}
+
 /// The result of the experiments.
 pub(crate) enum Search {
     Found(Vec<Spot>),
     /// Why no place stands out, in sentences.
     Nothing(String),
+}
+
+/// Why an experiment names no line.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Inconclusive {
+    #[error("The {what} could not be traced: {error}.")]
+    Untraced { what: &'static str, error: io::Error },
+    #[error("Testing a condition takes {needed} other runs that fail like this one; {found} turned up.")]
+    FewFailures { needed: u64, found: usize },
+    #[error("{why}{caveat}")]
+    NoRepair { why: switching::NoRepair, caveat: String },
+    #[error("There are too few similar runs to compare their lines: {failing} failing, {passing} passing.")]
+    FewRuns { failing: u64, passing: u64 },
+    #[error("No line tells the failing runs from the passing ones.")]
+    NoLine,
+    #[error("Lines in {0} places are equally typical of the failing runs.")]
+    Tie(usize),
 }
 
 /// A line that an experiment has set apart.
@@ -98,19 +123,20 @@ pub(crate) fn search(run: &Run, tracee: &Tracee) -> io::Result<Search> {
         let why = "The failure did not recur in a second process, which allows at least a minute to converge.";
         return Ok(Search::Nothing(why.to_owned()));
     };
-    let (case, mut sources) = (Case { run, tracee, program: &program, cohort: &cohort }, Sources::default());
+    let case = Case { run, tracee, program: &program, cohort: &cohort };
+    let mut sources = Sources::default();
     let mut leads = among_changes(&case, &mut sources);
     if leads.is_empty() {
-        leads = match anywhere(&case, &mut sources) {
-            Ok(leads) => leads,
-            Err(mut why) => {
+        match (edited(&case, &|_, _| true, &mut sources), telltale(&case, &mut sources)) {
+            (Err(first), Err(second)) => {
                 sources.check()?;
-                if let Some(left_out) = scenario::places::guessed_equipment(program.unwanted()) {
-                    why = format!("{why} {left_out}");
-                }
-                return Ok(Search::Nothing(why));
+                return Ok(Search::Nothing(format!("{first} {second}")));
             }
-        };
+            (edited, typical) => {
+                leads.extend(edited.map(Lead::from));
+                leads.extend(typical.map(Lead::from));
+            }
+        }
     }
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
     let trails = tracee.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
@@ -127,8 +153,7 @@ pub(crate) fn search(run: &Run, tracee: &Tracee) -> io::Result<Search> {
 /// The recent change that an edit repairs, or else those that go best with the failure.
 fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
     let changes = &case.tracee.changes;
-    let mut typical =
-        if changes.is_empty() { Vec::new() } else { recent::suspects(case.tracee, case.program, case.cohort, sources) };
+    let mut typical = if changes.is_empty() { Vec::new() } else { recent::suspects(case, sources) };
     if typical.len() > 1
         && let Ok(repaired) = edited(case, &|line, sources| recent::is_changed(changes, line, sources), sources)
     {
@@ -137,18 +162,11 @@ fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
     typical.into_iter().take(2).map(Lead::from).collect()
 }
 
-fn anywhere(case: &Case<'_>, sources: &mut Sources) -> Result<Vec<Lead>, String> {
-    match (edited(case, &|_, _| true, sources), telltale(case.run, case.tracee, case.program, case.cohort, sources)) {
-        (Err(forced), Err(typical)) => Err(format!("{forced} {typical}")),
-        (edited, typical) => Ok(edited.map(Lead::from).into_iter().chain(typical.map(Lead::from)).collect()),
-    }
-}
-
 fn edited(
     case: &Case<'_>,
     wanted: &dyn Fn(&Line, &mut Sources) -> bool,
     sources: &mut Sources,
-) -> Result<Suspect, String> {
+) -> Result<Suspect, Inconclusive> {
     suspect(case, Edits::Forcing, wanted, sources)
         .or_else(|why| suspect(case, Edits::Repairs, wanted, sources).or(Err(why)))
 }

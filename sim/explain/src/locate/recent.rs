@@ -3,14 +3,14 @@
 //! Unlike an edit of the running code, this also finds a call that was removed. A change is cleared if a run fails in the same way
 //! without reaching it. Of the others, the fewer passing runs reach one, the more suspect it is.
 
-use super::cohort::Cohort;
+use super::Case;
 use super::source::{NEAR, Sources};
 use super::spectrum::{self, Spectrum, Telltale};
-use super::tracee::{Changes, Tracee};
+use super::tracee::Changes;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use trail::{Line, Program};
+use trail::Line;
 
 /// One range of changed lines.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,8 @@ pub(crate) fn is_changed(changes: &Changes, line: &Line, sources: &mut Sources) 
 }
 
 /// The changes that every failing run reaches, the most suspect first.
-pub(crate) fn suspects(tracee: &Tracee, program: &Program, cohort: &Cohort, sources: &mut Sources) -> Vec<Telltale> {
+pub(crate) fn suspects(case: &Case<'_>, sources: &mut Sources) -> Vec<Telltale> {
+    let Case { tracee, program, .. } = case;
     let mut ran: BTreeMap<Hunk, Vec<(u32, Telltale)>> = BTreeMap::new();
     for statement in tracee.statements(program).unwrap_or_default() {
         let mut lines = statement.lines.iter();
@@ -53,7 +54,7 @@ pub(crate) fn suspects(tracee: &Tracee, program: &Program, cohort: &Cohort, sour
         lines.into_iter().filter(move |(distance, _)| Some(*distance) == least).map(|(_, it)| it)
     };
     let mut all: Vec<Telltale> = ran.into_values().flat_map(nearest_only).collect();
-    spectrum::measure(&mut all, tracee, program, cohort, |Spectrum { failing: (hits, runs), .. }| hits == runs);
+    spectrum::measure(&mut all, case, |Spectrum { failing: (hits, runs), .. }| hits == runs);
     // Among equals, the one that first ran last: the run had been sound for longer.
     all.sort_by_key(|it| (it.spectrum.passing.0, std::cmp::Reverse(it.event)));
     let mut best: Vec<Telltale> = Vec::new();

@@ -3,14 +3,12 @@
 //! This is spectrum-based fault localisation. Unlike [forcing](super::switching), it also finds a wrong
 //! value or call, provided that the line is on a rare path.
 
-use super::cohort::Cohort;
 use super::source::Sources;
-use super::tracee::Tracee;
-use crate::model::Run;
+use super::{Case, Inconclusive};
 use crate::significance::Share;
 use contract::Duration;
 use std::collections::BTreeSet;
-use trail::{Line, Program, Statement};
+use trail::{Line, Statement};
 
 /// The most passing runs of each kind, and the most failing ones.
 const RUNS_MAX: usize = 16;
@@ -34,8 +32,8 @@ pub struct Telltale {
 impl Telltale {
     /// A line of the failing run, before other runs are looked at.
     pub(crate) fn new(line: Line, statement: &Statement) -> Telltale {
-        let (event, spectrum) =
-            (statement.after.parse().unwrap_or_default(), Spectrum { failing: (1, 1), passing: (0, 0) });
+        let event = statement.after.parse().unwrap_or_default();
+        let spectrum = Spectrum { failing: (1, 1), passing: (0, 0) };
         Telltale { line, event, spectrum, at: statement.at }
     }
 }
@@ -57,16 +55,11 @@ impl Spectrum {
     }
 }
 
-/// The line that stands out, or a sentence on why none does.
-pub(crate) fn telltale(
-    run: &Run,
-    tracee: &Tracee,
-    program: &Program,
-    cohort: &Cohort,
-    sources: &mut Sources,
-) -> Result<Telltale, String> {
+/// The line that stands out.
+pub(crate) fn telltale(case: &Case<'_>, sources: &mut Sources) -> Result<Telltale, Inconclusive> {
+    let Case { run, tracee, program, cohort } = case;
     let mut all = Vec::new();
-    for statement in tracee.statements(program).map_err(|why| format!("The lines could not be traced: {why}."))? {
+    for statement in tracee.statements(program).map_err(|error| Inconclusive::Untraced { what: "lines", error })? {
         let line = statement.lines.iter().find(|line| sources.is_own(line));
         all.extend(line.map(|line| Telltale::new(line.clone(), &statement)).filter(|it| !run.is_in_client(it.event)));
     }
@@ -74,22 +67,15 @@ pub(crate) fn telltale(
     let failing = (1 + cohort.near.failing.len() + cohort.origin.failing.len()) as u64;
     let passing = (cohort.near.passing.len() + cohort.origin.passing.len()) as u64;
     if !(Spectrum { failing: (failing, failing), passing: (0, passing) }).is_telling(lines.max(1)) {
-        return Err(format!(
-            "There are too few similar runs to compare their lines: {failing} failing, {passing} passing."
-        ));
+        return Err(Inconclusive::FewRuns { failing, passing });
     }
-    measure(&mut all, tracee, program, cohort, |Spectrum { passing: (hits, runs), .. }| hits <= 1 + runs / RARE);
+    measure(&mut all, case, |Spectrum { passing: (hits, runs), .. }| hits <= 1 + runs / RARE);
     best(all, lines, sources)
 }
 
 /// Counts the runs of the cohort that reach each line, and drops a line as soon as it is not worth keeping.
-pub(crate) fn measure(
-    all: &mut Vec<Telltale>,
-    tracee: &Tracee,
-    program: &Program,
-    cohort: &Cohort,
-    is_kept: fn(Spectrum) -> bool,
-) {
+pub(crate) fn measure(all: &mut Vec<Telltale>, case: &Case<'_>, is_kept: fn(Spectrum) -> bool) {
+    let Case { tracee, program, cohort, .. } = case;
     let mut lab = tracee.lab(program);
     // The passing runs first: they rule out most lines, and each line that is left costs a breakpoint in every run.
     for fails in [false, true] {
@@ -99,7 +85,8 @@ pub(crate) fn measure(
             let Some(reached) = lab.reached(*variant, &all.iter().map(|it| it.at).collect()) else { continue };
             for Telltale { spectrum, at, .. } in all.iter_mut() {
                 let (ran, runs) = if fails { &mut spectrum.failing } else { &mut spectrum.passing };
-                (*ran, *runs) = (*ran + u64::from(reached.contains(at)), *runs + 1);
+                *ran += u64::from(reached.contains(at));
+                *runs += 1;
             }
             all.retain(|it| is_kept(it.spectrum));
             spent += plain.took;
@@ -111,14 +98,14 @@ pub(crate) fn measure(
 }
 
 /// Within one place the earliest line is chosen: the others may only run because of it.
-fn best(mut all: Vec<Telltale>, lines: usize, sources: &mut Sources) -> Result<Telltale, String> {
+fn best(mut all: Vec<Telltale>, lines: usize, sources: &mut Sources) -> Result<Telltale, Inconclusive> {
     all.retain(|it| it.spectrum.is_telling(lines));
     let fewest = all.iter().map(|it| it.spectrum.passing.0).min();
     all.retain(|it| Some(it.spectrum.passing.0) == fewest);
     match sources.places(all.iter().map(|it| &it.line)) {
-        0 => Err("No line tells the failing runs from the passing ones.".to_owned()),
+        0 => Err(Inconclusive::NoLine),
         1 => Ok(all.swap_remove(0)),
-        places => Err(format!("Lines in {places} places are equally typical of the failing runs.")),
+        places => Err(Inconclusive::Tie(places)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the condition that decides a failure, by experiment.
+//! Finds the condition that decides a failure, by experiment. This is known as predicate switching.
 //!
 //! Each condition that the failing run evaluates is forced to hold, and not to, in a [tracee](super::tracee). Many of these
 //! changes let that one run pass: they move its timing, or switch off something that the failure needs. So they compete on
@@ -7,10 +7,10 @@
 //!
 //! If none is named, the same is tried with the repairs of common slips: a reversed comparison, a boundary, a small constant.
 
-use super::cohort::{Cohort, Runs};
+use super::cohort::Runs;
 use super::source::Sources;
 use super::tracee::{Lab, Tracee, Trial, Variant};
-use crate::model::Run;
+use super::{Case, Inconclusive};
 use contract::Duration;
 use scenario::parallel;
 use scenario::places::is_supervision;
@@ -23,7 +23,8 @@ use trail::{Condition, Edit, Line, Program};
 /// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);
 /// How many suspects get the first of the later rounds, and how many the last ones. Each round has a quarter fewer.
-const FIELD: (usize, usize) = (48, 8);
+const FIELD_MAX: usize = 48;
+const FIELD_MIN: usize = 8;
 /// How many other failing runs a suspect must cure. Any change of timing can cure one or two.
 const CURES_MIN: u64 = 3;
 /// A suspect is a rival of the best one unless it changes the same runs more than so many times as much.
@@ -33,7 +34,8 @@ const OUTSIDE: u64 = 50;
 /// A greater change for each run is [much](Similar::changes_much).
 const MUCH: u64 = 100;
 /// How many failing and passing runs of each kind are rounds.
-const ROUNDS: (usize, usize) = (8, 4);
+const FAILING_ROUNDS: usize = 8;
+const PASSING_ROUNDS: usize = 4;
 /// The most trials in one tracee. A forced condition may leave its memory damaged.
 const BATCH: usize = 64;
 
@@ -59,12 +61,19 @@ impl Edits {
 
 const REPAIRS: [Edit; 4] = [Edit::Boundary, Edit::Negated, Edit::Decreased, Edit::Increased];
 
-/// The failure that is examined.
-pub(crate) struct Case<'a> {
-    pub run: &'a Run,
-    pub tracee: &'a Tracee,
-    pub program: &'a Program,
-    pub cohort: &'a Cohort,
+/// Why the best edit is not named.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum NoRepair {
+    #[error("No forced condition made this run pass.")]
+    NonePasses,
+    #[error("Each forced condition that made this run pass fails a similar run.")]
+    Refuted,
+    #[error("Time ran out before any forced condition was confirmed on similar runs.")]
+    Unconfirmed,
+    #[error("Forced conditions in {0} places remove the failure about equally well.")]
+    Tie(usize),
+    #[error("The best forced condition removes the failure, but changes much else.")]
+    SideEffects,
 }
 
 /// A condition that lets the run pass if it is forced.
@@ -128,22 +137,21 @@ struct Round {
     slice_max: Duration,
 }
 
-/// The suspect that stands out among the lines that are `wanted`, or a sentence on why none does.
+/// The suspect that stands out among the lines that are `wanted`.
 pub(crate) fn suspect(
     case: &Case<'_>,
     edits: Edits,
     wanted: &dyn Fn(&Line, &mut Sources) -> bool,
     sources: &mut Sources,
-) -> Result<Suspect, String> {
+) -> Result<Suspect, Inconclusive> {
     let &Case { run, tracee, program, cohort } = case;
     let failing = cohort.near.failing.len() + cohort.origin.failing.len();
     if (failing as u64) < CURES_MIN {
-        return Err(format!(
-            "Testing a condition takes {CURES_MIN} other runs that fail like this one; {failing} turned up."
-        ));
+        return Err(Inconclusive::FewFailures { needed: CURES_MIN, found: failing });
     }
-    let (plain, near, origin) =
-        (cohort.own.clone(), rounds(&cohort.own, &cohort.near), rounds(&cohort.own, &cohort.origin));
+    let plain = cohort.own.clone();
+    let near = rounds(&cohort.own, &cohort.near);
+    let origin = rounds(&cohort.own, &cohort.origin);
     let events_max =
         near.iter().map(|round| round.events_max).fold(allowance(run.verdict.events - run.tail()), u64::max);
     let own = Round { variant: Variant::Own, events_max, slice_max: timeout(plain.took), plain };
@@ -159,7 +167,7 @@ pub(crate) fn suspect(
     // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system,
     // and show what a change switches off, so the best suspects get as many of them as possible.
     let (first, last) = near.split_at(near.len().min(4));
-    let fields = std::iter::successors(Some(FIELD.0), |field| Some((field * 3 / 4).max(FIELD.1)));
+    let fields = std::iter::successors(Some(FIELD_MAX), |field| Some((field * 3 / 4).max(FIELD_MIN)));
     let mut play = |rounds: &mut dyn Iterator<Item = (&Round, usize)>| {
         let mut spent = Duration::ZERO;
         for (round, field) in rounds {
@@ -172,18 +180,15 @@ pub(crate) fn suspect(
     };
     play(&mut first.iter().map(|round| (round, usize::MAX)));
     play(&mut origin.iter().chain(last).zip(fields));
-    standing_out(all, sources).map_err(|why| why + &coverage.caveat())
+    standing_out(all, sources).map_err(|why| Inconclusive::NoRepair { why, caveat: coverage.caveat() })
 }
 
 /// All edits of the code that ran, in the order in which to try them.
-fn candidates(
-    &Case { run, tracee, program, .. }: &Case<'_>,
-    edits: Edits,
-    sources: &mut Sources,
-) -> Result<Vec<Suspect>, String> {
+fn candidates(case: &Case<'_>, edits: Edits, sources: &mut Sources) -> Result<Vec<Suspect>, Inconclusive> {
+    let Case { run, tracee, program, .. } = case;
     let conditions =
         if edits == Edits::Forcing { tracee.conditions(program) } else { tracee.editable(program, &REPAIRS) };
-    let conditions = conditions.map_err(|why| format!("The conditions could not be traced: {why}."))?;
+    let conditions = conditions.map_err(|error| Inconclusive::Untraced { what: "conditions", error })?;
     let mut all = Vec::new();
     // The latest first: if the budget ends, what remains is what every run does.
     for (nth, condition) in conditions.into_iter().enumerate().rev() {
@@ -192,11 +197,14 @@ fn candidates(
             continue;
         }
         let Some(line) = condition.lines.iter().find(|line| sources.is_own(line)) else { continue };
-        let (event, similar) = (condition.after.parse().unwrap_or_default(), Similar::default());
+        let event = condition.after.parse().unwrap_or_default();
+        let similar = Similar::default();
         let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));
         let allowed = edits.of(&condition).into_iter().filter(|edit| program.allows(condition.at, *edit));
         for (turn, edit) in allowed.enumerate() {
-            let (line, condition, costs) = (line.clone(), condition.clone(), BTreeMap::new());
+            let line = line.clone();
+            let condition = condition.clone();
+            let costs = BTreeMap::new();
             all.push((turn, Suspect { line, event, similar, is_outside, nth, costs, condition, edit }));
         }
     }
@@ -205,18 +213,18 @@ fn candidates(
 }
 
 /// The best suspect, if it acts like a repair and none in another place comes close.
-fn standing_out(mut all: Vec<Suspect>, sources: &mut Sources) -> Result<Suspect, String> {
+fn standing_out(mut all: Vec<Suspect>, sources: &mut Sources) -> Result<Suspect, NoRepair> {
     all.sort_by_key(Suspect::rank);
-    let best = all.first().ok_or("No forced condition made this run pass.")?;
+    let best = all.first().ok_or(NoRepair::NonePasses)?;
     let places = sources.places(all.iter().filter(|it| it.rivals(best)).map(|it| &it.line));
     if best.similar.failed > 0 {
-        Err("Each forced condition that made this run pass fails a similar run.".to_owned())
+        Err(NoRepair::Refuted)
     } else if best.similar.failed_before < CURES_MIN {
-        Err("Time ran out before any forced condition was confirmed on similar runs.".to_owned())
+        Err(NoRepair::Unconfirmed)
     } else if places > 1 {
-        Err(format!("Forced conditions in {places} places remove the failure about equally well."))
+        Err(NoRepair::Tie(places))
     } else if best.similar.changes_much() {
-        Err("The best forced condition removes the failure, but changes much else.".to_owned())
+        Err(NoRepair::SideEffects)
     } else {
         Ok(best.clone())
     }
@@ -283,7 +291,8 @@ impl Round {
             };
             suspects.iter().map(trial).collect::<Vec<_>>()
         };
-        let (batches, mut trials) = (suspects.chunks((suspects.len() / 4).clamp(4, BATCH)), Vec::new());
+        let batches = suspects.chunks((suspects.len() / 4).clamp(4, BATCH));
+        let mut trials = Vec::new();
         parallel::in_order(parallel::threads(None), batches, batch, |done| {
             trials.extend(done);
             trials.last().is_none_or(Option::is_some)
@@ -329,8 +338,8 @@ fn rounds(own: &Trial, Runs { failing, passing }: &Runs) -> Vec<Round> {
     // A violation ends a run early, and a stall late. Only those that pass show how long a mended one takes.
     let longest = passing.last().map(|(_, plain)| (plain.events, plain.took));
     let (events, took) = longest.unwrap_or((10 * own.events + 10_000, own.took));
-    let failing = failing.iter().take(ROUNDS.0).zip((0..).step_by(2));
-    let mut kept: Vec<_> = failing.chain(passing.iter().take(ROUNDS.1).zip((1..).step_by(4))).collect();
+    let failing = failing.iter().take(FAILING_ROUNDS).zip((0..).step_by(2));
+    let mut kept: Vec<_> = failing.chain(passing.iter().take(PASSING_ROUNDS).zip((1..).step_by(4))).collect();
     kept.sort_by_key(|(_, turn)| *turn);
     let round = |(variant, plain): &(Variant, Trial)| Round {
         variant: *variant,
@@ -380,14 +389,14 @@ mod tests {
         refuted.similar.failed = 1;
         assert_eq!(named(&[refuted.clone(), curing(50, 8, 30), curing(10, 8, 10), curing(12, 8, 11)]), Ok(10));
         for (all, why) in [
-            (vec![], "No forced condition"),
-            (vec![refuted], "fails a similar run"),
-            (vec![curing(10, 2, 0)], "Time ran out"),
-            (vec![curing(10, 8, 0), curing(50, 8, 0)], "in 2 places"),
-            (vec![curing(10, 8, 10), curing(50, 1, 15)], "in 2 places"),
-            (vec![curing(10, 8, 500)], "changes much else"),
+            (vec![], NoRepair::NonePasses),
+            (vec![refuted], NoRepair::Refuted),
+            (vec![curing(10, 2, 0)], NoRepair::Unconfirmed),
+            (vec![curing(10, 8, 0), curing(50, 8, 0)], NoRepair::Tie(2)),
+            (vec![curing(10, 8, 10), curing(50, 1, 15)], NoRepair::Tie(2)),
+            (vec![curing(10, 8, 500)], NoRepair::SideEffects),
         ] {
-            assert!(named(&all).is_err_and(|it| it.contains(why)), "{why}: {:?}", named(&all));
+            assert_eq!(named(&all), Err(why));
         }
     }
 }

@@ -1,11 +1,10 @@
-//! Repeats a run in a separate process that can be traced line by line.
+//! Repeats a run in a separate process, the *tracee*, that can be traced line by line.
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
 use crate::course::Course;
 use contract::mark::Name;
 use contract::time::Duration;
-use kernel::Span;
 use scenario::draw::{self, Drawn, Draws, below};
 use scenario::run::{self, Keep};
 use scenario::{Exit, Registry, Scenario, places, program};
@@ -36,7 +35,7 @@ pub struct Twin {
     pub(crate) changes: Changes,
 }
 
-/// What a tracee is told to do.
+/// A request to a tracee.
 #[derive(Serialize, Deserialize)]
 enum Order {
     /// Repeat the run with a moment before each event, and one before each effect or else before the oracles.
@@ -78,23 +77,14 @@ impl Tracee {
     /// A tracee of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Tracee> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
-        program::FILE.get().map(|program| Tracee {
-            program: program.clone(),
-            arguments,
-            environment: None,
-            changes: Changes::new(),
-        })
+        Some(Tracee { program: program::FILE.get()?.clone(), arguments, environment: None, changes: Changes::new() })
     }
 
     /// A tracee of a run that a test makes: the test program with this test alone, and with a variable that names the run.
     pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Tracee> {
         let arguments = [name, "--exact", "--nocapture", "--include-ignored"].map(str::to_owned).to_vec();
-        std::env::current_exe().ok().map(|program| Tracee {
-            program,
-            arguments,
-            environment: Some(subject),
-            changes: Changes::new(),
-        })
+        let program = std::env::current_exe().ok()?;
+        Some(Tracee { program, arguments, environment: Some(subject), changes: Changes::new() })
     }
 
     /// The same tracee, with the lines that have changed since the run passed. They are suspected first.
@@ -121,7 +111,8 @@ impl Tracee {
 
     /// Traces the lines that run in these events.
     pub fn follow(&self, program: &Program, events: &BTreeSet<u64>) -> io::Result<Trails> {
-        let (mut trails, mut now) = (Trails::new(), 0);
+        let mut trails = Trails::new();
+        let mut now = 0;
         program.start(&mut self.command())?.follow(&Order::Steps { effects: true }.line(), &mut |name, lines| {
             if events.contains(&now) {
                 trails.entry(now).or_default().push(lines.into_iter().cloned().collect());
@@ -286,7 +277,9 @@ fn near(scenario: &Scenario, nth: u64) -> Scenario {
     near.limits.requests +=
         below(&mut Draws { seed: nth }.stream("near"), 3 * scenario.limits.requests + 2) * (nth % 2);
     for fault in near.faults.iter_mut().filter(|fault| fault.scripted && nth % 4 >= 2) {
-        fault.every.iter_mut().chain(&mut fault.lasts).for_each(Span::loosen);
+        for span in [&mut fault.every, &mut fault.lasts].into_iter().flatten() {
+            span.loosen();
+        }
     }
     near
 }

@@ -67,8 +67,9 @@ impl Recording {
                 let place = side(then, sides.0).or(side(&now, sides.1));
                 return end(self, world, place, event, equal_until).or_else(|| between_samples(then, &now, world));
             };
-            if let Some((field, recorded, happened)) = differ(then, one, (&now, two, world, event)) {
-                let (at, process) = (one.at.min(two.at), then.word(one.process).to_owned());
+            if let Some((field, recorded, happened)) = differ(then, one, &now, two, world, event) {
+                let at = one.at.min(two.at);
+                let process = then.word(one.process).to_owned();
                 return Some(Divergence { event, equal_until, at, process, field, recorded, happened });
             }
             equal_until = event;
@@ -121,7 +122,10 @@ fn end(
 fn differ(
     then: &Samples,
     one: &Sample,
-    (now, two, world, event): (&Samples, &Sample, &World, u64),
+    now: &Samples,
+    two: &Sample,
+    world: &World,
+    event: u64,
 ) -> Option<(&'static str, String, String)> {
     let words = |place: fn(&Sample) -> u32| then.word(place(one)) != now.word(place(two));
     let fields = [

@@ -8,7 +8,6 @@
 use super::sample::{DEEDS_MAX, Sample, Samples};
 use super::{Recording, SAMPLES_MAX};
 use contract::codec::{self, CodecError, RecordAt};
-use std::fmt;
 
 /// The first bytes of a recording. The last one is the version of the format.
 pub const MAGIC: [u8; 8] = *b"STORMRC1";
@@ -17,37 +16,24 @@ pub const MAGIC: [u8; 8] = *b"STORMRC1";
 const SAMPLES_IN_RECORD: usize = 4_096;
 
 /// Why a file was rejected as a recording.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
     /// The magic is missing.
+    #[error("it does not begin with {}", MAGIC.escape_ascii())]
     NotOne,
     /// The file has another version of the format.
+    #[error(
+        "its layout has version `{}`, this build reads {}: replay it with the build that wrote it",
+        .0.escape_default(), char::from(MAGIC[7])
+    )]
     Version(char),
     /// The file is truncated or damaged in the record that begins at this offset.
+    #[error("it is cut or damaged at byte {0}: copy it again, or record the run again")]
     Damaged(usize),
     /// A record is intact, but its contents are invalid.
+    #[error("{0}: record the run again")]
     Impossible(String),
 }
-
-impl fmt::Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Refused::NotOne => write!(f, "it does not begin with {}", String::from_utf8_lossy(&MAGIC)),
-            Refused::Version(version) => write!(
-                f,
-                "its layout has version `{}`, this build reads {}: replay it with the build that wrote it",
-                version.escape_default(),
-                char::from(MAGIC[7])
-            ),
-            Refused::Damaged(offset) => {
-                write!(f, "it is cut or damaged at byte {offset}: copy it again, or record the run again")
-            }
-            Refused::Impossible(why) => write!(f, "{why}: record the run again"),
-        }
-    }
-}
-
-impl std::error::Error for Refused {}
 
 impl Recording {
     /// Encodes the recording for a file. Fails if the scenario's text or the names are longer than the codec's limit.

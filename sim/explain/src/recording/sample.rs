@@ -196,7 +196,9 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
 }
 
 fn deeds(world: &World, it: &Happening<'_>, words: &mut Words) -> (Deeds, Deeds, Deeds) {
-    let (mut sent, mut disk, mut marks) = (Deeds::default(), Deeds::default(), Deeds::default());
+    let mut sent = Deeds::default();
+    let mut disk = Deeds::default();
+    let mut marks = Deeds::default();
     for note in it.notes {
         let deeds = match note {
             Note::Sent { .. } => &mut sent,
