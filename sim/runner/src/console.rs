@@ -36,6 +36,12 @@ impl Console<'_> {
         let _ = writeln!(self.out, "{line}");
     }
 
+    pub(crate) fn say_all(&mut self, lines: impl IntoIterator<Item: Display>) {
+        for line in lines {
+            self.say(line);
+        }
+    }
+
     /// Prints a line of the result in the colour of `tone`.
     pub fn say_as(&mut self, tone: Tone, line: impl Display) {
         let line = self.paint(tone, line);

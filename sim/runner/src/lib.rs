@@ -42,11 +42,13 @@ pub fn main(registry: &Registry, real: Option<&dyn RealWorld>, args: impl IntoIt
         return (extra.main)(&args);
     }
     let _ = std::env::current_exe().map(|file| program::FILE.set(file));
-    let (stdout, stderr) = (std::io::stdout(), std::io::stderr());
+    let stdout = std::io::stdout();
+    let stderr = std::io::stderr();
     let live = stderr.is_terminal();
     // https://no-color.org: any non-empty value turns colours off.
     let colour = stdout.is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let (mut out, mut err) = (stdout.lock(), stderr);
+    let mut out = stdout.lock();
+    let mut err = stderr;
     let mut console = Console { out: &mut out, err: &mut err, colour, live };
     cli::execute(registry, real, args, &mut console).into()
 }

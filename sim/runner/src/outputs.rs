@@ -33,7 +33,8 @@ pub fn schema(command: &str) -> Value {
 fn describe(schema: &mut Value, block: &str) {
     for line in block.lines().skip(1) {
         let mut words = line.split_whitespace();
-        let (path, types) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let path = words.next().unwrap_or_default();
+        let types = words.next().unwrap_or_default();
         let place = path.split('.').filter(|step| !step.is_empty()).fold(&mut *schema, step);
         let about = words.collect::<Vec<_>>().join(" ");
         if !about.is_empty() {

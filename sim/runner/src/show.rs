@@ -53,12 +53,14 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
 fn hardware_line(scenario: &Scenario, settings: &Settings) -> String {
     /// Keys that are shown even at their default.
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
-    let (mut drawn, mut usual) = (Scenario::default(), Scenario::default());
+    let mut drawn = Scenario::default();
+    let mut usual = Scenario::default();
     drawn.hardware = Hardware::of(settings);
     let mut items = Vec::new();
     for key in [keys::NETWORK, keys::DISK, keys::MACHINES].into_iter().flatten() {
         let Some(field) = key.field else { continue };
-        let (value, usually) = (field(&mut drawn).show(key), field(&mut usual).show(key));
+        let value = field(&mut drawn).show(key);
+        let usually = field(&mut usual).show(key);
         let who = if scenario.hardware.said.contains(key.name) || value == usually { "" } else { " (drawn)" };
         if ALWAYS.contains(&key.name) || value != usually {
             items.push(format!("{} {}{who}", key.name, value.trim_matches('"')));
@@ -109,7 +111,8 @@ pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]
         console.say(format!("undecided: oracle {oracle} could not decide {}", counted(facts, "fact")));
     }
     let fingerprint = verdict.fingerprint.map_or("none".to_owned(), hex);
-    let (time, events) = (Time(verdict.virtual_time), verdict.events);
+    let time = Time(verdict.virtual_time);
+    let events = verdict.events;
     console.say(format!("time {time}, {}, fingerprint {fingerprint}", counted(events, "event")));
 }
 

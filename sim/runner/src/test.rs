@@ -3,7 +3,7 @@
 //! ```no_run
 //! # fn registry() -> runner::Registry { runner::Registry::default() }
 //! #[test]
-//! fn money_survives_the_storm() {
+//! fn money_survives_faults() {
 //!     runner::test::Test::file(&registry(), "scenarios/transfers.toml").seeds(0..500).run();
 //! }
 //! ```
@@ -33,6 +33,7 @@ use search::shrink;
 use search::sweep::findings::{self, Finding};
 use search::sweep::tally::Tally;
 use search::sweep::{self, Options, Watcher};
+use std::error::Error;
 use std::io::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -44,7 +45,7 @@ const SCENARIO: &str = "STORMPROOF_SCENARIO";
 /// A scenario to sweep as a test.
 pub struct Test<'r> {
     registry: &'r Registry,
-    /// Or why there is none. A variable may name another one.
+    /// An error is reported only when the test runs, because a variable may name another scenario.
     scenario: Result<Scenario, LoadError>,
     seeds: Option<Range<u64>>,
     time: Option<Duration>,
@@ -98,24 +99,24 @@ impl<'r> Test<'r> {
         }
     }
 
-    fn outcome(self) -> Result<(), String> {
+    fn outcome(self) -> Result<(), Box<dyn Error>> {
         let Test { registry, scenario, seeds, time, shrink_time } = self;
         let (scenario, written) = match std::env::var(SCENARIO) {
             Ok(path) => (Scenario::load(&path, registry), scenario.ok()),
             Err(_) => (scenario, None),
         };
-        let scenario = scenario.map_err(|error| error.to_string())?;
+        let scenario = scenario?;
         let one = variable("STORMPROOF_SEED", |text| {
             text.parse().map_err(|_| format!("`{text}` is no seed: write a number, such as 17"))
         })?;
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
         if tracee::is_asked() {
             let drawn = draw::draw(&scenario, one.unwrap_or(0), Keep::ALL.trace, true);
-            let exit = tracee::be_in_test(&scenario, registry, &drawn.map_err(|error| error.to_string())?, written);
+            let exit = tracee::be_in_test(&scenario, registry, &drawn?, written);
             std::process::exit(exit.unwrap_or(Exit::Infrastructure).code().into());
         }
         program::is_called("cargo run --");
-        slow();
+        warn_if_unoptimised();
         let options = Options {
             seeds: one.map(|seed| seed..seed + 1).or(variable("STORMPROOF_SEEDS", units::seeds)?).or(seeds),
             time: variable("STORMPROOF_TIME", units::duration)?.or(time).filter(|_| one.is_none()),
@@ -125,7 +126,7 @@ impl<'r> Test<'r> {
         let tallies = sweep::sweep(&scenarios, registry, &options, None, &mut Silent)?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
-        // In one run, not every fault that was asked for needs to strike.
+        // In one run, not every fault that was asked for needs to occur.
         if exit == Exit::Passed || (exit == Exit::Vacuous && one.is_some()) {
             return Ok(());
         }
@@ -136,12 +137,16 @@ impl<'r> Test<'r> {
             Some(first) => explain(first, registry, &options)?,
             None => Vec::new(),
         };
-        Err([kinds(&tallies[0]), why, failure].concat().join("\n"))
+        Err([kinds(&tallies[0]), why, failure].concat().join("\n").into())
     }
 }
 
 /// Shrinks the failure and writes its folder; returns what to print.
-fn explain(failure: &Finding<'_>, registry: &Registry, options: &shrink::Options) -> Result<Vec<String>, String> {
+fn explain(
+    failure: &Finding<'_>,
+    registry: &Registry,
+    options: &shrink::Options,
+) -> Result<Vec<String>, Box<dyn Error>> {
     let name = test_name();
     let folder = folder(&name);
     let kept = folder.join(failure.name());
@@ -198,7 +203,7 @@ fn variable<T>(name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<
 }
 
 /// Says once how to make an unoptimised simulator fast.
-fn slow() {
+fn warn_if_unoptimised() {
     static SAID: Once = Once::new();
     if !kernel::OPTIMISED {
         SAID.call_once(|| {

@@ -1,6 +1,6 @@
 //! `stormproof bisect`: from a scenario that fails to the commit that made it fail.
 
-use super::{Outcome, Session};
+use super::{Error, Outcome, Session};
 use clap::Args;
 use scenario::units::counted;
 use scenario::{Exit, units};
@@ -33,8 +33,8 @@ pub struct BisectArgs {
 /// Searches, and prints the commit.
 pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
     let scenario = session.load(&args.file)?;
-    let commits = commits(&args.bad, args.good.as_deref()).map_err(|why| session.refused(why))?;
-    let checkout = Checkout::open(&scenario, &args.cargo).map_err(|why| session.broken(why))?;
+    let commits = commits(&args.bad, args.good.as_deref()).map_err(Error::usage)?;
+    let checkout = Checkout::open(&scenario, &args.cargo).map_err(Error::infrastructure)?;
     let mut search = Search::new(commits.len(), args.good.is_some());
     let ended = search.run(&commits, &checkout, &scenario, args.seeds.clone(), &mut |progress| {
         session.console.note(match progress {
@@ -44,16 +44,17 @@ pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
             Progress::Tried(found) => format!("{:12}it {}", "", found.words()),
         });
     });
-    ended.map_err(|why| session.broken(why))?;
+    ended.map_err(Error::infrastructure)?;
     if search.found[&0] != Found::Fails {
         let remedy = "commit what makes it fail, or try --bad or other --seeds";
-        return Err(session.refused(format!("{} {}; {remedy}", args.bad, search.found[&0].words())));
+        return Err(Error::usage(format!("{} {}; {remedy}", args.bad, search.found[&0].words())));
     }
     Ok(report(session, args, &commits, &search))
 }
 
 fn report(session: &mut Session<'_, '_>, args: &BisectArgs, commits: &[Commit], search: &Search) -> Exit {
-    let (suspects, builds) = (search.suspects(), search.builds);
+    let suspects = search.suspects();
+    let builds = search.builds;
     let good = commits.get(suspects.end).map(|it| &it.hash);
     let exit = if good.is_some() && suspects.len() == 1 { Exit::Passed } else { Exit::Vacuous };
     if args.json {

@@ -1,7 +1,7 @@
 //! `stormproof compare`: one seed on real processes, in the simulator, and in the simulator with this machine's times.
 
 use super::real_run::{self, RealArgs};
-use super::{Outcome, Session};
+use super::{Error, Outcome, Session, write_file};
 use crate::show;
 use clap::Args;
 use explain::difference::rounded;
@@ -30,9 +30,11 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     // A device such as /dev/stdout has no room for a file beside it.
     let marks_file =
         marks_file.filter(|_| args.out.as_ref().is_some_and(|page| page.parent() != Some("/dev".as_ref())));
-    marks_file.iter().try_for_each(|file| session.reserve(file))?;
+    if let Some(file) = &marks_file {
+        session.reserve(file)?;
+    }
     let mut ready = real_run::prepare(session, args.what)?;
-    let times = ready.real.measure().map_err(|why| session.broken(why))?;
+    let times = ready.real.measure().map_err(Error::infrastructure)?;
     let (verdict, report) = ready.run(session)?;
     worlds::restrict(&mut ready.drawn, &report.faults);
     let reliefs = worlds::reliefs(&ready.drawn);
@@ -49,14 +51,16 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
         session.console.say(&data);
     } else {
         print(session, &columns);
-        report.skipped.iter().for_each(|skipped| session.console.say(format!("skipped {skipped}")));
+        for skipped in &report.skipped {
+            session.console.say(format!("skipped {skipped}"));
+        }
         session.console.say(format!("\nthis machine, for a scenario file:\n{calibration}"));
     }
     if let Some(page) = &args.out {
-        session.write(page, tables(PAGE, &data).as_bytes())?;
+        write_file(page, tables(PAGE, &data).as_bytes())?;
         if let Some(file) = marks_file.filter(|_| columns[2].verdict.failed()) {
             let lines: String = report.marks.iter().map(|seen| format!("{}\n", json!(seen))).collect();
-            session.write(&file, lines.as_bytes())?;
+            write_file(&file, lines.as_bytes())?;
         }
     }
     let worst = columns.iter().map(|it| &it.verdict).min_by_key(|it| (!it.failed(), it.exit == Exit::Passed));
@@ -64,7 +68,8 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
 }
 
 fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
-    let (console, [models @ .., real]) = (&mut *session.console, columns);
+    let console = &mut *session.console;
+    let [models @ .., real] = columns;
     let mut row = |name: &str, cell: &dyn Fn(&Column) -> String| {
         console.say(format!("{name:<32}{}", columns.each_ref().map(|it| format!("{:>22}", cell(it))).concat()));
     };

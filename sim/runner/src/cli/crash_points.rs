@@ -1,6 +1,6 @@
 //! `stormproof crash-points`: certifies that a run recovers from every crash, or reports the first failure.
 
-use super::{Outcome, Pace, Session};
+use super::{Error, Outcome, Pace, Session};
 use crate::show;
 use clap::Args;
 use explain::determinism;
@@ -10,8 +10,10 @@ use search::crash_points::{Background, Base, CrashPoint, Options, Subject, certi
 
 mod report;
 
-/// Events shown before the first crash and after the last.
-const AROUND: (usize, usize) = (12, 30);
+/// Events shown before the first crash.
+const BEFORE: usize = 12;
+/// Events shown after the last crash.
+const AFTER: usize = 30;
 
 #[derive(Args)]
 pub struct CrashPointsArgs {
@@ -39,7 +41,7 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let background = args.faults.unwrap_or_else(|| Background::usual(scenario));
     let subject = Subject { scenario, registry: session.registry, seed, background };
-    let base = Base::new(subject, Keep::LITTLE).map_err(|error| session.refused(error))?;
+    let base = Base::new(subject, Keep::LITTLE).map_err(Error::usage)?;
     if let Some(token) = &args.at {
         return replay_crashes(session, &base, token, args.json);
     }
@@ -58,15 +60,15 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
 
 /// Repeats the crashes of a token and shows the events around them.
 fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, json: bool) -> Outcome {
-    let points = CrashPoint::read_all(token, &base.drawn.plan).map_err(|why| session.refused(why))?;
-    let replayed = replay(base.subject, &points).map_err(|error| session.refused(error))?;
+    let points = CrashPoint::read_all(token, &base.drawn.plan).map_err(Error::usage)?;
+    let replayed = replay(base.subject, &points).map_err(Error::usage)?;
     let verdict = &replayed.finished.verdict;
     if json {
         session.console.say(verdict.object());
         return Ok(verdict.exit);
     }
     let trace = replayed.finished.world.trace();
-    around(&trace, &replayed.events).iter().for_each(|line| session.console.say(determinism::line(line)));
+    session.console.say_all(around(&trace, &replayed.events).iter().map(determinism::line));
     session.console.say("");
     for (point, met) in points.iter().zip(&replayed.met) {
         let line = match met {
@@ -83,7 +85,7 @@ fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, j
 /// The events from shortly before the first crash until shortly after the last.
 fn around<'t>(trace: &'t [TraceLine], events: &[u64]) -> &'t [TraceLine] {
     let index = |event: u64| trace.partition_point(|line| line.event <= event);
-    let first = events.first().map_or(0, |event| index(*event)).saturating_sub(AROUND.0);
-    let last = events.last().map_or(0, |event| index(*event) + AROUND.1).min(trace.len());
+    let first = events.first().map_or(0, |event| index(*event)).saturating_sub(BEFORE);
+    let last = events.last().map_or(0, |event| index(*event) + AFTER).min(trace.len());
     &trace[first.min(last)..last]
 }

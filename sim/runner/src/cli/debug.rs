@@ -1,6 +1,6 @@
 //! `stormproof debug`: steps through a run, on a terminal or by a script.
 
-use super::{ChosenRun, Outcome, Session};
+use super::{ChosenRun, Error, Outcome, Session};
 use clap::Args;
 use explain::debug::Debugger;
 use input::{Line, Text};
@@ -26,11 +26,11 @@ pub struct DebugArgs {
 pub fn debug(session: &mut Session<'_, '_>, args: &DebugArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let debugger = Debugger::new(&scenario, session.registry, seed);
-    let mut debugger = debugger.map_err(|error| session.refused(error))?;
+    let mut debugger = debugger.map_err(Error::usage)?;
     let mut played = None;
     if let Some(path) = &args.script {
         let text = input::read(path)
-            .map_err(|error| session.refused(format!("cannot read script `{}`: {}", path.display(), error.reason())))?;
+            .map_err(|error| Error::usage(format!("cannot read script `{}`: {}", path.display(), error.reason())))?;
         let lines = Text::new(path.display(), text.as_bytes()).lines();
         played = Some(play(session, &mut debugger, &path.display().to_string(), lines, args.json)?);
     }
@@ -54,17 +54,18 @@ fn play(
     json: bool,
 ) -> Outcome {
     for line in lines {
-        let Line { number, text: line } = line.map_err(|error| session.refused(error))?;
+        let Line { number, text: line } = line.map_err(Error::usage)?;
         if !json {
             session.console.say(format!("> {}", line.trim()));
         }
-        let answer = debugger.execute(&line).map_err(|why| session.refused(format!("{name}:{number}: {why}")))?;
+        let answer = debugger.execute(&line).map_err(|why| Error::usage(format!("{name}:{number}: {why}")))?;
         if answer.quit {
             break;
         }
-        match json {
-            true => session.console.say(serde_json::json!({ "command": line.trim(), "answer": answer.lines })),
-            false => answer.lines.iter().for_each(|line| session.console.say(line)),
+        if json {
+            session.console.say(serde_json::json!({ "command": line.trim(), "answer": answer.lines }));
+        } else {
+            session.console.say_all(answer.lines);
         }
     }
     Ok(debugger.exit())
@@ -72,7 +73,7 @@ fn play(
 
 #[cfg(not(feature = "terminal"))]
 fn on_terminal(session: &mut Session<'_, '_>, _: Debugger) -> Outcome {
-    Err(session.refused(
+    Err(Error::usage(
         "this program is built without the feature `terminal`; add it, or give commands with --script FILE or --batch",
     ))
 }
@@ -83,19 +84,19 @@ fn on_terminal(session: &mut Session<'_, '_>, debugger: Debugger) -> Outcome {
     use scenario::exit::Exit;
     use std::io::IsTerminal;
     if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal()) {
-        return Err(session.refused(
+        return Err(Error::usage(
             "debug needs a terminal as standard input and output; without one, give it commands with --script FILE or --batch",
         ));
     }
     let mut screen = Screen::new(debugger, session.console.colour);
     if let Err(error) = run_in_terminal(&mut screen) {
-        return Err(session.broken(format!("the terminal does not answer: {error}; try --batch")));
+        return Err(Error::infrastructure(format!("the terminal does not answer: {error}; try --batch")));
     }
     // The full-screen view is closed, so this stays visible.
     let acts = screen.debugger.script();
     if !acts.is_empty() {
         session.console.say("what was done by hand, as a script for --script:");
     }
-    acts.into_iter().for_each(|line| session.console.say(line));
+    session.console.say_all(acts);
     Ok(Exit::Passed)
 }

@@ -1,6 +1,6 @@
 //! `stormproof defects`: measures how soon each planted defect is found, in several disjoint ranges of seeds.
 
-use super::{Outcome, Session};
+use super::{Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use clap::Args;
 use scenario::diagnostic::listed;
@@ -52,11 +52,10 @@ pub struct DefectsArgs {
 /// Searches for each defect and prints the seeds and the time to its detection.
 pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
     let cases = cases(session, args)?;
-    let kept = args.keep.as_deref().map(earlier_results).transpose();
-    let mut kept = kept.map_err(|why| session.refused(why))?.unwrap_or_default();
+    let mut kept = args.keep.as_deref().map(earlier_results).transpose()?.unwrap_or_default();
     let known: Vec<Detection> = kept.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let known = |search: &Search| known.iter().rev().find(|it| it.search == *search).cloned();
-    let (registry, mut outcome) = (session.registry, Ok(Exit::Passed));
+    let registry = session.registry;
     if args.table {
         session.console.say(HEAD);
     }
@@ -66,44 +65,54 @@ pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
     let searches = cases.iter().flat_map(|it| args.strategy.iter().map(move |by| (it, by)));
     let search = |((defect, scenario), &strategy): (&Case, &Strategy)| {
         let search = Search::new(scenario, strategy, args.ranges, args.budget);
-        (*defect, known(&search).map_or_else(|| detect(search, scenario, strategy, registry, args.shrink, jobs), Ok))
+        let found = match known(&search) {
+            Some(found) => found,
+            None => detect(search, scenario, strategy, registry, args.shrink, jobs).map_err(Error::usage)?,
+        };
+        Ok((*defect, found))
     };
-    let mut report = |defect: DefectInfo, found: Result<Detection, String>, exit: Exit| {
-        let found = found.map_err(|why| session.refused(why))?;
+    let mut exit = Exit::Passed;
+    let mut report = |defect: DefectInfo, found: Detection| {
         if known(&found.search).is_none() {
             kept += &format!("{}\n", json!(found));
-            args.keep.iter().try_for_each(|file| session.write(file, kept.as_bytes()))?;
+            if let Some(file) = &args.keep {
+                write_file(file, kept.as_bytes())?;
+            }
         }
         match (args.json, args.table) {
             (true, _) => session.console.say(json!(found)),
             (_, true) => session.console.say(row(&found, &defect)),
             _ => show(session, &defect, &found),
         }
-        Ok(if found.is_as_stated() { exit } else { Exit::Violated })
+        if !found.is_as_stated() {
+            exit = Exit::Violated;
+        }
+        Ok(())
     };
-    parallel::in_order(at_once, searches, search, |(defect, found)| {
-        outcome = outcome.and_then(|exit| report(defect, found, exit));
+    let mut outcome = Ok(());
+    parallel::in_order(at_once, searches, search, |searched| {
+        outcome = searched.and_then(|(defect, found)| report(defect, found));
         outcome.is_ok()
     });
-    outcome
+    outcome.map(|()| exit)
 }
 
 /// The lines in the file of `--keep`. It will be rewritten, so an unreadable file must not pass for an empty one.
-fn earlier_results(file: &Path) -> Result<String, String> {
+fn earlier_results(file: &Path) -> Result<String, Error> {
     match input::read(file) {
         Ok(text) => Ok(text.lines().map(|line| format!("{line}\n")).collect()),
         Err(error) if error.is_missing() => Ok(String::new()),
-        Err(error) => Err(format!("cannot read {error}; name another file with --keep")),
+        Err(error) => Err(Error::usage(format!("cannot read {error}; name another file with --keep"))),
     }
 }
 
 /// The wanted defects or pairs, each with the scenario that plants it.
-fn cases(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Result<Vec<Case>, Exit> {
+fn cases(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Result<Vec<Case>, Error> {
     let mut cases = Vec::new();
     for defect in wanted(session, &args.ids)? {
         let scenario = session.load(defect.scenario)?;
         if scenario.expect.defect != Some(defect.id) {
-            return Err(session.refused(format!("{} does not plant {}", scenario.path, defect.id)));
+            return Err(Error::usage(format!("{} does not plant {}", scenario.path, defect.id)));
         }
         cases.push((defect, scenario));
     }
@@ -113,10 +122,10 @@ fn cases(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Result<Vec<Case>,
     })
 }
 
-fn wanted(session: &mut Session<'_, '_>, ids: &[String]) -> Result<Vec<DefectInfo>, Exit> {
+fn wanted(session: &mut Session<'_, '_>, ids: &[String]) -> Result<Vec<DefectInfo>, Error> {
     let registry = session.registry;
     if ids.is_empty() && registry.defects.is_empty() {
-        return Err(session.refused("this build contains no planted defects: build it with the feature `planted`"));
+        return Err(Error::usage("this build contains no planted defects: build it with the feature `planted`"));
     }
     if ids.is_empty() {
         return Ok(registry.defects.clone());
@@ -124,7 +133,7 @@ fn wanted(session: &mut Session<'_, '_>, ids: &[String]) -> Result<Vec<DefectInf
     let find = |id: &String| {
         registry.defect(id).copied().ok_or_else(|| {
             let known = listed(registry.defects.iter().map(|defect| defect.id));
-            session.refused(format!("no planted defect `{id}`; known: {known}"))
+            Error::usage(format!("no planted defect `{id}`; known: {known}"))
         })
     };
     ids.iter().map(find).collect()
@@ -148,8 +157,11 @@ fn row(found: &Detection, defect: &DefectInfo) -> String {
     let seeds = [found.seeds_median, found.seeds_p90].map(|it| it.map_or(String::new(), |it| it.to_string()));
     let time =
         [found.processor_median, found.processor_p90].map(|it| it.map_or(String::new(), |it| format!("{it:.3}")));
-    let (name, hits, (size, took)) = (name(found, defect), ranges - found.missed, shrunk(found).unwrap_or_default());
-    let (seeds, time) = (seeds.join(" | "), time.join(" | "));
+    let name = name(found, defect);
+    let hits = ranges - found.missed;
+    let (size, took) = shrunk(found).unwrap_or_default();
+    let seeds = seeds.join(" | ");
+    let time = time.join(" | ");
     format!("| {name} | {strategy} | {hits} of {ranges} | {by} | {seeds} | {time} | {size} | {took} |")
 }
 
@@ -167,17 +179,25 @@ fn show(session: &mut Session<'_, '_>, defect: &DefectInfo, found: &Detection) {
         counted(ranges, "range"),
         counted(budget, &format!("{strategy} seed"))
     ));
-    let lines = [
-        (*asserted > 0).then(|| format!("an assertion of the system came first in {}", counted(asserted, "other run"))),
-        found.chance_max.map(|it| format!("with 95 % confidence, a seed finds it with a chance below {it:.1e}")),
-        (found.seeds_median.zip(found.seeds_p90).zip(found.seeds_max))
-            .map(|((median, p90), max)| format!("seeds to detection: median {median}, p90 {p90}, max {max}")),
-        (found.processor_median.zip(found.processor_p90))
-            .map(|(median, p90)| format!("processor time to detection: median {median:.3} s, p90 {p90:.3} s")),
-        (found.time_median.zip(found.time_max))
-            .map(|(median, max)| format!("virtual time of the failing run: median {median:.3} s, max {max:.3} s")),
-        shrunk(found).map(|(size, took)| format!("events, faults and nodes after shrinking: {size}; seconds: {took}")),
-        found.replay.as_ref().map(|replay| format!("replay: {replay}")),
-    ];
-    lines.into_iter().flatten().for_each(|line| console.say(format!("  {line}")));
+    if *asserted > 0 {
+        console.say(format!("  an assertion of the system came first in {}", counted(asserted, "other run")));
+    }
+    if let Some(chance) = found.chance_max {
+        console.say(format!("  with 95 % confidence, a seed finds it with a chance below {chance:.1e}"));
+    }
+    if let Detection { seeds_median: Some(median), seeds_p90: Some(p90), seeds_max: Some(max), .. } = found {
+        console.say(format!("  seeds to detection: median {median}, p90 {p90}, max {max}"));
+    }
+    if let Detection { processor_median: Some(median), processor_p90: Some(p90), .. } = found {
+        console.say(format!("  processor time to detection: median {median:.3} s, p90 {p90:.3} s"));
+    }
+    if let Detection { time_median: Some(median), time_max: Some(max), .. } = found {
+        console.say(format!("  virtual time of the failing run: median {median:.3} s, max {max:.3} s"));
+    }
+    if let Some((size, took)) = shrunk(found) {
+        console.say(format!("  events, faults and nodes after shrinking: {size}; seconds: {took}"));
+    }
+    if let Some(replay) = &found.replay {
+        console.say(format!("  replay: {replay}"));
+    }
 }

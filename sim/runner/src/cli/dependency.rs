@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "it looks for the framework's sources")]
 
+use super::Error;
 use clap::Args;
 use sources::{FACADE_FOLDER, Framework, Git};
 use std::collections::BTreeMap;
@@ -47,8 +48,8 @@ pub struct Dependency {
 }
 
 impl Dependency {
-    /// What the flags ask for. By default, the repository that this program came from, or else a copy.
-    pub fn choose(args: &DependencyArgs) -> Result<Dependency, String> {
+    /// The dependency that the flags ask for. By default, the repository that this program came from, or else a copy.
+    pub fn choose(args: &DependencyArgs) -> Result<Dependency, Error> {
         if let Some(folder) = &args.source {
             return Dependency::path(folder);
         }
@@ -58,7 +59,8 @@ impl Dependency {
         let carried = CARRIED.get().and_then(|packed| Framework::unpack(packed));
         let found = carried.map_or_else(|| Framework::find(Path::new(env!("CARGO_MANIFEST_DIR"))), Ok);
         let framework = found.map_err(|error| {
-            format!("the sources of this program are gone ({error}): name the framework with --git URL or --source DIR")
+            let remedy = "name the framework with --git URL or --source DIR";
+            Error::usage(format!("the sources of this program are gone ({error}): {remedy}"))
         })?;
         Ok(match framework.git.filter(|_| !args.copy) {
             Some(Git { url, rev }) => Dependency::git(&url, Some(&rev)),
@@ -72,13 +74,15 @@ impl Dependency {
 
     fn git(url: &str, rev: Option<&str>) -> Dependency {
         let pinned = rev.map_or_else(String::new, |rev| format!(", rev = {}", Value::from(rev)));
-        let (keys, about) = (format!("git = {}{pinned}", Value::from(url)), format!("the framework at {url}"));
+        let keys = format!("git = {}{pinned}", Value::from(url));
+        let about = format!("the framework at {url}");
         Dependency { keys, about, files: BTreeMap::new() }
     }
 
-    fn path(folder: &Path) -> Result<Dependency, String> {
+    fn path(folder: &Path) -> Result<Dependency, Error> {
         let found = folder.join("Cargo.toml").canonicalize();
-        let manifest = found.map_err(|error| format!("{} has no crate ({error}): see --source", folder.display()))?;
+        let manifest = found
+            .map_err(|error| Error::usage(format!("{} has no crate ({error}): see --source", folder.display())))?;
         let folder = manifest.parent().unwrap_or(folder).display().to_string();
         let about = format!("{folder}, so other machines and its workflow cannot build it");
         Ok(Dependency { keys: format!("path = {}", Value::from(folder)), about, files: BTreeMap::new() })
@@ -86,9 +90,9 @@ impl Dependency {
 }
 
 /// Cargo takes neither paths nor git's short form `user@host:path`.
-fn url(text: &str) -> Result<String, String> {
+fn url(text: &str) -> Result<String, &'static str> {
     if !text.contains("://") || text.contains(char::is_control) {
-        return Err("write a URL such as https://HOST/PATH or ssh://git@HOST/PATH".to_owned());
+        return Err("write a URL such as https://HOST/PATH or ssh://git@HOST/PATH");
     }
     Ok(text.to_owned())
 }

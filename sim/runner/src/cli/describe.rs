@@ -16,16 +16,14 @@ use serde_json::{Value, json};
 /// Validates scenario files.
 pub fn check(session: &mut Session<'_, '_>, paths: &[String], as_json: bool) -> Outcome {
     for scenario in session.load_all(paths)? {
-        let (nodes, faults) = (scenario.node_names().len(), scenario.faults.len());
-        match as_json {
-            true => session.console.say(json!({ "scenario": scenario.path, "nodes": nodes, "faults": faults })),
-            false => session.console.say(format!(
-                "{}: ok, {}, {}",
-                scenario.path,
-                counted(nodes, "node"),
-                counted(faults, "fault")
-            )),
-        }
+        let nodes = scenario.node_names().len();
+        let faults = scenario.faults.len();
+        let line = if as_json {
+            json!({ "scenario": scenario.path, "nodes": nodes, "faults": faults }).to_string()
+        } else {
+            format!("{}: ok, {}, {}", scenario.path, counted(nodes, "node"), counted(faults, "fault"))
+        };
+        session.console.say(line);
     }
     Ok(Exit::Passed)
 }
@@ -39,7 +37,8 @@ pub fn schema(session: &mut Session<'_, '_>, command: Option<&str>) -> Outcome {
 
 /// Prints what scenario files can name.
 pub fn list(session: &mut Session<'_, '_>, as_json: bool) -> Outcome {
-    let (console, registry) = (&mut *session.console, session.registry);
+    let console = &mut *session.console;
+    let registry = session.registry;
     if as_json {
         console.say(object(registry));
         return Ok(Exit::Passed);
@@ -49,7 +48,8 @@ pub fn list(session: &mut Session<'_, '_>, as_json: bool) -> Outcome {
         for role in registry.roles.iter().filter(|role| role.kind == kind) {
             console.say(format!("  {:<18} {}", role.name, role.about));
             for knob in role.knobs {
-                let (default, range) = (knob::show(knob, knob.default), knob::range(knob));
+                let default = knob::show(knob, knob.default);
+                let range = knob::range(knob);
                 console.say(format!("    {:<22} {default:<10} {range:<24} {}", knob.name, knob.about));
             }
         }

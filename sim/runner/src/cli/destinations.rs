@@ -1,9 +1,9 @@
 //! Where commands write: files are checked before the work starts, and errors of standard output are remembered.
 
-use super::Session;
+use super::{Error, Session};
 use clap::ArgMatches;
 use explain::locate::tracee;
-use scenario::{Exit, Scenario};
+use scenario::Scenario;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
@@ -36,32 +36,40 @@ pub fn sources(scenario: &Scenario) -> impl Iterator<Item = &Path> {
 
 impl Session<'_, '_> {
     /// Checks that an output can be written and differs from the others. Call it before loading any scenario.
-    pub(super) fn reserve(&mut self, path: &Path) -> Result<(), Exit> {
+    pub(super) fn reserve(&mut self, path: &Path) -> Result<(), Error> {
         if self.destinations.iter().any(|other| output::overwrites(path, other)) {
-            return Err(self.refused(format!("two outputs would be written to {}; name another file", path.display())));
+            return Err(Error::usage(format!("two outputs would be written to {}; name another file", path.display())));
         }
         self.destinations.push(path.to_owned());
-        output::check(path).map_err(|error| self.unwritable(path, &error))
+        output::check(path).map_err(|error| unwritable(path, &error))
     }
 
-    /// Refuses to continue if an output would replace this input.
-    pub(super) fn protect(&mut self, input: &Path) -> Result<(), Exit> {
-        if self.destinations.iter().any(|path| output::overwrites(path, input)) {
-            return Err(
-                self.refused(format!("an output would overwrite the input {}; name another file", input.display()))
-            );
+    /// Refuses to continue if an output would replace a file of this scenario.
+    pub(super) fn protect(&self, scenario: &Scenario) -> Result<(), Error> {
+        for input in sources(scenario) {
+            if self.destinations.iter().any(|path| output::overwrites(path, input)) {
+                let why = format!("an output would overwrite the input {}; name another file", input.display());
+                return Err(Error::usage(why));
+            }
         }
         Ok(())
     }
+}
 
-    /// Writes a file atomically, and creates its folder if necessary.
-    pub(super) fn write(&mut self, path: &Path, bytes: &[u8]) -> Result<(), Exit> {
-        output::replace(path, bytes).map_err(|error| self.unwritable(path, &error))
-    }
+/// Checks that results can be written to a folder, if one is given.
+pub fn check_folder(folder: Option<&Path>) -> Result<(), Error> {
+    let Some(folder) = folder else { return Ok(()) };
+    let why = |error| format!("cannot write results to {}: {error}; name another folder", folder.display());
+    output::check_folder(folder).map_err(|error| Error::usage(why(error)))
+}
 
-    fn unwritable(&mut self, path: &Path, error: &io::Error) -> Exit {
-        self.broken(format!("cannot write {}: {error}; name another file", path.display()))
-    }
+/// Writes a file atomically, and creates its folder if necessary.
+pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
+    output::replace(path, bytes).map_err(|error| unwritable(path, &error))
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Error {
+    Error::infrastructure(format!("cannot write {}: {error}; name another file", path.display()))
 }
 
 /// A stream that remembers its first error, so that a command still writes its files when it cannot print.

@@ -1,8 +1,9 @@
 //! `stormproof exhaust`: tries all short sequences of a file protocol's operations with every crash.
 
-use super::{Outcome, Pace, Session};
+use super::{Error, Outcome, Pace, Session};
 use crate::console::{Console, Tone};
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 use kernel::Profile;
 use scenario::Exit;
 use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
@@ -18,8 +19,8 @@ pub struct ExhaustArgs {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=8))]
     length: u8,
     /// The file system's profile, which decides what a power loss may leave, or `all`.
-    #[arg(long, default_value = "posix-min", value_parser = Profiles::parse)]
-    profile: Profiles,
+    #[arg(long, default_value = "posix-min", value_parser = profiles())]
+    profile: String,
     /// Most states to try per crash point. If some are left out, the certificate is incomplete.
     #[arg(long, value_name = "N", default_value_t = 4096, value_parser = clap::value_parser!(u32).range(1..))]
     states: u32,
@@ -31,20 +32,8 @@ pub struct ExhaustArgs {
     json: bool,
 }
 
-/// The selected profiles, with their names.
-#[derive(Clone)]
-struct Profiles(Vec<(&'static str, Profile)>);
-
-impl Profiles {
-    fn parse(word: &str) -> Result<Profiles, String> {
-        let wanted = |(name, _): &(&str, Profile)| word == "all" || *name == word;
-        let found: Vec<_> = Profile::ALL.into_iter().filter(wanted).collect();
-        if found.is_empty() {
-            let known = Profile::ALL.map(|(name, _)| name).join(", ");
-            return Err(format!("no such profile; known: {known}, all"));
-        }
-        Ok(Profiles(found))
-    }
+fn profiles() -> PossibleValuesParser {
+    PossibleValuesParser::new(Profile::ALL.into_iter().map(|(name, _)| name).chain(["all"]))
 }
 
 /// One protocol under one profile.
@@ -59,7 +48,7 @@ pub fn exhaust(session: &mut Session<'_, '_>, args: &ExhaustArgs) -> Outcome {
     let registry = session.registry;
     let known = &registry.file_protocols;
     if known.is_empty() {
-        return Err(session.refused(
+        return Err(Error::usage(
             "this program has no file protocol to check: implement `contract::FileProtocol` for yours and add it to \
              `Registry::file_protocols` (in the book: Exhaustive crash tests of a file protocol)",
         ));
@@ -74,13 +63,14 @@ pub fn exhaust(session: &mut Session<'_, '_>, args: &ExhaustArgs) -> Outcome {
         chosen.extend(known.iter().filter(|subject| name == "all" || subject.name() == name));
         if chosen.len() == before {
             let names: Vec<&str> = known.iter().map(|subject| subject.name()).collect();
-            return Err(session.refused(format!("no file protocol `{name}`; known: {}", names.join(", "))));
+            return Err(Error::usage(format!("no file protocol `{name}`; known: {}", names.join(", "))));
         }
     }
     let mut exit = Exit::Passed;
     for subject in chosen {
-        for &(profile, value) in &args.profile.0 {
-            let (length, states_max) = (usize::from(args.length), args.states as usize);
+        for (profile, value) in Profile::ALL.into_iter().filter(|(name, _)| [name, "all"].contains(&&*args.profile)) {
+            let length = usize::from(args.length);
+            let states_max = args.states as usize;
             let options = Options { length, profile: value, states_max, refusals: !args.no_refusals };
             exit = exit.or_graver(try_one(session, &Trial { subject: &**subject, profile, options }, args.json));
         }
@@ -102,14 +92,8 @@ fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> E
     let Trial { subject, profile, options } = trial;
     let mut pace = Pace::start();
     let report = subject.explore(options, &mut |Counts { sequences, states, recoveries, .. }| {
-        let line = || {
-            format!(
-                "{}, {}, {}",
-                counted(sequences, "sequence"),
-                counted(states, "state"),
-                counted(recoveries, "recovery")
-            )
-        };
+        let line =
+            || [counted(sequences, "sequence"), counted(states, "state"), counted(recoveries, "recovery")].join(", ");
         pace.tell(session.console, line);
     });
     let exit = match &report.failure {
@@ -135,22 +119,12 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     let Counts { sequences, points, states, recoveries, second, omitted } = report.counts;
     let name = console.paint(Tone::Strong, trial.subject.name());
     let refusals = if trial.options.refusals { ", one call refused" } else { "" };
-    console.say(format!(
-        "{name}  up to {}{refusals}, under {}",
-        counted(trial.options.length, "operation"),
-        trial.profile
-    ));
-    console.say(format!(
-        "  {}, {}, {} after a crash",
-        counted(sequences, "sequence"),
-        counted(points, "crash point"),
-        counted(states, "state")
-    ));
-    console.say(format!(
-        "  {}, {} after a second crash, {seconds:.1} s",
-        counted(recoveries, "different recovery"),
-        counted(second, "state")
-    ));
+    let operations = counted(trial.options.length, "operation");
+    console.say(format!("{name}  up to {operations}{refusals}, under {}", trial.profile));
+    let counts = [counted(sequences, "sequence"), counted(points, "crash point"), counted(states, "state")];
+    console.say(format!("  {} after a crash", counts.join(", ")));
+    let recoveries = counted(recoveries, "different recovery");
+    console.say(format!("  {recoveries}, {} after a second crash, {seconds:.1} s", counted(second, "state")));
     if let Some(failure) = &report.failure {
         say_failure(console, failure);
         return;

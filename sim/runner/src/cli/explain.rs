@@ -1,15 +1,13 @@
 //! `stormproof explain`: explains one run, as an HTML page, a Perfetto trace or text.
 
-#![allow(clippy::disallowed_methods, reason = "reports are files of whoever asks for them")]
-
-use super::{ChosenRun, Outcome, Session};
+use super::{ChosenRun, Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use crate::show;
 use clap::Args;
 use explain::locate::tracee;
 use explain::{Report, Tracee, page, perfetto, story, summary};
+use scenario::draw;
 use scenario::run::Keep;
-use scenario::{Exit, draw};
 use search::checkout;
 use std::path::{Path, PathBuf};
 
@@ -40,32 +38,32 @@ pub struct ExplainArgs {
 impl ExplainArgs {
     /// The same run as a command for a child process.
     fn tracee(&self) -> Option<Tracee> {
-        let seed = self.run.seed.iter().flat_map(|seed| ["--seed".to_owned(), seed.to_string()]);
-        Tracee::of_this([self.run.file_or_token.clone()].into_iter().chain(seed).collect())
+        let mut arguments = vec![self.run.file_or_token.clone()];
+        if let Some(seed) = self.run.seed {
+            arguments.extend(["--seed".to_owned(), seed.to_string()]);
+        }
+        Tracee::of_this(arguments)
     }
 }
 
 /// Runs the scenario, explains it and writes the requested outputs.
 pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
-    let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(|error| session.refused(error))?;
+    let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(Error::usage)?;
     if tracee::is_asked() {
         let tracee = tracee::be(&scenario, session.registry, &drawn);
-        return tracee.map_err(|error| session.broken(format!("cannot be followed: {error}")));
+        return tracee.map_err(|error| Error::infrastructure(format!("cannot be followed: {error}")));
     }
-    let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(|why| session.refused(why))?;
+    let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(Error::usage)?;
     let tracee = args.tracee().map(|tracee| tracee.with_changes(changes.unwrap_or_default()));
-    let report = {
-        let console = &mut *session.console;
-        let mut tick = |nth: u64| {
-            if console.live && nth.is_multiple_of(8) {
-                console.note(format!("looking for the nearest passing run: {nth} tried"));
-            }
-        };
-        Report::new(&scenario, session.registry, &drawn, &mut tick)
-            .with_curve(&scenario, session.registry, &drawn)
-            .with_spots(tracee.as_ref())
+    let tick = |nth: u64| {
+        if session.console.live && nth.is_multiple_of(8) {
+            session.console.note(format!("looking for the nearest passing run: {nth} tried"));
+        }
     };
+    let report = Report::new(&scenario, session.registry, &drawn, tick)
+        .with_curve(&scenario, session.registry, &drawn)
+        .with_spots(tracee.as_ref());
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {
         write(session, path, &page::html(&report))?;
@@ -87,8 +85,8 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     Ok(report.failing.verdict.exit)
 }
 
-fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), Exit> {
-    session.write(path, text.as_bytes())?;
+fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), Error> {
+    write_file(path, text.as_bytes())?;
     session.console.note(format!("wrote {} ({} KiB)", path.display(), text.len().div_ceil(1024)));
     Ok(())
 }
@@ -112,20 +110,16 @@ fn say(session: &mut Session<'_, '_>, report: &Report) {
     for fact in &verdict.facts {
         session.console.say(format!("  {fact}"));
     }
-    story::look(report).into_iter().for_each(|line| session.console.say(line));
-    match &report.passing {
-        Some(passing) => {
-            session.console.say(format!("nearest passing run: {}", passing.words));
-            if let Some(difference) = &passing.difference {
-                let at = contract::Time(difference.at);
-                session.console.say(format!("{} is at {at}, in the {}", difference.which(), difference.part));
-                session.console.say(format!("  failing: {}", difference.here_says));
-                session.console.say(format!("  passing: {}", difference.there_says));
-            }
+    session.console.say_all(story::look(report));
+    if let Some(passing) = &report.passing {
+        session.console.say(format!("nearest passing run: {}", passing.words));
+        if let Some(difference) = &passing.difference {
+            let at = contract::Time(difference.at);
+            session.console.say(format!("{} is at {at}, in the {}", difference.which(), difference.part));
+            session.console.say(format!("  failing: {}", difference.here_says));
+            session.console.say(format!("  passing: {}", difference.there_says));
         }
-        None => {
-            let why = report.alone.iter().map(|why| format!("no passing run was found nearby: {why}"));
-            why.for_each(|line| session.console.say_as(Tone::Doubtful, line));
-        }
+    } else if let Some(why) = &report.alone {
+        session.console.say_as(Tone::Doubtful, format!("no passing run was found nearby: {why}"));
     }
 }

@@ -1,6 +1,6 @@
 //! `stormproof explore`, a command from before 0.1.0: forwards to `sweep --strategy`.
 
-use super::{Outcome, Session, dispatch, usage};
+use super::{Error, Outcome, Session, dispatch, usage};
 use clap::Args;
 use scenario::{program, token};
 
@@ -31,7 +31,7 @@ pub struct ExploreArgs {
 /// Names the equivalent sweep, and runs it.
 pub fn explore(session: &mut Session<'_, '_>, args: &ExploreArgs) -> Outcome {
     if args.strategy == "multiverse" {
-        return Err(session.refused("the strategy `multiverse` was removed: use `pct` or `biased`"));
+        return Err(Error::usage("the strategy `multiverse` was removed: use `pct` or `biased`"));
     }
     let sweep = sweep_arguments(args);
     let quoted: Vec<String> = sweep.iter().map(|argument| token::quoted_for_shell(argument)).collect();
@@ -40,7 +40,7 @@ pub fn explore(session: &mut Session<'_, '_>, args: &ExploreArgs) -> Outcome {
         session.console.note("warning: the JSON is that of `sweep`, with other keys: see `schema sweep`");
     }
     let parser = super::command(session.registry, program::command("").trim_end()).no_binary_name(true);
-    let matches = parser.try_get_matches_from(&sweep).map_err(|error| usage(&error, session))?;
+    let matches = parser.try_get_matches_from(&sweep).map_err(|error| Error::Reported(usage(&error, session)))?;
     dispatch(session, &matches)
 }
 

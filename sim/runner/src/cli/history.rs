@@ -1,6 +1,6 @@
 //! `stormproof history`: writes the marks of a run as a log, or its client operations for Jepsen's checkers.
 
-use super::{ChosenRun, Outcome, Session};
+use super::{ChosenRun, Error, Outcome, Session, write_file};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
@@ -34,7 +34,7 @@ enum Format {
 pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
-    let drawn = drawn.map_err(|error| session.refused(error))?;
+    let drawn = drawn.map_err(Error::usage)?;
     let mut ended = run::checked(&scenario, session.registry, &drawn).recording().run();
     let marks = std::mem::take(&mut ended.history);
     let Finished { verdict, .. } = run::finished(&scenario, seed, ended);
@@ -48,8 +48,8 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         return Ok(Exit::Violated);
     }
     match &args.out {
-        Some(path) => session.write(path, &text)?,
-        None => String::from_utf8_lossy(&text).lines().for_each(|line| session.console.say(line)),
+        Some(path) => write_file(path, &text)?,
+        None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
     let signature = verdict.signature.map_or(String::new(), |signature| format!(": {signature}"));
     session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "mark")));

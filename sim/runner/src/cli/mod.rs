@@ -10,6 +10,7 @@ mod defects;
 mod dependency;
 mod describe;
 mod destinations;
+mod error;
 mod exhaust;
 mod explain;
 mod explore;
@@ -36,9 +37,9 @@ pub use version::set_version;
 use crate::console::Console;
 use crate::real::RealWorld;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use destinations::Checked;
+use destinations::{Checked, check_folder, write_file};
+use error::Error;
 use output::Escaped;
-use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::explore::again;
 use scenario::file::{LoadError, Scenario};
@@ -279,19 +280,19 @@ struct ChosenRun {
     seed: Option<u64>,
 }
 
-/// How a command ended. The reason for an `Err` has already been printed.
-type Outcome = Result<Exit, Exit>;
+/// The exit code of a command that has done its work, or why it could not.
+type Outcome = Result<Exit, Error>;
 
-/// What every command needs.
+/// The state of one command.
 struct Session<'a, 'c> {
     registry: &'a Registry,
     real: Option<&'a dyn RealWorld>,
     console: &'a mut Console<'c>,
-    /// Its arguments.
+    /// The command line, without the program's name.
     arguments: Vec<String>,
-    /// Those of them that must not be printed.
+    /// The arguments that must not be printed.
     secrets: Secrets,
-    /// The files that it will write.
+    /// The files that the command will write.
     destinations: Vec<PathBuf>,
     /// Workflow commands for GitHub. They are printed last, and are the only output that is not escaped.
     annotations: Vec<String>,
@@ -317,17 +318,25 @@ pub fn execute(
         _ => output::is_github_job(),
     };
     let mut checked = Checked::new(console.out);
-    let (mut out, mut err) = (Escaped::new(&mut checked, for_github), Escaped::new(&mut *console.err, for_github));
+    let mut out = Escaped::new(&mut checked, for_github);
+    let mut err = Escaped::new(&mut *console.err, for_github);
     let mut escaped = Console { out: &mut out, err: &mut err, ..*console };
-    let (destinations, annotations) = (Vec::new(), Vec::new());
-    let mut session = Session { registry, real, console: &mut escaped, arguments, secrets, destinations, annotations };
+    let mut session = Session {
+        registry,
+        real,
+        console: &mut escaped,
+        arguments,
+        secrets,
+        destinations: Vec::new(),
+        annotations: Vec::new(),
+    };
     let exit = match parsed {
-        Ok(matches) => dispatch(&mut session, &matches).unwrap_or_else(|exit| exit),
+        Ok(matches) => dispatch(&mut session, &matches).unwrap_or_else(|error| session.report(error)),
         Err(error) => usage(&error, &mut session),
     };
     let annotations = session.annotations;
     let mut verbatim = Console { out: &mut checked, err: &mut err, ..*console };
-    annotations.iter().for_each(|line| verbatim.say(line));
+    verbatim.say_all(annotations);
     let Some(error) = checked.finish() else { return exit };
     console.note(format!("error: cannot write standard output: {error}; free some space or redirect the output"));
     exit.or_graver(Exit::Infrastructure)
@@ -335,9 +344,11 @@ pub fn execute(
 
 /// Checks the command's output files, then runs it.
 fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
-    let cli = Cli::from_arg_matches(matches).map_err(|error| usage(&error, session))?;
+    let cli = Cli::from_arg_matches(matches).map_err(|error| Error::Reported(usage(&error, session)))?;
     if let Some((name, args)) = matches.subcommand() {
-        destinations::files(name, args).iter().try_for_each(|file| session.reserve(file))?;
+        for file in destinations::files(name, args) {
+            session.reserve(&file)?;
+        }
     }
     match cli.command {
         Command::Run(args) => run::run(session, args),
@@ -421,37 +432,28 @@ impl Session<'_, '_> {
         self.console.say(format!("{heading}{}", program::command(arguments)));
     }
 
-    /// Reads a scenario; prints its errors if it is invalid.
-    fn load(&mut self, path: &str) -> Result<Scenario, Exit> {
+    /// Reads a scenario, and checks that no output would replace it.
+    fn load(&mut self, path: &str) -> Result<Scenario, Error> {
         let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
             LoadError::Unreadable(why) => self.unreadable(path, why),
-            LoadError::Wrong(errors) => self.wrong(&errors),
+            LoadError::Wrong(errors) => Error::Scenario(*errors),
         })?;
-        destinations::sources(&scenario).try_for_each(|file| self.protect(file))?;
+        self.protect(&scenario)?;
         Ok(scenario)
     }
 
-    /// Reports a scenario that cannot be read, and how to get the shipped ones if the program carries them.
-    fn unreadable(&mut self, path: &str, why: impl std::fmt::Display) -> Exit {
-        let exit = self.refused(why);
+    /// The error for an unreadable scenario. Says how to get the shipped ones, if the program carries them.
+    fn unreadable(&self, path: &str, mut why: String) -> Error {
         let path = Path::new(path.trim_start_matches("./"));
         let is_missing = path.starts_with("scenarios") && !path.exists();
         if is_missing && self.registry.extras.iter().any(|extra| extra.name == "examples") {
-            let examples = program::command("examples");
-            self.console.note(format!("help: `{examples}` writes the shipped scenarios into this folder"));
+            why += &format!("\nhelp: `{}` writes the shipped scenarios into this folder", program::command("examples"));
         }
-        exit
-    }
-
-    /// Reports errors in a scenario's text.
-    fn wrong(&mut self, errors: &FileErrors) -> Exit {
-        let text = errors.render(self.console.colour);
-        self.console.note(text.trim_end());
-        Exit::Usage
+        Error::Usage(why)
     }
 
     /// The scenario and the seed that the command line selects.
-    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Scenario, u64), Exit> {
+    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Scenario, u64), Error> {
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
             return Ok((scenario, token.seed));
@@ -462,68 +464,77 @@ impl Session<'_, '_> {
     }
 
     /// Parses a token and prepares its scenario, as its strategy and forks changed it. Warns if the file has changed.
-    fn named(&mut self, text: &str) -> Result<(Scenario, Token), Exit> {
-        let token = Token::parse(text).map_err(|why| self.refused(why))?;
+    fn named(&mut self, text: &str) -> Result<(Scenario, Token), Error> {
+        let token = Token::parse(text).map_err(Error::usage)?;
         let scenario = self.load(&token.path)?;
         if scenario.hash as u32 != token.hash {
             self.console.note(format!("warning: {} has changed since the token was made", token.path));
         }
         let Token { seed, strategy, ref aim, ref forks, .. } = token;
-        let planned = again(&scenario, self.registry, seed, strategy, aim.as_deref(), forks)
-            .map_err(|error| self.refused(error))?;
+        let planned = again(&scenario, self.registry, seed, strategy, aim.as_deref(), forks).map_err(Error::usage)?;
         Ok((planned, token))
     }
 
     /// Reads files and the *.toml files of folders; prints the errors of each.
-    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Scenario>, Exit> {
+    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Scenario>, Error> {
         let mut files = Vec::new();
         for path in paths {
-            files.extend(toml_files(path).map_err(|why| self.refused(why))?);
+            files.extend(toml_files(path)?);
         }
-        let loaded: Vec<Result<Scenario, Exit>> = files.iter().map(|file| self.load(file)).collect();
-        loaded.into_iter().collect()
+        let mut scenarios = Vec::new();
+        let mut exit = Exit::Passed;
+        for file in &files {
+            match self.load(file) {
+                Ok(scenario) => scenarios.push(scenario),
+                Err(error) => exit = self.report(error),
+            }
+        }
+        if exit == Exit::Passed { Ok(scenarios) } else { Err(Error::Reported(exit)) }
     }
 
-    /// Listens for Ctrl-C.
-    fn interrupt(&mut self) -> Result<Interrupt, Exit> {
-        Interrupt::listen().map_err(|error| self.broken(format!("cannot listen for Ctrl-C: {error}")))
-    }
-
-    /// Connects to a work queue; prints why if that fails.
-    fn queue(&mut self, url: &str) -> Result<Arc<dyn WorkQueue>, Exit> {
+    /// Connects to a work queue.
+    fn queue(&mut self, url: &str) -> Result<Arc<dyn WorkQueue>, Error> {
         let Some(real) = self.real else {
-            return Err(self.refused("this program was built without a host: it reaches no queue"));
+            return Err(Error::usage("this program was built without a host: it reaches no queue"));
         };
-        let queue = real.queue(url).map_err(|why| self.broken(why))?;
-        queue.warnings().iter().for_each(|warning| self.console.note(format!("warning: {warning}")));
+        let queue = real.queue(url).map_err(Error::infrastructure)?;
+        for warning in queue.warnings() {
+            self.console.note(format!("warning: {warning}"));
+        }
         Ok(queue)
     }
 
-    /// Reports a failure of the machine, not of the system under test.
-    fn broken(&mut self, why: impl std::fmt::Display) -> Exit {
-        self.console.note(self.secrets.hide(&format!("error: {why}")));
-        Exit::Infrastructure
-    }
-
-    /// Reports a usage error.
-    fn refused(&mut self, why: impl std::fmt::Display) -> Exit {
-        self.console.note(self.secrets.hide(&format!("error: {why}")));
-        Exit::Usage
+    /// Prints an error, and returns its exit code.
+    fn report(&mut self, error: Error) -> Exit {
+        let (exit, text) = match error {
+            Error::Usage(why) => (Exit::Usage, format!("error: {why}")),
+            Error::Infrastructure(why) => (Exit::Infrastructure, format!("error: {why}")),
+            Error::NotDeterministic(why) => (Exit::NotDeterministic, format!("error: {why}")),
+            Error::Scenario(errors) => (Exit::Usage, errors.render(self.console.colour)),
+            Error::Reported(exit) => return exit,
+        };
+        self.console.note(self.secrets.hide(text.trim_end()));
+        exit
     }
 }
 
+fn listen_for_interrupt() -> Result<Interrupt, Error> {
+    Interrupt::listen().map_err(|error| Error::Infrastructure(format!("cannot listen for Ctrl-C: {error}")))
+}
+
 /// The file itself, or a folder's scenario files, sorted by name.
-fn toml_files(path: &str) -> Result<Vec<String>, String> {
+fn toml_files(path: &str) -> Result<Vec<String>, Error> {
     if !Path::new(path).is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let folder = path.trim_end_matches('/');
-    let entries = std::fs::read_dir(path).map_err(|error| format!("cannot read folder `{path}`: {error}"))?;
+    let entries =
+        std::fs::read_dir(path).map_err(|error| Error::Usage(format!("cannot read folder `{path}`: {error}")))?;
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut files: Vec<String> =
         names.filter(|name| name.ends_with(".toml")).map(|name| format!("{folder}/{name}")).collect();
     files.sort();
-    if files.is_empty() { Err(format!("folder `{path}` has no *.toml file")) } else { Ok(files) }
+    if files.is_empty() { Err(Error::Usage(format!("folder `{path}` has no *.toml file"))) } else { Ok(files) }
 }
 
 /// Prints the progress of a long command at intervals.

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
 use super::dependency::{COPY, Dependency, DependencyArgs};
-use super::{Outcome, Session};
+use super::{Error, Outcome, Session, write_file};
 use clap::Args;
 use scenario::exit::Exit;
 use std::path::PathBuf;
@@ -75,20 +75,22 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '-';
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_plain) || name == "stormproof" {
         let why = format!("`{name}` cannot be the name of a project: use lowercase letters, digits, `_` and `-`");
-        return Err(session.refused(why));
+        return Err(Error::usage(why));
     }
     if args.path.exists() {
-        return Err(session.refused(format!("{} exists already: name another folder", args.path.display())));
+        return Err(Error::usage(format!("{} exists already: name another folder", args.path.display())));
     }
-    let Dependency { keys, about, files } = Dependency::choose(&args.dependency).map_err(|why| session.refused(why))?;
+    let Dependency { keys, about, files } = Dependency::choose(&args.dependency)?;
     let template = if args.is_async { ASYNC } else { ACTOR };
     for (file, text) in template.files {
         // Cargo.toml and the readme have the package's name; Rust code has the crate's, in which `-` becomes `_`.
         let name = if file.ends_with(".rs") { name.replace('-', "_") } else { name.to_owned() };
         let path = args.path.join(file);
-        session.write(&path, text.replace(NAME, &name).replace("SOURCE", &keys).as_bytes())?;
+        write_file(&path, text.replace(NAME, &name).replace("SOURCE", &keys).as_bytes())?;
     }
-    files.iter().try_for_each(|(file, text)| session.write(&args.path.join(COPY).join(file), text.as_bytes()))?;
+    for (file, text) in files {
+        write_file(&args.path.join(COPY).join(file), text.as_bytes())?;
+    }
     let folder = args.path.display();
     session.console.say(format!("made {folder}: {}\nIt depends on {about}.", template.about));
     session.console.say(format!("Next:\n  cd {folder}\n  cargo test"));

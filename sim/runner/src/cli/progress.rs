@@ -6,39 +6,51 @@ use scenario::Scenario;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::sweep::Watcher;
-use std::io::{self, Write};
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
 use std::time::{Duration, Instant};
 
 /// The time between two flushes of the results: a killed sweep loses at most this much work.
 const FLUSH_EVERY: Duration = Duration::from_secs(1);
 
 /// Draws how many runs are done, how many are planned (if known), and a note.
-pub type Bar = Box<dyn FnMut(u64, Option<u64>, String)>;
+type Bar = Box<dyn FnMut(u64, Option<u64>, String)>;
 
 /// Shows progress and writes results.
-pub struct Progress<'a, 'c, W: Write> {
-    pub console: &'a mut Console<'c>,
-    pub pace: Pace,
-    pub bar: Option<Bar>,
-    pub flushed: Instant,
+pub struct Progress<'a, 'c> {
+    console: &'a mut Console<'c>,
+    pace: Pace,
+    bar: Option<Bar>,
+    flushed: Instant,
     /// Receives each run as a JSON line.
-    pub results: Option<W>,
+    pub results: Option<BufWriter<File>>,
     /// Whether each failed run is printed as a JSON line.
     pub json: bool,
     /// The first failure, so that a long sweep can go on while somebody looks at it.
-    pub first: String,
+    first: String,
 }
 
-impl<W: Write> Progress<'_, '_, W> {
+impl<'a, 'c> Progress<'a, 'c> {
+    /// Starts the clock. Prints only occasional lines by default.
+    pub fn new(console: &'a mut Console<'c>) -> Self {
+        let pace = Pace::start();
+        Progress { console, flushed: pace.started, pace, bar: None, results: None, json: false, first: String::new() }
+    }
+
+    /// Replaces the lines by a bar, on a terminal.
+    pub fn show_bar(&mut self) {
+        self.bar = if self.console.live { bar() } else { None };
+    }
+
     /// Clears the bar and flushes the results; returns how long the sweep took.
     pub fn end(mut self) -> io::Result<Duration> {
         drop(self.bar);
-        self.results.as_mut().map_or(Ok(()), W::flush)?;
+        self.results.as_mut().map_or(Ok(()), Write::flush)?;
         Ok(self.pace.started.elapsed())
     }
 }
 
-impl<W: Write> Watcher for Progress<'_, '_, W> {
+impl Watcher for Progress<'_, '_> {
     fn finished(&mut self, scenario: &Scenario, verdict: &Verdict) -> io::Result<()> {
         if self.first.is_empty() && verdict.failed() && !scenario.is_negative() {
             self.first = format!(", first seed {} of {}", verdict.seed, scenario.path);
@@ -46,17 +58,14 @@ impl<W: Write> Watcher for Progress<'_, '_, W> {
         if let Some(results) = &mut self.results {
             writeln!(results, "{}", verdict.record())?;
         }
-        match self.json && verdict.failed() {
-            true => writeln!(self.console.out, "{}", verdict.object()),
-            false => Ok(()),
-        }
+        if self.json && verdict.failed() { writeln!(self.console.out, "{}", verdict.object()) } else { Ok(()) }
     }
 
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64) {
         if self.flushed.elapsed() >= FLUSH_EVERY {
             self.flushed = Instant::now();
             // An error will show again at the next write, or at the end.
-            let _ = self.results.as_mut().map(W::flush);
+            let _ = self.results.as_mut().map(Write::flush);
         }
         let failures = if failed == 0 { String::new() } else { format!(", {failed} failed{}", self.first) };
         if let Some(bar) = &mut self.bar {
@@ -74,13 +83,13 @@ impl<W: Write> Watcher for Progress<'_, '_, W> {
 
 /// A bar for a terminal, which is cleared when it is dropped. Without the feature `terminal` there is none.
 #[cfg(not(feature = "terminal"))]
-pub fn bar() -> Option<Bar> {
+fn bar() -> Option<Bar> {
     None
 }
 
 /// A bar for a terminal, which is cleared when it is dropped.
 #[cfg(feature = "terminal")]
-pub fn bar() -> Option<Bar> {
+fn bar() -> Option<Bar> {
     use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
     let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs {per_sec} eta {eta}{msg}");
     let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(5));

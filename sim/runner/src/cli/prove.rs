@@ -1,11 +1,11 @@
 //! `stormproof prove`: checks that a fix is one, and says how far the evidence goes.
 
-use super::{Outcome, Pace, Session};
+use super::{Error, Outcome, Pace, Session, write_file};
 use crate::show;
 use clap::Args;
+use scenario::Scenario;
 use scenario::file::write::{Comments, write};
 use scenario::run::{self, Keep};
-use scenario::{Exit, Scenario};
 use search::prove::{Claim, Progress, Proof};
 use search::{checkout, crash_points};
 use serde_json::json;
@@ -37,10 +37,10 @@ pub struct ProveArgs {
 pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
     let scenario = session.load(&args.file)?;
     let Some(seed) = scenario.saved_seed() else {
-        return Err(session.refused(format!("{} needs `seed` and `expect.signature`; `shrink` writes both", args.file)));
+        return Err(Error::usage(format!("{} needs `seed` and `expect.signature`; `shrink` writes both", args.file)));
     };
-    let before = checkout::commit(&args.before).map_err(|why| session.refused(why))?;
-    let own = run::run(&scenario, session.registry, seed, Keep::LITTLE).map_err(|why| session.refused(why))?.verdict;
+    let before = checkout::commit(&args.before).map_err(Error::usage)?;
+    let own = run::run(&scenario, session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
     let &ProveArgs { before: ref before_name, runs, ref reviewed, ref crashes, ref cargo, .. } = args;
     let registry = session.registry;
@@ -52,24 +52,25 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
             Progress::Running { what, done, of } => pace.tell(session.console, || format!("{done} of {of} {what}")),
             Progress::Building => session.console.note(format!("building {before_name}")),
         });
-        let Some(check) = check.map_err(|why| session.broken(why))? else { break };
+        let Some(check) = check.map_err(Error::infrastructure)? else { break };
         if !args.json {
             let painted = session.console.paint(show::tone(check.verdict), &check.says);
             session.console.row(check.check, painted);
         }
     }
-    let (sentence, Proof { exit, checks, .. }) = (proof.sentence(&claim), proof);
-    match args.json {
-        true => session.console.say(json!({ "exit": exit.code(), "sentence": sentence, "checks": checks })),
-        false => session.console.say_as(show::tone(exit), format!("\n{sentence}")),
+    let sentence = proof.sentence(&claim);
+    let Proof { exit, checks, .. } = proof;
+    if args.json {
+        session.console.say(json!({ "exit": exit.code(), "sentence": sentence, "checks": checks }));
+    } else {
+        session.console.say_as(show::tone(exit), format!("\n{sentence}"));
     }
     Ok(exit)
 }
 
 /// The scenario for fresh seeds, in a file that tokens can name.
-fn loosened(session: &mut Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Exit> {
-    let path =
-        checkout::scratch().map_err(|why| session.broken(why))?.join(format!("loose-{:016x}.toml", scenario.hash));
-    session.write(&path, write(&scenario.loosened(), &Comments::default()).as_bytes())?;
+fn loosened(session: &mut Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Error> {
+    let path = checkout::scratch().map_err(Error::infrastructure)?.join(format!("loose-{:016x}.toml", scenario.hash));
+    write_file(&path, write(&scenario.loosened(), &Comments::default()).as_bytes())?;
     session.load(&path.to_string_lossy())
 }

@@ -1,7 +1,7 @@
 //! `run --real`: runs the same scenarios on real processes, with the same oracles. Its hidden parts run one process, or all
 //! of them without faults.
 
-use super::{Outcome, Session};
+use super::{Error, Outcome, Session};
 use crate::real::{Engine, RealJob, RealReport, RealWorld, verdict};
 use crate::show;
 use clap::Args;
@@ -35,16 +35,17 @@ pub struct Ready<'a> {
 
 impl Ready<'_> {
     fn job(&self) -> RealJob<'_> {
-        let (path, engines) = (Path::new(&self.args.file), &self.args.engine);
+        let path = Path::new(&self.args.file);
+        let engines = &self.args.engine;
         RealJob { path, scenario: &self.scenario, drawn: &self.drawn, engines }
     }
 
     /// Runs it on real processes.
-    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(Verdict, RealReport), Exit> {
+    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(Verdict, RealReport), Error> {
         let mut judge = Judge::new(&self.scenario, &self.drawn.plan, session.registry);
         let console = &mut *session.console;
         let outcome = self.real.run(&self.job(), &mut judge, &mut |line| console.note(line));
-        let report = outcome.map_err(|why| session.broken(why))?;
+        let report = outcome.map_err(Error::infrastructure)?;
         Ok((verdict(&self.scenario, self.drawn.seed, &mut judge, &report).named(&self.drawn.plan), report))
     }
 }
@@ -63,7 +64,9 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
         return Ok(verdict.exit);
     }
     show::verdict(session.console, &verdict, &[]);
-    report.skipped.iter().for_each(|skipped| session.console.say(format!("skipped {skipped}")));
+    for skipped in &report.skipped {
+        session.console.say(format!("skipped {skipped}"));
+    }
     let mut arguments = ["run", &args.file, "--seed", &drawn.seed.to_string(), "--real"].map(str::to_owned).to_vec();
     arguments.extend(args.engine.iter().flat_map(|engine| ["--engine".to_owned(), engine.to_string()]));
     let command = session.secrets.command(&arguments);
@@ -77,10 +80,10 @@ pub fn process(session: &mut Session<'_, '_>, args: RealArgs, process: &str) -> 
     let processes = &ready.drawn.plan.processes;
     let Some(index) = processes.iter().position(|known| known.name == process) else {
         let known = listed(processes.iter().map(|process| &*process.name));
-        return Err(session.refused(format!("no process `{process}` in this scenario; it has {known}")));
+        return Err(Error::usage(format!("no process `{process}` in this scenario; it has {known}")));
     };
     let Err(why) = ready.real.process(&ready.job(), ProcessId(index as u32));
-    Err(session.broken(why))
+    Err(Error::infrastructure(why))
 }
 
 /// Runs the whole plan without faults.
@@ -89,21 +92,23 @@ pub fn quiet(session: &mut Session<'_, '_>, args: RealArgs) -> Outcome {
     let mut judge = Judge::new(&ready.scenario, &ready.drawn.plan, session.registry);
     let console = &mut *session.console;
     let ended = ready.real.quiet(&ready.job(), &mut judge, &mut |line| console.note(line));
-    ended.map(|()| Exit::Passed).map_err(|why| session.broken(why))
+    ended.map(|()| Exit::Passed).map_err(Error::infrastructure)
 }
 
 /// Reads the scenario and draws its settings.
-pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Ready<'a>, Exit> {
+pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Ready<'a>, Error> {
     let Some(real) = session.real else {
-        return Err(session.refused("this build has no real host: only simulated runs are possible"));
+        return Err(Error::usage("this build has no real host: only simulated runs are possible"));
     };
     let scenario = session.load(&args.file)?;
     let roles = || scenario.groups.iter().map(|group| group.role.name);
     if let Some(engine) = args.engine.iter().find(|engine| roles().all(|role| role != engine.role)) {
-        let (role, file, known) = (&engine.role, &args.file, listed(roles()));
-        return Err(session.refused(format!("--engine: no role `{role}` in {file}; it has {known}")));
+        let role = &engine.role;
+        let file = &args.file;
+        let known = listed(roles());
+        return Err(Error::usage(format!("--engine: no role `{role}` in {file}; it has {known}")));
     }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
-    let drawn = draw::draw(&scenario, seed, 0, false).map_err(|error| session.refused(error))?;
+    let drawn = draw::draw(&scenario, seed, 0, false).map_err(Error::usage)?;
     Ok(Ready { args, scenario, drawn, real })
 }

@@ -1,57 +1,66 @@
 //! `--record` of `run`, `sweep` and `shrink`: writes a recording of a failure.
 
-#![allow(clippy::disallowed_methods, reason = "recordings are files of whoever asks for them")]
-
-use super::Session;
+use super::{Error, Session, write_file};
 use explain::recording::{self, Recording};
 use scenario::explore::again;
 use scenario::file::write::Comments;
 use scenario::file::{Scenario, Strategy};
+use scenario::run;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
-use scenario::{Exit, run};
 use search::shrink::Shrunk;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The run that a recording must show.
+#[derive(Clone, Copy)]
+struct Expected<'a> {
+    seed: u64,
+    signature: Option<&'a str>,
+    fingerprint: Option<u64>,
+}
+
 /// Repeats a failure and writes its recording. If the run did not fail, only says so.
-pub fn failure(session: &mut Session<'_, '_>, file: &Path, scenario: &Scenario, verdict: &Verdict) -> Result<(), Exit> {
+pub fn failure(
+    session: &mut Session<'_, '_>,
+    file: &Path,
+    scenario: &Scenario,
+    verdict: &Verdict,
+) -> Result<(), Error> {
     if !verdict.failed() {
         session.console.note(format!("nothing recorded: seed {} of {} does not fail", verdict.seed, scenario.path));
         return Ok(());
     }
-    let expected = (verdict.signature.as_deref(), verdict.fingerprint);
-    let (by, aim, forks) = (verdict.strategy, verdict.aim.as_deref(), &verdict.forks);
-    if by == Strategy::Uniform && aim.is_none() && forks.is_empty() && scenario.like.is_none() {
-        let text = text_of(scenario).map_err(|why| session.broken(why))?;
-        return write(session, file, scenario, &text, verdict.seed, expected);
+    let &Verdict { seed, fingerprint, strategy, ref aim, ref forks, .. } = verdict;
+    let expected = Expected { seed, signature: verdict.signature.as_deref(), fingerprint };
+    if strategy == Strategy::Uniform && aim.is_none() && forks.is_empty() && scenario.like.is_none() {
+        return write(session, file, scenario, &text_of(scenario)?, expected);
     }
     // The file alone does not describe this run, so the recording holds the scenario as the strategy changed it.
-    let explored = again(scenario, session.registry, verdict.seed, by, aim, forks);
-    let explored = explored.map_err(|error| session.refused(error))?;
+    let explored = again(scenario, session.registry, seed, strategy, aim.as_deref(), forks).map_err(Error::usage)?;
     let text = scenario::file::write::write(&explored, &Comments::default());
-    write(session, file, &explored, &text, verdict.seed, expected)
+    write(session, file, &explored, &text, expected)
 }
 
 /// Writes a recording of a shrunk failure; `out` is the shrunk scenario's file.
-pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: Option<&Path>) -> Result<(), Exit> {
+pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: Option<&Path>) -> Result<(), Error> {
     let mut scenario = shrunk.scenario.clone();
     if let Some(out) = out {
         scenario.path = out.to_string_lossy().replace('\\', "/");
     }
-    write(session, file, &scenario, &shrunk.text, shrunk.seed, (Some(&shrunk.signature), None))
+    let expected = Expected { seed: shrunk.seed, signature: Some(&shrunk.signature), fingerprint: None };
+    write(session, file, &scenario, &shrunk.text, expected)
 }
 
 /// Reads a scenario's text again. Fails if the file has changed since it was loaded.
-fn text_of(scenario: &Scenario) -> Result<String, String> {
+fn text_of(scenario: &Scenario) -> Result<String, Error> {
     let path = &scenario.path;
-    let text =
-        input::source(path).map_err(|error| format!("cannot read {path} for the recording: {}", error.reason()))?;
-    if xxh3_64(text.as_bytes()) == scenario.hash {
-        Ok(text)
-    } else {
-        Err(format!("{path} has changed while it ran: run it again with --record"))
-    }
+    let why = match input::source(path) {
+        Ok(text) if xxh3_64(text.as_bytes()) == scenario.hash => return Ok(text),
+        Ok(_) => format!("{path} has changed while it ran: run it again with --record"),
+        Err(error) => format!("cannot read {path} for the recording: {}", error.reason()),
+    };
+    Err(Error::infrastructure(why))
 }
 
 /// Records a run and writes the recording. Fails unless the run ends with the `expected` signature and fingerprint.
@@ -60,34 +69,29 @@ fn write(
     file: &Path,
     scenario: &Scenario,
     text: &str,
-    seed: u64,
-    expected: (Option<&str>, Option<u64>),
-) -> Result<(), Exit> {
-    let recording = Recording::make(scenario, text, session.registry, seed).map_err(|error| session.refused(error))?;
-    let same = recording.signature.as_deref() == expected.0
-        && expected.1.is_none_or(|fingerprint| fingerprint == recording.fingerprint);
+    expected: Expected<'_>,
+) -> Result<(), Error> {
+    let Expected { seed, signature, fingerprint } = expected;
+    let recording = Recording::make(scenario, text, session.registry, seed).map_err(Error::usage)?;
+    let same = recording.signature.as_deref() == signature
+        && fingerprint.is_none_or(|fingerprint| fingerprint == recording.fingerprint);
     // The fingerprint leaves out some values of marks, which a replay compares.
-    let replayed =
-        run::run(scenario, session.registry, seed, recording::KEEP).map_err(|error| session.refused(error))?;
+    let replayed = run::run(scenario, session.registry, seed, recording::KEEP).map_err(Error::usage)?;
     let divergence = recording.divergence(scenario, &replayed);
     if !same || divergence.is_some() {
         let path = &scenario.path;
-        session.console.note(format!(
-            "error: seed {seed} of {path} went another way when it was recorded: check it with \
+        let mut lines = vec![format!(
+            "seed {seed} of {path} ran differently when it was recorded: check it with \
              `stormproof run {path} --seed {seed} --check-determinism`"
-        ));
+        )];
         if let Some(divergence) = divergence {
-            session.console.note(divergence.lines().join("\n"));
+            lines.extend(divergence.lines());
         }
-        return Err(Exit::NotDeterministic);
+        return Err(Error::NotDeterministic(lines.join("\n")));
     }
-    let bytes = recording.encode().map_err(|error| session.refused(format!("cannot be recorded: {error}")))?;
-    session.write(file, &bytes)?;
-    let (events, samples, size) = (recording.events, recording.samples.all.len(), bytes.len().div_ceil(1024));
-    session.console.note(format!(
-        "recorded {samples} of {} in {} ({size} KiB)",
-        counted(events, "event"),
-        file.display()
-    ));
+    let bytes = recording.encode().map_err(|error| Error::usage(format!("cannot be recorded: {error}")))?;
+    write_file(file, &bytes)?;
+    let samples = format!("{} of {}", recording.samples.all.len(), counted(recording.events, "event"));
+    session.console.note(format!("recorded {samples} in {} ({} KiB)", file.display(), bytes.len().div_ceil(1024)));
     Ok(())
 }

@@ -2,12 +2,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "recordings are files of whoever asks for their replay")]
 
-use super::{Outcome, Session, run};
+use super::{Error, Outcome, Session, run};
 use crate::console::Tone;
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
-use scenario::exit::Exit;
 use scenario::file::Scenario;
 use scenario::run::Keep;
 use scenario::token::Token;
@@ -37,8 +36,10 @@ pub struct ReplayArgs {
     until: Option<u64>,
 }
 
-/// What the earlier run found.
+/// The earlier run and its result.
 struct Earlier {
+    scenario: Scenario,
+    seed: u64,
     /// The digest of its signature; `None` for a run that passed.
     signature: Option<u32>,
     fingerprint: Option<u64>,
@@ -47,25 +48,24 @@ struct Earlier {
 /// Repeats a run and compares the results; for a recording, event by event.
 pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let what = &args.token_or_file;
-    if is_of_node(what) {
+    if first_bytes(what).is_some_and(|start| start.starts_with(OF_NODE)) {
         return of_node(session, args);
     }
     if args.until.is_some() {
-        return Err(
-            session.refused("--until is for the recording of a real node; `debug` steps through a simulated run")
-        );
+        return Err(Error::usage("--until is for the recording of a real node; `debug` steps through a simulated run"));
     }
-    let recording = read(session, what)?;
-    let (scenario, seed, earlier) = match &recording {
+    let recording = read(what)?;
+    let earlier = match &recording {
         Some(recording) => recorded(session, recording)?,
         None => find(session, what)?,
     };
+    let Earlier { ref scenario, seed, .. } = earlier;
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
     // The plan of a shrunk file would only repeat that file.
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
-    let finished = run::one(session, &scenario, seed, is_quiet, keep)?;
+    let finished = run::one(session, scenario, seed, is_quiet, keep)?;
     let verdict = &finished.verdict;
-    let divergence = recording.as_ref().and_then(|recording| recording.divergence(&scenario, &finished));
+    let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished));
     let (word, sentence) = compare(&earlier, verdict);
     if args.json {
         let mut object = verdict.object();
@@ -88,24 +88,15 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         }
         _ => {}
     }
-    match (&recording, divergence) {
-        (_, Some(divergence)) => {
-            divergence.lines().into_iter().for_each(|line| console.say_as(Tone::Doubtful, line));
+    if let Some(divergence) = divergence {
+        for line in divergence.lines() {
+            console.say_as(Tone::Doubtful, line);
         }
-        (Some(Recording { samples, events, .. }), None) => {
-            let samples = samples.all.len();
-            console.say(format!(
-                "the run is the recorded one, event by event: {samples} of {} compared",
-                counted(events, "event")
-            ));
-        }
-        (None, None) => {}
+    } else if let Some(Recording { samples, events, .. }) = &recording {
+        let compared = format!("{} of {}", samples.all.len(), counted(events, "event"));
+        console.say(format!("the run is the recorded one, event by event: {compared} compared"));
     }
     Ok(verdict.exit)
-}
-
-fn is_of_node(file: &str) -> bool {
-    first_bytes(file).is_some_and(|start| start.starts_with(OF_NODE))
 }
 
 /// Enough of a file to tell its kind.
@@ -120,38 +111,39 @@ fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let real = session.real.ok_or_else(|| "it is of a real node: build with the feature `real`".to_owned());
     let inputs = Inputs { file: file.as_ref(), until, trace, json };
     let replayed = real.and_then(|real| real.replay(session.registry, &inputs, session.console));
-    replayed.map_err(|why| session.refused(format!("{file} cannot be replayed: {why}")))
+    replayed.map_err(|why| Error::usage(format!("{file} cannot be replayed: {why}")))
 }
 
 /// Reads a recording; `None` if `what` is a token or a scenario file.
-fn read(session: &mut Session<'_, '_>, what: &str) -> Result<Option<Recording>, Exit> {
+fn read(what: &str) -> Result<Option<Recording>, Error> {
     if Token::is_one(what) || !first_bytes(what).is_some_and(|start| Recording::is_one(what, &start)) {
         return Ok(None);
     }
-    let bytes = input::bytes(what, RECORDING_BYTES_MAX).map_err(|error| session.refused(error))?;
-    let refused = |why| session.refused(format!("{what} is no recording that can be replayed: {why}"));
+    let bytes = input::bytes(what, RECORDING_BYTES_MAX).map_err(Error::usage)?;
+    let refused = |why| Error::usage(format!("{what} is no recording that can be replayed: {why}"));
     Recording::decode(&bytes).map(Some).map_err(refused)
 }
 
 /// The scenario of a recording, parsed from the recorded text.
-fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<(Scenario, u64, Earlier), Exit> {
+fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
-    let scenario = Scenario::parse(path, text, session.registry).map_err(|errors| session.wrong(&errors))?;
+    let scenario = Scenario::parse(path, text, session.registry).map_err(Error::Scenario)?;
     if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
         session.console.note(format!("{path} is not what was recorded; the recorded text is run"));
     }
     let signature = signature.as_deref().map(Token::digest);
-    Ok((scenario, *seed, Earlier { signature, fingerprint: Some(*fingerprint) }))
+    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint) })
 }
 
-fn find(session: &mut Session<'_, '_>, what: &str) -> Result<(Scenario, u64, Earlier), Exit> {
+fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
     if !Token::is_one(what) {
         let scenario = session.load(what)?;
-        let (seed, signature) = (scenario.seed.unwrap_or(0), scenario.expect.signature.as_deref().map(Token::digest));
-        return Ok((scenario, seed, Earlier { signature, fingerprint: None }));
+        let seed = scenario.seed.unwrap_or(0);
+        let signature = scenario.expect.signature.as_deref().map(Token::digest);
+        return Ok(Earlier { scenario, seed, signature, fingerprint: None });
     }
     let (scenario, Token { seed, signature, fingerprint, .. }) = session.named(what)?;
-    Ok((scenario, seed, Earlier { signature, fingerprint: Some(fingerprint) }))
+    Ok(Earlier { scenario, seed, signature, fingerprint: Some(fingerprint) })
 }
 
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's

@@ -1,9 +1,8 @@
 //! `stormproof run` in the simulator.
 
-use super::{Outcome, Session, real_run, record};
+use super::{Error, Outcome, Session, real_run, record};
 use crate::show;
 use clap::Args;
-use contract::Time;
 use explain::determinism;
 use scenario::engine::Phase;
 use scenario::run::{self, Finished, Keep};
@@ -42,7 +41,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
         return real_run::run(session, args.what, args.json);
     }
     if !args.what.engine.is_empty() {
-        return Err(session.refused("--engine is for real runs: add --real"));
+        return Err(Error::usage("--engine is for real runs: add --real"));
     }
     let scenario = session.load(&args.what.file)?;
     let seed = args.what.seed.or(scenario.seed).unwrap_or(0);
@@ -50,7 +49,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     let mut verdict = finished.verdict.clone();
     if args.check_determinism {
         let difference = determinism::difference(&scenario, session.registry, seed);
-        if let Some(difference) = difference.map_err(|error| session.refused(error))? {
+        if let Some(difference) = difference.map_err(Error::usage)? {
             verdict = verdict.not_deterministic(difference);
         }
     }
@@ -58,10 +57,16 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     if args.check_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
     }
-    if let Some(defect) = scenario.expect.defect.as_ref().filter(|_| !args.json && !verdict.failed()) {
+    if !args.json
+        && !verdict.failed()
+        && let Some(defect) = scenario.expect.defect
+    {
         session.console.say(format!("this seed did not trigger the planted defect {defect}; `sweep` tries many seeds"));
     }
-    let recorded = args.record.iter().try_for_each(|file| record::failure(session, file, &scenario, &finished.verdict));
+    let recorded = match &args.record {
+        Some(file) => record::failure(session, file, &scenario, &finished.verdict),
+        None => Ok(()),
+    };
     if !args.json {
         session.console.say(format!("replay: {}", verdict.replay()));
     }
@@ -75,8 +80,8 @@ pub fn one(
     seed: u64,
     is_quiet: bool,
     keep: Keep,
-) -> Result<Finished, Exit> {
-    let drawn = draw::draw(scenario, seed, keep.trace, keep.narrate).map_err(|error| session.refused(error))?;
+) -> Result<Finished, Error> {
+    let drawn = draw::draw(scenario, seed, keep.trace, keep.narrate).map_err(Error::usage)?;
     let mut engine = run::checked(scenario, session.registry, &drawn);
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
@@ -88,8 +93,8 @@ pub fn one(
             Phase::Storm(until) | Phase::Calm(until)
                 if !is_quiet && session.console.live && slice % SHOW_EVERY == 0 =>
             {
-                let (now, events): (Time, u64) = (engine.world().now(), engine.world().events());
-                session.console.note(format!("{now} of at most {until}, {}", counted(events, "event")));
+                let events = counted(engine.world().events(), "event");
+                session.console.note(format!("{} of at most {until}, {events}", engine.world().now()));
             }
             _ => {}
         }
@@ -105,7 +110,7 @@ pub fn report(session: &mut Session<'_, '_>, finished: &Finished, verdict: &Verd
     }
     let lines = if trace || verdict.failed() { finished.world.trace() } else { Vec::new() };
     if trace {
-        lines.iter().for_each(|line| session.console.say(determinism::line(line)));
+        session.console.say_all(lines.iter().map(determinism::line));
         session.console.say("");
     }
     show::verdict(session.console, verdict, &lines);

@@ -1,15 +1,12 @@
 //! `stormproof shrink`: reduces a failing run to the smallest scenario file that fails the same way.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
-
-use super::{ChosenRun, Outcome, Session, destinations, record};
+use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, write_file};
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
 use scenario::units::counted;
 use scenario::{Exit, Scenario, parallel, units};
 use search::shrink::{self, Annotated, Options, Progress, Shrunk};
-use search::sweep::interrupt::Interrupt;
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -43,7 +40,7 @@ pub struct ShrinkArgs {
 pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     let (scenario, seed) = chosen(session, args)?;
     let options = Options { time: Some(args.time), jobs: parallel::threads(args.jobs), effort: args.effort };
-    let interrupt = Interrupt::listen().map_err(|error| session.broken(format!("cannot handle Ctrl-C: {error}")))?;
+    let interrupt = listen_for_interrupt()?;
     let started = Instant::now();
     let console = &mut *session.console;
     // A terminal gets no progress from a search that ends within a second. A log gets it from the start.
@@ -57,7 +54,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     let result = shrink::until(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
     let Annotated { shrunk, stall } = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
-        refusal.exit
+        Error::Reported(refusal.exit)
     })?;
     if let Some(stall) = stall {
         session.console.note(stall);
@@ -65,7 +62,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     if let Some(path) = &args.out {
         // The disk may have filled up during the search.
         let rescue = format!("the shrunk scenario:\n{}", shrunk.text);
-        session.write(path, shrunk.text.as_bytes()).inspect_err(|_| session.console.note(rescue))?;
+        write_file(path, shrunk.text.as_bytes()).inspect_err(|_| session.console.note(rescue))?;
     }
     if let Some(file) = &args.record {
         record::shrunk(session, file, &shrunk, args.out.as_deref())?;
@@ -75,12 +72,12 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
 }
 
 /// Loads the run. A file that `shrink` wrote may be shrunk further in place; no other input may be overwritten.
-fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Exit> {
+fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Error> {
     session.destinations.retain(|path| Some(path) != args.out.as_ref());
     let (scenario, seed) = session.chosen(&args.run)?;
     if scenario.saved_seed().is_none() || scenario.like.is_some() {
         session.destinations.extend(args.out.clone());
-        destinations::sources(&scenario).try_for_each(|file| session.protect(file))?;
+        session.protect(&scenario)?;
     }
     Ok((scenario, seed))
 }
@@ -113,33 +110,29 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, s
     let Some(file) = file else {
         // Only the scenario goes to standard output, so that it can be piped.
         console.say(shrunk.text.trim_end());
-        summary(shrunk, elapsed).into_iter().for_each(|line| console.note(line));
-        return;
+        return console.note(summary(shrunk, elapsed).join("\n"));
     };
-    for line in summary(shrunk, elapsed) {
-        console.say(line);
-    }
+    console.say_all(summary(shrunk, elapsed));
     if shrunk.minimal {
         console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
-        console.say_as(
-            Tone::Doubtful,
-            "not certified: the search was stopped, and this is the smallest so far (see --time)",
-        );
+        let line = "not certified: the search was stopped, and this is the smallest so far (see --time)";
+        console.say_as(Tone::Doubtful, line);
     }
     console.say(format!("wrote {file}, a regression test for `explain`, `debug` and `replay`"));
 }
 
 /// The signature, and the sizes before and after, one per line.
 fn summary(shrunk: &Shrunk, elapsed: Duration) -> Vec<String> {
-    let mut lines = vec![format!("{}", shrunk.signature), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
+    let mut lines = vec![shrunk.signature.clone(), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
     for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
         if before > 0 || after > 0 {
             lines.push(format!("{name:<14} {before:>10} {after:>10}"));
         }
     }
     let time = |nanos: u64| Time(nanos).to_string();
-    let (before, after) = (time(shrunk.before.virtual_time), time(shrunk.after.virtual_time));
+    let before = time(shrunk.before.virtual_time);
+    let after = time(shrunk.after.virtual_time);
     lines.push(format!("{:<14} {before:>10} {after:>10}", "virtual time"));
     lines.push(format!("{} in {:.1} s", counted(shrunk.runs, "run"), elapsed.as_secs_f64()));
     lines

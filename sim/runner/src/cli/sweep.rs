@@ -1,7 +1,7 @@
 //! `stormproof sweep`: runs many seeds, groups their failures, writes files and prints replay commands.
 
-use super::progress::{Progress, bar};
-use super::{Outcome, Pace, Session, destinations, record};
+use super::progress::Progress;
+use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, write_file};
 use crate::console::{Console, Tone};
 use crate::show;
 use clap::Args;
@@ -12,13 +12,12 @@ use scenario::file::Scenario;
 use scenario::program;
 use scenario::units::counted;
 use search::shrink;
-use search::sweep::findings::{self, FINDINGS_MAX};
+use search::sweep::findings::{self, FINDINGS_MAX, Finding};
 use search::sweep::interrupt::Interrupt;
-use search::sweep::journal::{self, Past};
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
 use search::sweep::tally::{Counts, Tally};
-use search::sweep::{self, changed, folder, night, reach, reports};
+use search::sweep::{self, changed, folder, journal, night, reach, reports};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
@@ -67,66 +66,79 @@ pub struct SweepArgs {
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut scenarios = prepare(session, args)?;
-    let interrupt = session.interrupt()?;
+    let interrupt = listen_for_interrupt()?;
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
     if let Some(files) = &options.changed {
-        options.portions = changed::choose(&mut scenarios, files).map_err(|why| session.refused(why))?;
+        options.portions = changed::choose(&mut scenarios, files).map_err(Error::usage)?;
         say_portions(session, &options.portions);
     }
     let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
     if let Some(url) = &options.queue {
         options.posting = Some(Posting { queue: session.queue(url)?, header: header.clone() });
     }
-    let (past, results) = results(args, &header).map_err(|why| session.refused(why))?;
-    let (pace, bar) = (Pace::start(), session.console.live.then(bar).flatten());
-    let flushed = pace.started;
-    let (console, first) = (&mut *session.console, String::new());
-    let mut progress = Progress { console, pace, bar, flushed, results, json: args.json, first };
-    let swept = sweep::sweep(&scenarios, session.registry, &options, past, &mut progress);
-    let ended = progress.end().map_err(|error| format!("cannot write results: {error}"));
-    let swept = swept.and_then(|tallies| Ok((tallies, ended?)));
-    let (tallies, wall) = swept.map_err(|why| session.broken(why))?;
-    let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
-    let kept = keep(session, args, &scenarios, &tallies, &interrupt).and_then(|()| learn(session, args, &tallies));
-    let kept = kept.and_then(|()| match &args.out {
-        Some(folder) if !options.interrupted.load(Relaxed) => {
-            night::write(folder, reports::json(&tallies, wall, exit), &tallies, &findings::all(&scenarios, &tallies))?;
-            session.console.note(format!("wrote {}", folder.join(journal::INDEX).display()));
-            Ok(())
+    let mut progress = Progress::new(session.console);
+    let mut past = None;
+    match &args.out {
+        Some(folder) if args.resume => {
+            let (earlier, results) = journal::resume(folder, &header).map_err(Error::usage)?;
+            past = earlier;
+            progress.results = Some(results);
         }
-        _ => Ok(()),
-    });
-    report(session, args, &tallies, wall, exit);
-    if options.interrupted.load(Relaxed) {
-        how_to_go_on(session, args);
+        Some(folder) => progress.results = Some(journal::begin(folder, &header).map_err(Error::usage)?),
+        None => {}
     }
-    let kept = kept.map_err(|why| session.broken(why));
-    let written = kept.and(write_reports(session, args, &tallies));
-    Ok(written.map_or_else(|broken| exit.or_graver(broken), |()| exit))
+    progress.json = args.json;
+    progress.show_bar();
+    let tallies =
+        sweep::sweep(&scenarios, session.registry, &options, past, &mut progress).map_err(Error::infrastructure)?;
+    let wall = progress.end().map_err(|error| Error::infrastructure(format!("cannot write results: {error}")))?;
+    let mut exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
+    let swept = Swept { findings: findings::all(&scenarios, &tallies), tallies: &tallies, wall, exit };
+    // A sweep may have taken hours, so a file that cannot be written must not cost the report or the CI files.
+    let saved = save(session, args, &swept, &interrupt);
+    report(session, args, &swept);
+    if interrupt.asked.load(Relaxed) {
+        say_how_to_resume(session, args);
+    }
+    let junit = args.junit.as_ref().map_or(Ok(()), |path| write_file(path, reports::junit(&tallies).as_bytes()));
+    for result in [saved, junit, report_to_github(session, args, &tallies)] {
+        if let Err(error) = result {
+            exit = exit.or_graver(session.report(error));
+        }
+    }
+    Ok(exit)
+}
+
+/// The results of a sweep.
+struct Swept<'a> {
+    tallies: &'a [Tally],
+    findings: Vec<Finding<'a>>,
+    wall: Duration,
+    exit: Exit,
 }
 
 /// Loads the scenarios, and checks that all results can be written without destroying one of them.
-fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenario>, Exit> {
+fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenario>, Error> {
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
-    for folder in [&args.out, &failures, &args.save_regressions].into_iter().flatten() {
-        let why = |error| format!("cannot write results to {}: {error}; name another folder", folder.display());
-        output::check_folder(folder).map_err(|error| session.refused(why(error)))?;
+    for folder in [&args.out, &failures, &args.save_regressions] {
+        check_folder(folder.as_deref())?;
     }
     if let Some(out) = &args.out {
-        let names = [journal::HEADER, journal::RESULTS, journal::SUMMARY, journal::INDEX, night::NIGHTS];
-        names.iter().try_for_each(|name| session.reserve(&out.join(name)))?;
-        night::read(&out.join(night::NIGHTS)).map_err(|why| session.broken(why))?;
+        for name in [journal::HEADER, journal::RESULTS, journal::SUMMARY, journal::INDEX, night::NIGHTS] {
+            session.reserve(&out.join(name))?;
+        }
+        night::read(&out.join(night::NIGHTS)).map_err(Error::infrastructure)?;
     }
     let scenarios = session.load_all(&args.paths)?;
     let mut inputs = scenarios.iter().flat_map(destinations::sources);
     if let Some(input) = args.out.as_ref().and_then(move |out| inputs.find(|input| folder::would_remove(out, input))) {
         let remedy = "copy it elsewhere, or name another folder with --out";
-        return Err(session.refused(format!("the sweep would delete its input {}: {remedy}", input.display())));
+        return Err(Error::usage(format!("the sweep would delete its input {}: {remedy}", input.display())));
     }
     if args.options.learn {
         for file in scenarios.iter().map(|scenario| reach::file(&scenario.path)) {
             let why = |error| format!("cannot write {}: {error}; leave out --learn", file.display());
-            output::check(&file).map_err(|error| session.broken(why(error)))?;
+            output::check(&file).map_err(|error| Error::infrastructure(why(error)))?;
         }
     }
     Ok(scenarios)
@@ -139,83 +151,82 @@ fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {
     }
 }
 
-/// The results so far, if a sweep is resumed, and the file for new results.
-fn results(args: &SweepArgs, header: &serde_json::Value) -> Result<(Option<Past>, Option<impl Write + use<>>), String> {
-    let Some(folder) = &args.out else { return Ok((None, None)) };
-    if args.resume {
-        return journal::resume(folder, header).map(|(past, out)| (past, Some(out)));
-    }
-    journal::begin(folder, header).map(|out| (None, Some(out)))
-}
-
-/// Shrinks and explains the first failure of each signature, if it is to be saved.
-fn keep(
+/// Writes the recording, the failures, `reach.txt` and the summary, as far as the flags ask for them.
+fn save(
     session: &mut Session<'_, '_>,
     args: &SweepArgs,
-    scenarios: &[Scenario],
-    tallies: &[Tally],
+    swept: &Swept<'_>,
     interrupt: &Interrupt,
-) -> Result<(), String> {
-    let findings = findings::all(scenarios, tallies);
+) -> Result<(), Error> {
+    let &Swept { tallies, ref findings, wall, exit } = swept;
     if let (Some(file), Some(first)) = (&args.record, findings.iter().find(|finding| finding.repeats()))
-        && record::failure(session, file, first.scenario, first.verdict).is_err()
+        && let Err(error) = record::failure(session, file, first.scenario, first.verdict)
     {
-        return Err(format!("the first failure is not in {}", file.display()));
+        session.report(error);
+        return Err(Error::infrastructure(format!("the first failure was not recorded in {}", file.display())));
     }
-    let folder = args.out.as_ref().map(|out| out.join(journal::FAILURES));
-    if folder.is_none() && args.save_regressions.is_none() {
-        return Ok(());
+    if findings.len() > FINDINGS_MAX && (args.out.is_some() || args.save_regressions.is_some()) {
+        let all = findings.len();
+        session.console.note(format!("{all} signatures: only the first {FINDINGS_MAX} are shrunk and kept"));
     }
-    let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
-    if findings.len() > FINDINGS_MAX {
-        let (all, kept) = (findings.len(), FINDINGS_MAX);
-        session.console.note(format!("{all} signatures: only the first {kept} are shrunk and kept"));
+    for finding in findings.iter().take(FINDINGS_MAX).take_while(|_| !interrupt.asked.load(Relaxed)) {
+        save_finding(session, args, finding)?;
     }
-    for finding in findings.iter().take(FINDINGS_MAX) {
-        if interrupt.asked.load(Relaxed) {
-            return Ok(());
-        }
-        let wanted = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
-        if folder.is_none() && wanted.is_none() {
-            continue;
-        }
-        session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
-        let minimal = finding.minimal(folder.as_deref(), session.registry, &options);
-        if let Some(folder) = &folder {
-            finding.write(folder, &minimal, session.registry, &|subject| Tracee::of_this(vec![subject]))?;
-            session.console.note(format!("kept in {}", folder.join(finding.name()).display()));
-        }
-        let Some(folder) = wanted else { continue };
-        let note = match &minimal {
-            Ok(text) => match finding.save(folder, text, session.registry)? {
-                Some(path) => format!("saved {}", path.display()),
-                None => format!("{} has it already", folder.display()),
-            },
-            Err(why) => format!("no regression saved: {why}"),
-        };
-        session.console.note(note);
+    if args.options.learn {
+        learn(session.console, tallies)?;
+    }
+    // The summary marks the sweep as finished, so it comes last.
+    if !interrupt.asked.load(Relaxed)
+        && let Some(folder) = &args.out
+    {
+        night::write(folder, reports::json(tallies, wall, exit), tallies, findings).map_err(Error::infrastructure)?;
+        session.console.note(format!("wrote {}", folder.join(journal::INDEX).display()));
     }
     Ok(())
 }
 
-/// Keeps what the scenarios reached, if that was asked for.
-fn learn(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), String> {
-    for tally in tallies.iter().filter(|_| args.options.learn) {
-        session.console.note(match tally.is_typical() {
-            true => format!(
-                "{}: {} of {}",
-                reach::learn(tally)?.display(),
-                counted(tally.reached.len(), "mark"),
-                tally.path
-            ),
-            false => format!("nothing learned from {}: that takes a whole sweep without failures", tally.path),
+/// Shrinks and explains a failure for `--out` and `--save-regressions`.
+fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Finding<'_>) -> Result<(), Error> {
+    let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
+    let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
+    if failures.is_none() && regressions.is_none() {
+        return Ok(());
+    }
+    session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
+    let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
+    let minimal = finding.minimal(failures.as_deref(), session.registry, &options);
+    if let Some(folder) = &failures {
+        let tracee = |subject| Tracee::of_this(vec![subject]);
+        finding.write(folder, &minimal, session.registry, &tracee).map_err(Error::infrastructure)?;
+        session.console.note(format!("kept in {}", folder.join(finding.name()).display()));
+    }
+    if let Some(folder) = regressions {
+        session.console.note(match &minimal {
+            Ok(text) => match finding.save(folder, text, session.registry).map_err(Error::infrastructure)? {
+                Some(path) => format!("saved {}", path.display()),
+                None => format!("{} has it already", folder.display()),
+            },
+            Err(why) => format!("no regression saved: {why}"),
         });
     }
     Ok(())
 }
 
+/// Writes the marks that the scenarios reached to `reach.txt`.
+fn learn(console: &mut Console<'_>, tallies: &[Tally]) -> Result<(), Error> {
+    for tally in tallies {
+        if tally.is_typical() {
+            let file = reach::learn(tally).map_err(Error::infrastructure)?;
+            console.note(format!("{}: {} of {}", file.display(), counted(tally.reached.len(), "mark"), tally.path));
+        } else {
+            console.note(format!("nothing learned from {}: --learn needs a whole sweep without failures", tally.path));
+        }
+    }
+    Ok(())
+}
+
 /// Prints how to resume after Ctrl-C.
-fn how_to_go_on(session: &mut Session<'_, '_>, args: &SweepArgs) {
+fn say_how_to_resume(session: &mut Session<'_, '_>, args: &SweepArgs) {
     if args.out.is_none() {
         session.console.note("interrupted: a sweep with --out DIR can be resumed");
         return;
@@ -225,7 +236,8 @@ fn how_to_go_on(session: &mut Session<'_, '_>, args: &SweepArgs) {
     session.console.note(format!("interrupted; go on with: {command}{resume}"));
 }
 
-fn report(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally], wall: Duration, exit: Exit) {
+fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {
+    let &Swept { tallies, wall, exit, .. } = swept;
     if args.json {
         session.console.say(reports::json(tallies, wall, exit));
         return;
@@ -234,13 +246,13 @@ fn report(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally], wa
     let is_brief = |tally: &Tally| has_found_its_defect(tally) && !args.options.all;
     for tally in tallies {
         if is_brief(tally) {
-            show_find(session, tally);
+            show_find(session.console, tally);
         } else {
-            show_tally(session, tally);
+            show_tally(session.console, tally);
         }
     }
     if !matches!(tallies, [only] if is_brief(only)) {
-        show_totals(session, tallies, wall, exit);
+        show_totals(session.console, tallies, wall, exit);
     }
     for (_, group) in tallies.iter().flat_map(Tally::failures) {
         session.console.say(format!("replay: {}", group.first.replay()));
@@ -252,8 +264,7 @@ fn has_found_its_defect(tally: &Tally) -> bool {
 }
 
 /// Prints which oracle caught a planted defect, and what it saw.
-fn show_find(session: &mut Session<'_, '_>, tally: &Tally) {
-    let console = &mut *session.console;
+fn show_find(console: &mut Console<'_>, tally: &Tally) {
     let word = console.paint(Tone::Good, format!("{FOUND:<17}"));
     console.say(format!("{word} {}  {}", tally.path, tally.title.replace(char::is_control, " ")));
     show_remarks(console, tally);
@@ -265,8 +276,7 @@ fn show_find(session: &mut Session<'_, '_>, tally: &Tally) {
     }
 }
 
-fn show_totals(session: &mut Session<'_, '_>, tallies: &[Tally], wall: Duration, exit: Exit) {
-    let console = &mut *session.console;
+fn show_totals(console: &mut Console<'_>, tallies: &[Tally], wall: Duration, exit: Exit) {
     let Counts { runs, events, faults, coverage } = Counts::sum(tallies);
     console.say("");
     show::counts(console, faults.into_iter(), &coverage);
@@ -274,15 +284,11 @@ fn show_totals(session: &mut Session<'_, '_>, tallies: &[Tally], wall: Duration,
     let word = console.paint(show::tone(exit), if has_found_all { FOUND.to_owned() } else { exit.headline() });
     let seconds = wall.as_secs_f64();
     let per_second = runs as f64 / seconds.max(1e-9);
-    console.say(format!(
-        "{word}  {} in {seconds:.1} s ({per_second:.0} a second), {}",
-        counted(runs, "run"),
-        counted(events, "event")
-    ));
+    let runs = counted(runs, "run");
+    console.say(format!("{word}  {runs} in {seconds:.1} s ({per_second:.0} a second), {}", counted(events, "event")));
 }
 
-fn show_tally(session: &mut Session<'_, '_>, tally: &Tally) {
-    let console = &mut *session.console;
+fn show_tally(console: &mut Console<'_>, tally: &Tally) {
     let (exit, _) = tally.outcome();
     let headline = if has_found_its_defect(tally) { FOUND.to_owned() } else { exit.headline() };
     let word = console.paint(show::tone(exit), format!("{headline:<17}"));
@@ -306,17 +312,15 @@ fn show_remarks(console: &mut Console<'_>, tally: &Tally) {
     }
 }
 
-fn write_reports(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), Exit> {
-    let junit = args.junit.iter().try_for_each(|path| session.write(path, reports::junit(tallies).as_bytes()));
-    if args.github {
-        session.annotations = reports::github_annotations(tallies);
-        if let Some(path) = &args.github_summary {
-            // Appends, because earlier steps of the job may have written there.
-            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-            let file = folder.and_then(|()| std::fs::OpenOptions::new().create(true).append(true).open(path));
-            let written = file.and_then(|mut file| file.write_all(reports::github_summary(tallies).as_bytes()));
-            written.map_err(|error| session.broken(format!("cannot write {}: {error}", path.display())))?;
-        }
+fn report_to_github(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), Error> {
+    if !args.github {
+        return Ok(());
     }
-    junit
+    session.annotations = reports::github_annotations(tallies);
+    let Some(path) = &args.github_summary else { return Ok(()) };
+    let unwritable = |error| Error::infrastructure(format!("cannot write {}: {error}", path.display()));
+    path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(unwritable)?;
+    // Appends, because earlier steps of the job may have written there.
+    let mut file = std::fs::OpenOptions::new().create(true).append(true).open(path).map_err(unwritable)?;
+    file.write_all(reports::github_summary(tallies).as_bytes()).map_err(unwritable)
 }

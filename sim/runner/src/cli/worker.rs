@@ -1,6 +1,6 @@
 //! `stormproof worker`: runs ranges of seeds that sweeps post to a queue.
 
-use super::{Outcome, Pace, Session};
+use super::{Error, Outcome, Pace, Session, listen_for_interrupt};
 use clap::Args;
 use contract::time::Duration;
 use scenario::units::counted;
@@ -27,7 +27,7 @@ pub struct WorkerArgs {
 
 /// Runs until Ctrl-C, or until it has been idle for too long.
 pub fn worker(session: &mut Session<'_, '_>, args: &WorkerArgs) -> Outcome {
-    let interrupt = session.interrupt()?;
+    let interrupt = listen_for_interrupt()?;
     let queue = session.queue(&args.queue)?;
     let worker = Worker {
         registry: session.registry,
@@ -40,7 +40,9 @@ pub fn worker(session: &mut Session<'_, '_>, args: &WorkerArgs) -> Outcome {
     };
     let url = session.secrets.hide(&args.queue);
     session.console.note(format!("waiting for ranges of seeds at {url}, {}", counted(worker.jobs, "thread")));
-    let (mut sums, mut last_note, mut pace) = (Sums::default(), String::new(), Pace::start());
+    let mut sums = Sums::default();
+    let mut last_note = String::new();
+    let mut pace = Pace::start();
     let console = &mut *session.console;
     let ended = worker.work(&mut |news| match news {
         Some(News::Note(note)) => {
@@ -58,8 +60,8 @@ pub fn worker(session: &mut Session<'_, '_>, args: &WorkerArgs) -> Outcome {
     session.console.note(sums);
     match ended {
         Ok(()) => Ok(Exit::Passed),
-        Err(Trouble::Refused(why)) => Err(session.refused(why)),
-        Err(Trouble::Lost(why)) => Err(session.broken(why)),
+        Err(Trouble::Refused(why)) => Err(Error::usage(why)),
+        Err(Trouble::Lost(why)) => Err(Error::infrastructure(why)),
     }
 }
 

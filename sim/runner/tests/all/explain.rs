@@ -249,7 +249,7 @@ fn legible(data: &Value) -> String {
                 for (part, value) in run {
                     let items = value.as_array().filter(|items| !items.is_empty());
                     match items {
-                        Some(items) => items.iter().for_each(|item| text += &format!("{key}.{part} {item}\n")),
+                        Some(items) => text.extend(items.iter().map(|item| format!("{key}.{part} {item}\n"))),
                         None => text += &format!("{key}.{part} {value}\n"),
                     }
                 }

@@ -26,7 +26,9 @@ fn assert_runs(more: &str) {
 fn limits_and_hardware() {
     let crash = "fault = [{ kind = 'process_crash', at = '5ms' }]";
     for key in ["limits.restart", "network.latency", "network.local", "disk.read", "disk.write", "disk.sync"] {
-        LONGEST.iter().for_each(|time| assert_runs(&format!("{BRIEF}{key} = {time}\n{crash}")));
+        for time in &LONGEST {
+            assert_runs(&format!("{BRIEF}{key} = {time}\n{crash}"));
+        }
     }
     assert_runs(&format!("limits.safety = {0}\nlimits.liveness = {0}", LONGEST[0]));
     assert_runs(&format!("{BRIEF}disk.capacity = '0B..{}B'\ndisk.inodes = '1..{}'", u64::MAX, i64::MAX));

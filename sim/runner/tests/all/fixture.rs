@@ -419,25 +419,23 @@ pub fn command(registry: &Registry, args: &[&str]) -> Printed {
     let out = String::from_utf8(out).unwrap();
     if args.contains(&"--json") {
         let schema = if args[0] == "explore" { "sweep" } else { args[0] };
-        out.lines()
-            .filter(|line| line.starts_with(['{', '[']))
-            .for_each(|line| runner::outputs::check(schema, line).unwrap());
+        for line in out.lines().filter(|line| line.starts_with(['{', '['])) {
+            runner::outputs::check(schema, line).unwrap();
+        }
     }
     Printed { exit, out, err: String::from_utf8(err).unwrap() }
 }
 
 /// A temporary folder for one test, removed at its end.
-pub struct Folder(std::path::PathBuf);
+pub struct Folder(tempfile::TempDir);
 
 impl Folder {
     pub fn new(test: &str) -> Folder {
-        let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{test}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        Folder(tempfile::TempDir::with_prefix_in(test, env!("CARGO_TARGET_TMPDIR")).unwrap())
     }
 
     pub fn path(&self, name: &str) -> String {
-        self.0.join(name).to_str().unwrap().to_owned()
+        self.0.path().join(name).to_str().unwrap().to_owned()
     }
 
     /// Writes a scenario file and returns its path.
@@ -446,12 +444,6 @@ impl Folder {
         let path = self.path(name);
         std::fs::write(&path, text).unwrap();
         path
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 

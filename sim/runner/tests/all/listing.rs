@@ -53,7 +53,9 @@ fn with(make: fn() -> Box<dyn Oracle>) -> Registry {
 fn run(registry: &Registry, file: &str, seed: u64) -> (Exit, serde_json::Value) {
     let printed = command(registry, &["run", file, "--json", "--seed", &seed.to_string()]);
     let mut verdict: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
-    ["scenario", "replay"].into_iter().for_each(|key| drop(verdict[key].take()));
+    for key in ["scenario", "replay"] {
+        verdict[key].take();
+    }
     (printed.exit, verdict)
 }
 

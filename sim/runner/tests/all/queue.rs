@@ -11,7 +11,6 @@ use runner::Scenario;
 use runner::scenario::LoadError;
 use runner::sweep::queue::serve::{News, Trouble, Worker};
 use runner::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue};
-use runner::sweep::tally::Tally;
 use runner::sweep::{self, Options, Shard, Watcher, journal, reports};
 use runner::verdict::Verdict;
 use runner::{Exit, Registry};
@@ -176,7 +175,9 @@ type Found = Result<(Vec<String>, Value), String>;
 fn found(scenarios: &[Scenario], registry: &Registry, options: &Options) -> Found {
     let mut lines = Lines(Vec::new());
     let mut tallies = sweep::sweep(scenarios, registry, options, None, &mut lines)?;
-    tallies.iter_mut().for_each(|tally: &mut Tally| tally.wall = Duration::ZERO);
+    for tally in &mut tallies {
+        tally.wall = Duration::ZERO;
+    }
     Ok((lines.0, reports::json(&tallies, Duration::ZERO, Exit::Passed)))
 }
 

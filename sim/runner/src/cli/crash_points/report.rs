@@ -25,17 +25,12 @@ pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
         Background::Drawn => "drawn: those that the seed draws stay on, its crashes too",
     };
     console.row("faults", faults);
-    let (verdict, found) = (&base.verdict, &base.boundaries);
-    let run =
-        format!("{} in {}, {}", verdict.exit.word(), Time(verdict.virtual_time), counted(verdict.events, "event"));
-    console.row("base run", run);
-    let (count, effects, shared) = (found.list.len(), found.effects, found.shared);
-    let places = format!(
-        "{}, on both sides of {}; {shared} shared by two effects",
-        counted(count, "boundary"),
-        counted(effects, "effect")
-    );
-    console.row("places", places);
+    let Base { verdict, boundaries, .. } = base;
+    let events = counted(verdict.events, "event");
+    console.row("base run", format!("{} in {}, {events}", verdict.exit.word(), Time(verdict.virtual_time)));
+    let count = counted(boundaries.list.len(), "boundary");
+    let effects = counted(boundaries.effects, "effect");
+    console.row("places", format!("{count}, on both sides of {effects}; {} shared by two effects", boundaries.shared));
     console.say("");
 }
 
@@ -87,7 +82,9 @@ pub fn certificate(
     let command = command(&points, base);
     let failure = certificate.failure.as_ref();
     let failure = failure.map(|failure| (&failure.verdict, narrated(base, failure, &points)));
-    let (console, variants, seconds) = (&mut *session.console, args.options.variants, wall.as_secs_f64());
+    let console = &mut *session.console;
+    let variants = args.options.variants;
+    let seconds = wall.as_secs_f64();
     if args.json {
         let mut object = object(base, exit, &command);
         let counts = |group: Group| CRASH_KINDS.into_iter().zip(group).map(|((name, _), count)| (name, json!(count)));
@@ -111,7 +108,9 @@ pub fn certificate(
     if let Some((verdict, crashes)) = failure {
         let word = console.paint(Tone::Bad, "NOT RECOVERED");
         console.say(format!("{word}  first after {}:", counted(certificate.runs, "run")));
-        crashes.into_iter().for_each(|line| console.say(format!("  {line}")));
+        for line in crashes {
+            console.say(format!("  {line}"));
+        }
         show::end(console, "  ", verdict);
     } else {
         summary(console, base, certificate, variants);
@@ -143,21 +142,16 @@ fn summary(console: &mut Console<'_>, base: &Base<'_>, certificate: &Certificate
     let all = base.boundaries.list.len() as u64;
     if certificate.cut_short {
         let word = console.paint(Tone::Doubtful, "CUT SHORT");
-        return console.say(format!(
-            "{word}  {struck} of {}, {}: no certificate",
-            counted(all, "boundary"),
-            counted(tried, "second crash")
-        ));
+        let done = format!("{struck} of {}, {}", counted(all, "boundary"), counted(tried, "second crash"));
+        return console.say(format!("{word}  {done}: no certificate"));
     }
     let word = console.paint(Tone::Good, "CERTIFIED");
     let taken_back = if *gone == 0 { String::new() } else { format!(" ({gone} taken back by drawn crashes)") };
     console.say(format!("{word}  {struck} of {} recovered{taken_back}", counted(all - gone, "boundary")));
     let how = if tried == total { "all" } else { "sampled" };
     console.say(format!("second crash in the recovery: {how} {tried} of {total}, all recovered"));
-    console.say(format!(
-        "power loss: {} of what survives wherever something was unsynced; 1 in second crashes",
-        counted(variants, "sample")
-    ));
+    let samples = counted(variants, "sample");
+    console.say(format!("power loss: {samples} of what survives wherever something was unsynced; 1 in second crashes"));
 }
 
 /// Describes each crash, with details from a narrated run.

@@ -1,7 +1,8 @@
 //! `stormproof cover`: sweeps with counters, and reports what no run reached.
 
 use super::super::progress::Progress;
-use super::{BuildArgs, Outcome, Pace, Session, check_folder};
+use super::{BuildArgs, Outcome, Session};
+use crate::cli::{Error, check_folder, listen_for_interrupt, write_file};
 use crate::console::Tone;
 use clap::Args;
 use cover::coverage::{Coverage, Gap, Totals};
@@ -55,11 +56,10 @@ pub struct CoverArgs {
 
 /// Measures or merges, and reports.
 pub fn cover(session: &mut Session<'_, '_>, args: &CoverArgs) -> Outcome {
-    args.out.iter().try_for_each(|folder| check_folder(session, folder))?;
-    let changes = args.diff.as_deref().map(checkout::changes).transpose().map_err(|why| session.refused(why))?;
+    check_folder(args.out.as_deref())?;
+    let changes = args.diff.as_deref().map(checkout::changes).transpose().map_err(Error::usage)?;
     if args.merge {
-        let coverage = merged(&args.paths).map_err(|why| session.refused(why))?;
-        return report(session, args, &coverage, changes.as_ref(), &[]);
+        return report(session, args, &merged(&args.paths)?, changes.as_ref(), &[]);
     }
     let scenarios = session.load_all(&args.paths)?;
     args.build.with_probes(session, |session, mut coverage| {
@@ -69,28 +69,26 @@ pub fn cover(session: &mut Session<'_, '_>, args: &CoverArgs) -> Outcome {
     })
 }
 
-fn merged(paths: &[String]) -> Result<Coverage, String> {
+fn merged(paths: &[String]) -> Result<Coverage, Error> {
     let load = |path: &String| {
-        Coverage::load(&if Path::new(path).is_dir() { Path::new(path).join(STORED) } else { path.into() })
+        let file = if Path::new(path).is_dir() { Path::new(path).join(STORED) } else { path.into() };
+        Coverage::load(&file).map_err(Error::usage)
     };
-    let (first, others) = paths.split_first().ok_or("name the folders to merge")?;
+    let (first, others) = paths.split_first().ok_or_else(|| Error::usage("name the folders to merge"))?;
     let mut coverage = load(first)?;
     for path in others {
-        coverage.merge(load(path)?).map_err(|why| format!("{path}: {why}"))?;
+        coverage.merge(load(path)?).map_err(|why| Error::usage(format!("{path}: {why}")))?;
     }
     Ok(coverage)
 }
 
-fn sweep(session: &mut Session<'_, '_>, args: &CoverArgs, scenarios: &[Scenario]) -> Result<Vec<Tally>, Exit> {
-    let interrupt = session.interrupt()?;
+fn sweep(session: &mut Session<'_, '_>, args: &CoverArgs, scenarios: &[Scenario]) -> Result<Vec<Tally>, Error> {
+    let interrupt = listen_for_interrupt()?;
     let &CoverArgs { ref seeds, time, shard, jobs, .. } = args;
     let interrupted = interrupt.asked.clone();
     let options = Options { seeds: seeds.clone(), time, shard, jobs, interrupted, recheck: 0, ..Options::default() };
-    let (pace, results, first) = (Pace::start(), None::<std::io::Sink>, String::new());
-    let (console, flushed) = (&mut *session.console, pace.started);
-    let mut progress = Progress { console, pace, bar: None, flushed, results, json: false, first };
-    let tallies = sweep::sweep(scenarios, session.registry, &options, None, &mut progress);
-    tallies.map_err(|why| session.broken(why))
+    let mut progress = Progress::new(session.console);
+    sweep::sweep(scenarios, session.registry, &options, None, &mut progress).map_err(Error::infrastructure)
 }
 
 fn report(
@@ -100,10 +98,11 @@ fn report(
     changes: Option<&Changes>,
     tallies: &[Tally],
 ) -> Outcome {
-    let root = changes.map(|_| cover::project::root()).transpose().map_err(|why| session.refused(why))?;
+    let root = changes.map(|_| cover::project::root()).transpose().map_err(Error::usage)?;
     let changed = changes.zip(root).map(|(changes, root)| whole.of_changes(changes, &root));
     let coverage = changed.as_ref().unwrap_or(whole);
-    let (gaps, sentence) = (coverage.gaps(), sentence(coverage, changed.is_some()));
+    let gaps = coverage.gaps();
+    let sentence = sentence(coverage, changed.is_some());
     let failures = tallies.iter().filter(|tally| !tally.is_negative()).flat_map(Tally::failures);
     let failures: Vec<_> = failures.map(|(_, group)| &group.first).collect();
     let exit = if changed.is_some() && !gaps.is_empty() { Exit::Vacuous } else { Exit::Passed };
@@ -118,18 +117,15 @@ fn report(
         say(session, coverage, &gaps, args.show);
         session.console.say(&sentence);
         for run in failures {
-            session.console.say(format!(
-                "failed: {}\nreplay: {}",
-                run.signature.as_deref().unwrap_or_default(),
-                run.replay()
-            ));
+            let signature = run.signature.as_deref().unwrap_or_default();
+            session.console.say(format!("failed: {signature}\nreplay: {}", run.replay()));
         }
     }
     if let Some(folder) = &args.out {
         let page = folder.join("coverage.html");
-        session.write(&folder.join(STORED), whole.stored().as_bytes())?;
-        session.write(&folder.join("lcov.info"), whole.lcov().as_bytes())?;
-        session.write(&page, coverage.page(&sentence).as_bytes())?;
+        write_file(&folder.join(STORED), whole.stored().as_bytes())?;
+        write_file(&folder.join("lcov.info"), whole.lcov().as_bytes())?;
+        write_file(&page, coverage.page(&sentence).as_bytes())?;
         session.console.note(format!("wrote {}", page.display()));
     }
     Ok(exit)
@@ -139,7 +135,9 @@ fn say(session: &mut Session<'_, '_>, coverage: &Coverage, gaps: &[Gap<'_>], mos
     let console = &mut *session.console;
     for gaps in gaps.chunk_by(|a, b| a.kind == b.kind) {
         console.say_as(Tone::Strong, format!("{} ({})", gaps[0].kind.heading(), gaps.len()));
-        gaps.iter().take(most).for_each(|Gap { file, line, what, .. }| console.say(format!("  {file}:{line}  {what}")));
+        for Gap { file, line, what, .. } in gaps.iter().take(most) {
+            console.say(format!("  {file}:{line}  {what}"));
+        }
         if gaps.len() > most {
             console.say(format!("  and {} more", gaps.len() - most));
         }
@@ -155,22 +153,16 @@ fn say(session: &mut Session<'_, '_>, coverage: &Coverage, gaps: &[Gap<'_>], mos
 }
 
 fn sentence(coverage: &Coverage, is_change: bool) -> String {
-    let (Totals { lines, branches, written_branches }, runs) = (coverage.totals(), coverage.runs);
-    let count = |count: usize, one: &str, many: &str| format!("{count} {}", if count == 1 { one } else { many });
+    let Totals { lines, branches, written_branches } = coverage.totals();
+    let runs = counted(coverage.runs, "run");
     match (is_change, branches.missed() + lines.missed()) {
-        (false, _) => {
-            format!(
-                "{} reached {lines} lines and {branches} branches ({written_branches} without `?`).",
-                counted(runs, "run")
-            )
-        }
+        (false, _) => format!("{runs} reached {lines} lines and {branches} branches ({written_branches} without `?`)."),
         (true, _) if lines.of + branches.of == 0 => "Your change has no instrumented code.".to_owned(),
-        (true, 0) => format!("{} reached every line and branch of your change.", counted(runs, "run")),
+        (true, 0) => format!("{runs} reached every line and branch of your change."),
         (true, _) => format!(
-            "Your change has {} that none of {} took, and {} that none reached.",
-            count(branches.missed(), "branch", "branches"),
-            counted(runs, "run"),
-            count(lines.missed(), "line", "lines")
+            "Your change has {} that none of {runs} took, and {} that none reached.",
+            counted(branches.missed(), "branch"),
+            counted(lines.missed(), "line")
         ),
     }
 }

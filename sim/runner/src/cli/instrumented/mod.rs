@@ -3,7 +3,7 @@
 mod coverage;
 mod mutants;
 
-use super::{Outcome, Pace, Session};
+use super::{Error, Outcome, Pace, Session, listen_for_interrupt, write_file};
 use clap::{Args, Subcommand};
 use cover::coverage::Coverage;
 use cover::project::{Project, Scope};
@@ -67,15 +67,13 @@ impl BuildArgs {
         &self,
         session: &mut Session<'_, '_>,
         build: impl FnOnce(&Project, &Scope, &mut dyn FnMut(&str)) -> Result<T, String>,
-    ) -> Result<(Project, T), Exit> {
-        let project = Project::open(&self.cargo).map_err(|why| session.refused(why))?;
-        let (scope, mut pace) = (Scope { only: self.only.clone(), skip: self.skip.clone() }, Pace::start());
-        for line in project.left_out(&scope) {
-            session.console.note(line);
-        }
+    ) -> Result<(Project, T), Error> {
+        let project = Project::open(&self.cargo).map_err(Error::usage)?;
+        let scope = Scope { only: self.only.clone(), skip: self.skip.clone() };
+        let mut pace = Pace::start();
         session.console.note("building an instrumented copy of the project");
         let built = build(&project, &scope, &mut |line| pace.tell(session.console, || line.to_owned()));
-        Ok((project, built.map_err(|why| session.refused(why))?))
+        Ok((project, built.map_err(Error::usage)?))
     }
 
     /// In the instrumented program, calls `work` with its probes. In any other, builds that program and repeats the
@@ -86,14 +84,14 @@ impl BuildArgs {
         work: impl FnOnce(&mut Session<'_, '_>, Coverage) -> Outcome,
     ) -> Outcome {
         if let Some(file) = std::env::var_os(PROBES) {
-            let coverage = Coverage::load(Path::new(&file)).map_err(|why| session.broken(why))?;
+            let coverage = Coverage::load(Path::new(&file)).map_err(Error::infrastructure)?;
             return work(session, coverage);
         }
         let (project, (program, coverage)) = self.build(session, cover::coverage::build)?;
         let file = project.scratch("probes.json");
-        session.write(&file, coverage.stored().as_bytes())?;
+        write_file(&file, coverage.stored().as_bytes())?;
         // Ctrl-C also reaches the child, which then reports what it has.
-        let _interrupt = session.interrupt()?;
+        let _interrupt = listen_for_interrupt()?;
         let mut child = std::process::Command::new(&program);
         child.args(&session.arguments).env(PROBES, file).stderr(Stdio::inherit());
         coverage.arm(&mut child);
@@ -101,24 +99,18 @@ impl BuildArgs {
         #[cfg(unix)]
         std::os::unix::process::CommandExt::arg0(&mut child, program::command("").trim_end());
         let output =
-            child.output().map_err(|why| session.broken(format!("cannot run {}: {why}", program.display())))?;
-        String::from_utf8_lossy(&output.stdout).lines().for_each(|line| session.console.say(line));
+            child.output().map_err(|why| Error::infrastructure(format!("cannot run {}: {why}", program.display())))?;
+        session.console.say_all(String::from_utf8_lossy(&output.stdout).lines());
         let exit = output.status.code().and_then(Exit::from_code);
-        exit.ok_or_else(|| session.broken(format!("the instrumented program ended with {}", output.status)))
+        exit.ok_or_else(|| Error::infrastructure(format!("the instrumented program ended with {}", output.status)))
     }
 }
 
-/// Checks that results can be written to a folder.
-fn check_folder(session: &mut Session<'_, '_>, folder: &Path) -> Result<(), Exit> {
-    let why = |error| format!("cannot write results to {}: {error}; name another folder", folder.display());
-    output::check_folder(folder).map_err(|error| session.refused(why(error)))
-}
-
 /// Loads scenarios in which correct code must pass.
-fn load_sound(session: &mut Session<'_, '_>, paths: &[String]) -> Result<Vec<scenario::Scenario>, Exit> {
+fn load_sound(session: &mut Session<'_, '_>, paths: &[String]) -> Result<Vec<scenario::Scenario>, Error> {
     let scenarios = session.load_all(paths)?;
     match scenarios.iter().find(|it| it.is_negative()) {
-        Some(it) => Err(session.refused(format!("{} plants a defect: name only sound scenarios", it.path))),
+        Some(it) => Err(Error::usage(format!("{} plants a defect: name only sound scenarios", it.path))),
         None => Ok(scenarios),
     }
 }

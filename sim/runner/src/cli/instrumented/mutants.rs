@@ -1,6 +1,7 @@
 //! `stormproof mutants`: makes random mistakes in the code, and measures what sweeps and `explain` make of them.
 
-use super::{BuildArgs, Outcome, Session, check_folder, load_sound};
+use super::{BuildArgs, Outcome, Session, load_sound};
+use crate::cli::{Error, check_folder, listen_for_interrupt};
 use crate::console::Tone;
 use clap::Args;
 use cover::mutants::trial::{self, NEAR, Trials};
@@ -47,7 +48,7 @@ pub struct MutantsArgs {
 
 /// Builds the mutants, tries those without an outcome, and reports.
 pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
-    args.out.iter().try_for_each(|folder| check_folder(session, folder))?;
+    check_folder(args.out.as_deref())?;
     let scenarios = load_sound(session, &args.paths)?;
     let count = args.count as usize;
     let (project, sample) = args
@@ -55,10 +56,10 @@ pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
         .build(session, |project, scope, note| cover::mutants::build(project, scope, args.seed, count, note))?;
     let folder = args.out.clone().unwrap_or_else(|| project.scratch("mutants"));
     std::fs::create_dir_all(&folder)
-        .map_err(|why| session.broken(format!("cannot make {}: {why}", folder.display())))?;
-    let basis = basis(args, &project, &scenarios).map_err(|why| session.broken(why))?;
+        .map_err(|why| Error::infrastructure(format!("cannot make {}: {why}", folder.display())))?;
+    let basis = basis(args, &project, &scenarios)?;
     let journal = Journal { file: folder.join("mutants.jsonl"), basis };
-    let interrupt = session.interrupt()?;
+    let interrupt = listen_for_interrupt()?;
     let trials = Trials {
         program: &sample.program,
         root: project.root(),
@@ -69,7 +70,7 @@ pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
         folder: &folder,
         interrupted: &interrupt.asked,
     };
-    let outcomes = try_all(session, args, &sample.mutants, &trials, &journal).map_err(|why| session.broken(why))?;
+    let outcomes = try_all(session, args, &sample.mutants, &trials, &journal)?;
     report(session, args, &sample, &outcomes);
     if outcomes.len() < sample.mutants.len() {
         session.console.note("interrupted; the same command resumes");
@@ -78,9 +79,10 @@ pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
 }
 
 /// A hash of all that an outcome depends on.
-fn basis(args: &MutantsArgs, project: &Project, scenarios: &[Scenario]) -> Result<String, String> {
+fn basis(args: &MutantsArgs, project: &Project, scenarios: &[Scenario]) -> Result<String, Error> {
     let hashes: Vec<u64> = scenarios.iter().map(|scenario| scenario.hash).collect();
-    let all = json!([project.hash()?, project.arguments(), hashes, args.time, args.shrink_time]);
+    let sources = project.hash().map_err(Error::infrastructure)?;
+    let all = json!([sources, project.arguments(), hashes, args.time, args.shrink_time]);
     Ok(format!("{:016x}", xxhash_rust::xxh3::xxh3_64(all.to_string().as_bytes())))
 }
 
@@ -91,9 +93,11 @@ fn try_all(
     mutants: &[Mutant],
     trials: &Trials<'_>,
     journal: &Journal,
-) -> Result<Vec<trial::Outcome>, String> {
-    let (known, mut outcomes, mut end) = (journal.read()?, Vec::new(), Ok(()));
-    let work = |mutant: &Mutant| -> Result<Option<trial::Outcome>, String> {
+) -> Result<Vec<trial::Outcome>, Error> {
+    let known = journal.read().map_err(Error::infrastructure)?;
+    let mut outcomes = Vec::new();
+    let mut end = Ok(());
+    let work = |mutant: &Mutant| -> Result<Option<trial::Outcome>, Error> {
         if let Some(known) = known.get(&mutant.id) {
             return Ok(Some(known.clone()));
         }
@@ -101,7 +105,9 @@ fn try_all(
         if trials.interrupted.load(Relaxed) {
             return Ok(None);
         }
-        journal.add(outcome.as_ref()?).and(outcome.map(Some))
+        let outcome = outcome.map_err(Error::infrastructure)?;
+        journal.add(&outcome).map_err(Error::infrastructure)?;
+        Ok(Some(outcome))
     };
     parallel::in_order(parallel::threads(args.jobs), mutants, work, |tried| match tried {
         Ok(Some(outcome)) => {
@@ -120,7 +126,8 @@ fn try_all(
 }
 
 fn report(session: &mut Session<'_, '_>, args: &MutantsArgs, sample: &Sample, outcomes: &[trial::Outcome]) {
-    let (console, all) = (&mut *session.console, Score::of(outcomes));
+    let console = &mut *session.console;
+    let all = Score::of(outcomes);
     if args.json {
         return console.say(json!({ "drawn_from": sample.places, "score": all, "mutants": outcomes }));
     }
@@ -128,7 +135,9 @@ fn report(session: &mut Session<'_, '_>, args: &MutantsArgs, sample: &Sample, ou
         let survivors: Vec<_> = outcomes.iter().filter(|it| it.found.is_none() && it.reached == reached).collect();
         if !survivors.is_empty() {
             console.say_as(Tone::Strong, format!("{heading} ({})", survivors.len()));
-            survivors.iter().for_each(|it| console.say(format!("  {}:{}  {}", it.file, it.line, it.change)));
+            for it in &survivors {
+                console.say(format!("  {}:{}  {}", it.file, it.line, it.change));
+            }
             console.say("");
         }
     }
