@@ -108,7 +108,7 @@ fn messages(run: &Run, index: usize, events: &[&Event]) -> Vec<String> {
     }
     if !late.is_empty() {
         let copies = matches!(kind, FaultKind::Duplication | FaultKind::LateReplay);
-        let verb = if copies { "doubled" } else { "held back" };
+        let verb = if copies { "duplicated" } else { "held back" };
         did.push(format!("{verb} {}, and the slowest took {slowest}", counted(run, &late, " to ")));
     }
     did

@@ -92,7 +92,7 @@ pub fn find(
     let without = if run.windows.is_empty() {
         "it fails without any fault"
     } else {
-        "it fails without each of its faults, and without all"
+        "it still fails with any one fault removed, or all of them"
     };
     Err(format!("{without}, and so do the next {SEEDS_MAX} seeds; {}", most(&failures, run)))
 }
@@ -101,7 +101,7 @@ pub fn find(
 fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
     let all: u64 = failures.values().sum();
     let most = failures.iter().max_by_key(|(_, count)| **count);
-    most.map_or("none could be made".to_owned(), |(signature, count)| {
+    most.map_or("no other run could be built".to_owned(), |(signature, count)| {
         let same = run.verdict.signature.as_ref() == Some(signature);
         format!("{count} of {all} fail {}", if same { "in the same way".to_owned() } else { format!("by {signature}") })
     })

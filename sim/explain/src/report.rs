@@ -82,7 +82,7 @@ impl Report {
         if !self.failing.verdict.failed() {
             return self;
         }
-        let tracee = tracee.ok_or_else(|| std::io::Error::other("the program does not know its own file"));
+        let tracee = tracee.ok_or_else(|| std::io::Error::other("the path of this executable is unknown"));
         let why = match tracee.and_then(|tracee| locate::search(&self.failing, tracee)) {
             Ok(Search::Found(spots)) => return Report { spots, ..self },
             Ok(Search::Nothing(why)) => why,
@@ -156,7 +156,7 @@ fn sentence(run: &Run, plan: &Plan) -> String {
         // A program also ends a run with an error, a deadlock or a call that is not simulated.
         Exit::Panicked => match run.events.last().filter(|last| is_hosted(plan, last)) {
             Some(last) => format!("Panicked: the program of {} failed at {end}.", run.place(last)),
-            None => format!("Panicked: an actor broke an assertion of its own at {end}."),
+            None => format!("Panicked: an assertion of an actor failed at {end}."),
         },
         Exit::Passed => format!("Passed: every invariant held until {end}."),
         Exit::Vacuous => {

@@ -25,7 +25,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
         console.row(if index == 0 { "knobs" } else { "" }, line);
     }
     if let Some(refused) = &drawn.refused {
-        console.say(format!("          drawn knobs were given up: {refused}"));
+        console.say(format!("          the drawn knobs were rejected: {refused}"));
     }
     for (slot, spec) in drawn.settings.faults.iter().enumerate() {
         let line = fault_line(scenario, &scenario.faults[slot], spec, drawn.present[slot]);
@@ -127,7 +127,7 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
     }
 }
 
-/// Prints the events that carried the facts. If there are none, or after a panic, also prints the last events.
+/// Prints the events that show the failure. If there are none, or after a panic, also prints the last events.
 fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     if !verdict.failed() || trace.is_empty() {
         return;
@@ -135,7 +135,7 @@ fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     let wanted: BTreeSet<u64> = verdict.evidence.iter().copied().collect();
     let carried: Vec<&TraceLine> = trace.iter().filter(|line| wanted.contains(&line.event)).collect();
     if !carried.is_empty() {
-        console.say("\nevents that carried the facts");
+        console.say("\nevents that show the failure");
         for line in carried {
             console.say(determinism::line(line));
         }

@@ -74,7 +74,7 @@ impl<'r> Test<'r> {
         self
     }
 
-    /// Runs seeds from the first on for this long, whatever their number.
+    /// Runs consecutive seeds for this long, whatever their number.
     #[must_use]
     pub fn time(mut self, time: Duration) -> Self {
         self.time = Some(time);
@@ -107,7 +107,7 @@ impl<'r> Test<'r> {
         };
         let scenario = scenario?;
         let one = variable("STORMPROOF_SEED", |text| {
-            text.parse().map_err(|_| format!("`{text}` is no seed: write a number, such as 17"))
+            text.parse().map_err(|_| format!("`{text}` is not a seed: write a number, such as 17"))
         })?;
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
         if tracee::is_asked() {

@@ -119,7 +119,7 @@ impl Found {
         match self {
             Found::Passes => "passes".to_owned(),
             Found::Fails => "fails".to_owned(),
-            Found::FailsOtherwise(why) => format!("fails otherwise ({why})"),
+            Found::FailsOtherwise(why) => format!("fails in another way ({why})"),
             Found::DoesNotBuild(why) => format!("does not build ({why})"),
             Found::DoesNotRun(why) => format!("cannot run the file ({why})"),
         }

@@ -42,7 +42,7 @@ pub fn git(arguments: &[&str]) -> Result<Vec<String>, String> {
 /// The hash of the commit that `name` names.
 pub fn commit(name: &str) -> Result<String, String> {
     let found = git(&["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{commit}}")]);
-    found.map(|lines| lines.concat()).map_err(|why| format!("`{name}` is no commit here; {why}"))
+    found.map(|lines| lines.concat()).map_err(|why| format!("`{name}` is not a commit of this repository; {why}"))
 }
 
 /// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
@@ -176,7 +176,7 @@ impl Checkout {
         let programs: Vec<PathBuf> = printed.lines().filter_map(program).collect();
         let own = std::env::current_exe().unwrap_or_default();
         let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
-        let program = program.ok_or("it is not clear which program to run: add `-- --bin NAME`")?.clone();
+        let program = program.ok_or("the build has several programs, or none: add `-- --bin NAME`")?.clone();
         Ok(Built { program, scenario: self.root.with_file_name("scenario.toml") })
     }
 }

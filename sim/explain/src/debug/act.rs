@@ -38,7 +38,7 @@ pub fn act(words: &[&str], engine: &mut Engine) -> Result<(), Error> {
         }
         ["pause", rest @ ..] => return inject(engine, FaultKind::Pause, rest),
         ["cut", rest @ ..] => return inject(engine, FaultKind::Partition, rest),
-        ["strike", name, rest @ ..] => {
+        ["inject" | "strike", name, rest @ ..] => {
             let kind = FaultKind::from_name(name).ok_or_else(|| Error::UnknownFault((*name).to_owned()))?;
             return inject(engine, kind, rest);
         }

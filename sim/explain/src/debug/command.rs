@@ -40,30 +40,30 @@ impl From<Error> for String {
 /// The syntax of each command, and what it does.
 pub const HELP: [(&str, &str); 25] = [
     ("next [N]", "N moves forward (1): an event, or the end of a phase"),
-    ("back [N]", "N moves back (1); undoes acts by hand on the way"),
+    ("back [N]", "N moves back (1); undoes interventions on the way"),
     ("mark [KIND]", "forward to the next mark whose kind contains KIND"),
     ("backmark [KIND]", "back to the nearest earlier one"),
     ("run", "to a broken invariant, or to the end"),
     ("goto EVENT|TIME", "to event 1200, or to 12.5s, forward or back"),
     ("trace [N]", "the last N events (20)"),
-    ("processes", "who is up, down, busy or paused"),
+    ("processes", "which processes are up, down, busy or paused"),
     ("state PROCESS", "an actor's state"),
     ("tree [PROCESS]", "children, and what their supervisors decided"),
     ("disk NODE [FILE]", "files and unsynced changes, or a file's bytes"),
-    ("queue [PROCESS]", "messages on their way"),
-    ("clocks", "each node's clocks beside the truth"),
+    ("queue [PROCESS]", "messages in flight"),
+    ("clocks", "each node's clocks, and the true time"),
     ("oracles", "verdict, and what each oracle waits for"),
-    ("faults", "in force, asked and fired, and what was done by hand"),
+    ("faults", "active faults, their counts, and your interventions"),
     ("crash PROCESS [FOR]", "kills a process; it starts again after FOR (1s)"),
-    ("power NODE [FOR]", "takes a node's power, and unsynced changes with it"),
-    ("pause NODE [FOR]", "lets a node stand still"),
+    ("power NODE [FOR]", "cuts a node's power; unsynced changes may be lost"),
+    ("pause NODE [FOR]", "pauses a node"),
     ("cut NODE [FOR]", "cuts a node off from all others"),
-    ("strike KIND NODE [FOR]", "any fault of a scenario file, with its usual strength"),
-    ("heal", "ends every fault in force; the storm goes on"),
+    ("inject KIND NODE [FOR]", "any fault of a scenario file, at its default strength"),
+    ("heal", "ends all active faults; later ones still occur"),
     ("fork SEED", "choices from here on come from another seed"),
-    ("acts", "what was done by hand, as commands that do it again"),
+    ("acts", "your interventions, as a script that repeats them"),
     ("help", "this list"),
-    ("quit", "leaves"),
+    ("quit", "leaves the debugger"),
 ];
 
 /// Abbreviations.
@@ -81,8 +81,10 @@ pub fn words(line: &str) -> Result<Vec<&str>, Error> {
     let mut words: Vec<&str> = line.split_whitespace().collect();
     let Some(first) = words.first_mut() else { return Ok(words) };
     *first = SHORT.iter().find(|(short, _)| short == first).map_or(*first, |(_, long)| long);
-    let form = HELP.iter().map(|(form, _)| form).find(|form| form.split(' ').next() == Some(first));
-    let form = form.ok_or_else(|| Error::UnknownCommand((*first).to_owned()))?;
+    // Stored scripts may use the other name of `inject`.
+    let name = if *first == "strike" { "inject" } else { *first };
+    let form = HELP.iter().map(|(form, _)| form).find(|form| form.split(' ').next() == Some(name));
+    let form = form.ok_or_else(|| Error::UnknownCommand(name.to_owned()))?;
     let least = form.split(' ').filter(|word| !word.starts_with('[')).count();
     let most = form.split(' ').count();
     if (least..=most).contains(&words.len()) { Ok(words) } else { Err(Error::Arguments(form)) }

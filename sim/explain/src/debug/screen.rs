@@ -23,11 +23,11 @@ const KEY_HELP: [&str; 9] = [
     "n b  Right Left     one move forward, back; N B make 100",
     "m M                 to the next mark, back to the last",
     "r  g                run to the end or a violation; go to an event or a time",
-    "Tab 1..7            what is shown on the right",
-    "Up Down             which process it is about",
-    "PgUp PgDn           scrolls it",
-    "c p x h f           crash, power loss, strike, heal, fork: offered for editing",
-    ":                   any command; Enter executes, Esc gives up",
+    "Tab 1..7            selects the panel on the right",
+    "Up Down             selects the panel's process",
+    "PgUp PgDn           scrolls the panel",
+    "c p x h f           start a command: crash, power, inject, heal, fork",
+    ":                   any command; Enter executes, Esc cancels",
     "q Ctrl-C            leaves",
 ];
 
@@ -103,7 +103,7 @@ impl Screen {
             KeyCode::Char(':') => self.prompt = Some(String::new()),
             KeyCode::Char('c') => self.prompt = Some(format!("crash {process} 1s")),
             KeyCode::Char('p') => self.prompt = Some(format!("power {node} 1s")),
-            KeyCode::Char('x') => self.prompt = Some(format!("strike partition {node} 1s")),
+            KeyCode::Char('x') => self.prompt = Some(format!("inject partition {node} 1s")),
             KeyCode::Char('h') => self.prompt = Some("heal".to_owned()),
             KeyCode::Char('f') => self.prompt = Some("fork ".to_owned()),
             KeyCode::Char(digit @ '1'..='7') => self.show(digit as usize - '1' as usize),
@@ -163,7 +163,7 @@ impl Screen {
         self.draw_trace(frame, left);
         self.draw_panel(frame, right);
         self.draw_answer(frame, answer);
-        let keys = if self.prompt.is_some() { "Enter executes  Esc gives up" } else { KEYS };
+        let keys = if self.prompt.is_some() { "Enter executes  Esc cancels" } else { KEYS };
         frame.render_widget(Paragraph::new(keys).style(Style::new().add_modifier(Modifier::DIM)), foot);
         if self.help > 0 {
             draw_help(frame, self.help);

@@ -26,14 +26,14 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
             (world.last_events(count).iter().map(event).collect(), "no event yet")
         }
         "processes" => (processes(world), "no process"),
-        "state" => (state(world, process(plan, name)?), "it is down: its state is gone"),
+        "state" => (state(world, process(plan, name)?), "the process is down: its state is gone"),
         "disk" => match words.get(2) {
             Some(path) => (file(world, node(plan, name)?, path), "the file is empty, or there is none"),
             None => (disk(world, node(plan, name)?), "the disk is empty"),
         },
         "queue" => {
             let process = second.map(|name| process(plan, name)).transpose()?;
-            (queue(world, process), "no message is on its way")
+            (queue(world, process), "no message is in flight")
         }
         "tree" => {
             let process = second.map(|name| process(plan, name)).transpose()?;
@@ -72,9 +72,9 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
 pub fn headline(debugger: &Debugger) -> String {
     let engine = &debugger.timeline.here.engine;
     let phase = match engine.phase() {
-        Phase::Storm(until) => format!("storm until {until}"),
-        Phase::Calm(until) if engine.check.is_some() => format!("healed copy, must converge until {until}"),
-        Phase::Calm(until) => format!("healed, must converge until {until}"),
+        Phase::Storm(until) => format!("safety phase until {until}"),
+        Phase::Calm(until) if engine.check.is_some() => format!("healed copy, must converge by {until}"),
+        Phase::Calm(until) => format!("healed, must converge by {until}"),
         Phase::Over(end) => format!("OVER: {}", end_in_words(end)),
     };
     let world = engine.world();
@@ -84,7 +84,7 @@ pub fn headline(debugger: &Debugger) -> String {
 fn end_in_words(end: &End) -> &'static str {
     match end {
         End::Converged => "converged",
-        End::Hopeless => "hopeless",
+        End::Hopeless => "unrecoverable",
         End::Violated => "an invariant is broken",
         End::NotConverged => "not converged",
         End::Exhausted => "too many events",

@@ -76,12 +76,12 @@ impl Recording {
     fn check(&self, count: u64) -> Result<(), &'static str> {
         let Samples { every, first, words, all } = &self.samples;
         if all.len() as u64 != count || count > SAMPLES_MAX {
-            return Err("it has other samples than its head says");
+            return Err("the number of its samples does not match its header");
         }
         let last = count.saturating_sub(1).checked_mul(*every).and_then(|more| more.checked_add(*first));
         let fits = last.is_some_and(|last| last <= self.events);
         if *every == 0 || !first.is_multiple_of(*every) || (*first == 0 && count > 0) || !fits {
-            return Err("its samples are of events that it does not have");
+            return Err("its samples refer to events outside the run");
         }
         let known = |place: u32| (place as usize) < words.len();
         let listed = |it: &Sample| [&it.sent, &it.disk, &it.marks].into_iter().all(|it| it.words.len() <= DEEDS_MAX);

@@ -11,7 +11,7 @@ use std::ops::Range;
 
 #[derive(Args)]
 pub struct BisectArgs {
-    /// A scenario file that fails; best one that `shrink` wrote.
+    /// A scenario file that fails, ideally one that `shrink` wrote.
     file: String,
     /// A commit at which it passes. Without it, the search goes back in growing steps until it finds one.
     #[arg(long, value_name = "COMMIT")]

@@ -92,7 +92,7 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     }
     for model in models {
         for line in model.measured.differences(&real.measured) {
-            console.say(format!("the {} run is off in {line}", model.name));
+            console.say(format!("the {} run differs from the real one in {line}", model.name));
         }
     }
 }

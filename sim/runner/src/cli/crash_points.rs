@@ -73,7 +73,7 @@ fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, j
     for (point, met) in points.iter().zip(&replayed.met) {
         let line = match met {
             Some(boundary) => report::in_words(boundary, point, base),
-            None => format!("{} meets no boundary any more: file or code have changed", point.moment),
+            None => format!("there is no boundary at {} any more: the scenario or the code has changed", point.moment),
         };
         session.console.say(line);
     }

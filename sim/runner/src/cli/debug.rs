@@ -90,12 +90,12 @@ fn on_terminal(session: &mut Session<'_, '_>, debugger: Debugger) -> Outcome {
     }
     let mut screen = Screen::new(debugger, session.console.colour);
     if let Err(error) = run_in_terminal(&mut screen) {
-        return Err(Error::infrastructure(format!("the terminal does not answer: {error}; try --batch")));
+        return Err(Error::infrastructure(format!("cannot use the terminal: {error}; try --batch")));
     }
     // The full-screen view is closed, so this stays visible.
     let acts = screen.debugger.script();
     if !acts.is_empty() {
-        session.console.say("what was done by hand, as a script for --script:");
+        session.console.say("your interventions, as a script for --script:");
     }
     session.console.say_all(acts);
     Ok(Exit::Passed)

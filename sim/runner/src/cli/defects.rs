@@ -35,7 +35,7 @@ pub struct DefectsArgs {
     /// Searches for N random pairs instead: two defects of the same roles at once, which could hide each other.
     #[arg(long, value_name = "N", conflicts_with = "shrink")]
     pairs: Option<usize>,
-    /// Keeps the results in this file, and does not search again for those that it has.
+    /// Keeps the results in this file, and skips searches whose results are already in it.
     #[arg(long, value_name = "FILE")]
     keep: Option<PathBuf>,
     /// Worker threads; by default one per core.
@@ -180,7 +180,8 @@ fn show(session: &mut Session<'_, '_>, defect: &DefectInfo, found: &Detection) {
         counted(budget, &format!("{strategy} seed"))
     ));
     if *asserted > 0 {
-        console.say(format!("  an assertion of the system came first in {}", counted(asserted, "other run")));
+        console
+            .say(format!("  the system panicked before any oracle reported it in {}", counted(asserted, "other run")));
     }
     if let Some(chance) = found.chance_max {
         console.say(format!("  with 95 % confidence, a seed finds it with a chance below {chance:.1e}"));

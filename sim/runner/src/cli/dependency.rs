@@ -81,8 +81,9 @@ impl Dependency {
 
     fn path(folder: &Path) -> Result<Dependency, Error> {
         let found = folder.join("Cargo.toml").canonicalize();
-        let manifest = found
-            .map_err(|error| Error::usage(format!("{} has no crate ({error}): see --source", folder.display())))?;
+        let manifest = found.map_err(|error| {
+            Error::usage(format!("{} has no crate ({error}): --source needs a Cargo.toml", folder.display()))
+        })?;
         let folder = manifest.parent().unwrap_or(folder).display().to_string();
         let about = format!("{folder}, so other machines and its workflow cannot build it");
         Ok(Dependency { keys: format!("path = {}", Value::from(folder)), about, files: BTreeMap::new() })

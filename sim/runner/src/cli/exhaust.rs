@@ -131,7 +131,8 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     }
     let (word, line) = if omitted > 0 {
         let limit = trial.options.states_max;
-        let line = format!("{omitted} or more states left out beyond {limit} a point: no certificate (see --states)");
+        let line =
+            format!("{omitted} or more states left out (limit {limit} per point): no certificate; raise --states");
         (console.paint(Tone::Doubtful, "CUT SHORT"), line)
     } else {
         let line = format!("{states} of {}, {second} of {second} after a second crash", counted(states, "state"));
@@ -143,7 +144,7 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
 fn say_failure(console: &mut Console<'_>, failure: &Failure) {
     let Failure { steps, crash, then, second, found, why } = failure;
     let word = console.paint(Tone::Bad, "NOT RECOVERED");
-    console.say(format!("  {word}  first, and with no shorter sequence:"));
+    console.say(format!("  {word}  the shortest sequence that fails:"));
     if steps.is_empty() {
         console.say("    no operation");
     }

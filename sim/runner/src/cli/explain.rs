@@ -24,7 +24,7 @@ pub struct ExplainArgs {
     /// Writes a trace for ui.perfetto.dev or chrome://tracing to this file.
     #[arg(long, value_name = "FILE")]
     perfetto: Option<PathBuf>,
-    /// Suspects first the lines that have changed since this commit, at which the run passed.
+    /// A commit at which the run passed. Lines that have changed since are examined first.
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
     /// Prints the chains of causes as text, oldest first.
@@ -52,7 +52,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(Error::usage)?;
     if tracee::is_asked() {
         let tracee = tracee::be(&scenario, session.registry, &drawn);
-        return tracee.map_err(|error| Error::infrastructure(format!("cannot be followed: {error}")));
+        return tracee.map_err(|error| Error::infrastructure(format!("this process cannot be traced: {error}")));
     }
     let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(Error::usage)?;
     let tracee = args.tracee().map(|tracee| tracee.with_changes(changes.unwrap_or_default()));

@@ -44,7 +44,9 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         Format::Edn => write_edn(&mut text, &marks),
     };
     if let Err(EdnError::Marks(violation)) = made {
-        session.console.note(format!("error: this history makes no sense: {violation}; see it with --format jsonl"));
+        session
+            .console
+            .note(format!("error: the clients' history is malformed: {violation}; see it with --format jsonl"));
         return Ok(Exit::Violated);
     }
     match &args.out {

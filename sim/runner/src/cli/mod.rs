@@ -84,12 +84,13 @@ Examples:
 A negative scenario (with `defect`) is reported like any other: exit 1 when its defect breaks an invariant.")]
     Run(run::RunArgs),
     /// Compares a simulated run with one on real processes.
-    #[command(after_help = "Reports where the simulator's model is off.
+    #[command(after_help = "Reports where the simulator's model differs from this machine.
 
 Examples:
   stormproof compare scenarios/fast/edge_custody.toml --out both.html
   stormproof compare scenarios/fast/edge_custody.toml --seed 7 --json
-Faults that real processes cannot be given are left out of all runs. The exit code is that of the first run that fails.")]
+Faults that cannot be injected into real processes are left out of all runs.
+The exit code is that of the first run that fails.")]
     Compare(compare::CompareArgs),
     /// Runs many seeds on all cores and groups failures by signature.
     #[command(after_help = "Examples:
@@ -113,8 +114,8 @@ A negative scenario (with `defect`) passes when its first failing seed is caught
 Examples:
   stormproof worker --queue nats://queue.example.com:4222
   stormproof worker --queue nats://127.0.0.1:4222/nightly --jobs 8 --idle 10m
-Start it from the very program and in a folder with the very scenario files that the sweep was started with:
-anything else is refused (exit 2). A range whose worker dies is run by another.")]
+A worker needs the same executable and scenario files as the sweep, and exits with 2 otherwise.
+If it dies, another worker runs its seeds.")]
     Worker(worker::WorkerArgs),
     /// Replays a failure from its token, scenario file or recording.
     #[command(after_help = "Reports whether it still fails the same way.
@@ -136,7 +137,7 @@ Examples:
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --text
   stormproof explain lost_ack.toml --since origin/main
   stormproof explain scenarios/fast/edge_custody.toml --seed 42 --perfetto trace.json
-The page needs nothing but a browser: mail it, attach it, print it. The exit code is that of the run.")]
+The page is one self-contained file. The exit code is that of the run.")]
     Explain(explain::ExplainArgs),
     /// Steps through a run, forward and back.
     #[command(after_help = "Shows states, disks, messages and oracles; injects faults and switches seeds.
@@ -146,7 +147,7 @@ Examples:
   stormproof debug SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof debug scenarios/fast/edge_custody.toml --seed 42 --script commands.txt
   printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
-On the terminal, `?` shows the keys. A script ends with the exit code of the run as it stands then.")]
+On the terminal, `?` shows the keys. A script exits with the code of the run, or with 0 if the run is not over.")]
     Debug(debug::DebugArgs),
     /// Reduces a failing run to a small, commented scenario file.
     #[command(after_help = "Examples:
@@ -178,7 +179,7 @@ Examples:
   stormproof crash-points scenarios/fast/edge_custody.toml
   stormproof crash-points scenarios/fast/edge_custody.toml --seed 7 --second all --jobs 8
   stormproof crash-points scenarios/negative/p01_teardown_unlink.toml --faults drawn
-A certificate that time cut short, or a run without effects, exits 6: it proves nothing.")]
+Exit 6 if --limit-time ends the check early, or if the run has no effects.")]
     CrashPoints(crash_points::CrashPointsArgs),
     /// Exports the history of a run as JSON lines or Jepsen's EDN.
     #[command(after_help = "Examples:
@@ -204,7 +205,7 @@ Exit 6 if states were left out: that certificate is not complete."
   stormproof defects P01 --ranges 20 --budget 1000
   stormproof defects --strategy uniform,pct --shrink 5s --table --keep defects.jsonl
   stormproof defects --pairs 50
-Exit 1 if one is missed in some range, or first caught by another oracle than stated.")]
+Exit 1 if a defect is missed in some range, or first caught by an oracle other than `caught_by`.")]
     Defects(defects::DefectsArgs),
     /// Makes a project: an actor or a tokio service, with tests.
     #[command(
@@ -495,7 +496,7 @@ impl Session<'_, '_> {
     /// Connects to a work queue.
     fn queue(&mut self, url: &str) -> Result<Arc<dyn WorkQueue>, Error> {
         let Some(real) = self.real else {
-            return Err(Error::usage("this program was built without a host: it reaches no queue"));
+            return Err(Error::usage("--queue needs a program that is built with the feature `queue`"));
         };
         let queue = real.queue(url).map_err(Error::infrastructure)?;
         for warning in queue.warnings() {

@@ -89,7 +89,7 @@ fn write(
         }
         return Err(Error::NotDeterministic(lines.join("\n")));
     }
-    let bytes = recording.encode().map_err(|error| Error::usage(format!("cannot be recorded: {error}")))?;
+    let bytes = recording.encode().map_err(|error| Error::usage(format!("the run cannot be recorded: {error}")))?;
     write_file(file, &bytes)?;
     let samples = format!("{} of {}", recording.samples.all.len(), counted(recording.events, "event"));
     session.console.note(format!("recorded {samples} in {} ({} KiB)", file.display(), bytes.len().div_ceil(1024)));

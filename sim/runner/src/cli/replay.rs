@@ -84,7 +84,9 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         (Some(before), Some(now)) if hex(before) == now => console.say(format!("the fingerprint is equal: {now}")),
         (Some(before), Some(now)) => {
             let before = hex(before);
-            console.say(format!("the fingerprint differs: {before} then, {now} now; code or scenario have changed"));
+            console.say(format!(
+                "the fingerprint differs: {before} then, {now} now; the code or the scenario has changed"
+            ));
         }
         _ => {}
     }
@@ -108,7 +110,7 @@ fn first_bytes(file: &str) -> Option<Vec<u8>> {
 
 fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let &ReplayArgs { token_or_file: ref file, json, trace, until } = args;
-    let real = session.real.ok_or_else(|| "it is of a real node: build with the feature `real`".to_owned());
+    let real = session.real.ok_or_else(|| "it was recorded by a real node: build with the feature `real`".to_owned());
     let inputs = Inputs { file: file.as_ref(), until, trace, json };
     let replayed = real.and_then(|real| real.replay(session.registry, &inputs, session.console));
     replayed.map_err(|why| Error::usage(format!("{file} cannot be replayed: {why}")))
@@ -120,7 +122,7 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
         return Ok(None);
     }
     let bytes = input::bytes(what, RECORDING_BYTES_MAX).map_err(Error::usage)?;
-    let refused = |why| Error::usage(format!("{what} is no recording that can be replayed: {why}"));
+    let refused = |why| Error::usage(format!("{what} is not a recording that can be replayed: {why}"));
     Recording::decode(&bytes).map(Some).map_err(refused)
 }
 
@@ -129,7 +131,7 @@ fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earl
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
     let scenario = Scenario::parse(path, text, session.registry).map_err(Error::Scenario)?;
     if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
-        session.console.note(format!("{path} is not what was recorded; the recorded text is run"));
+        session.console.note(format!("{path} has changed or is missing; running the text in the recording"));
     }
     let signature = signature.as_deref().map(Token::digest);
     Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint) })

@@ -91,6 +91,7 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
         "redraw" => "requests",
         "script" => "drawn faults",
         "nodes" => "more clients",
+        "storm" => "100 ms steps",
         other => other,
     };
     console.note(format!("{seconds:>7.1} s  {:>12}  {unit:<12} {before:>6} -> {after}", counted(runs, "run")));

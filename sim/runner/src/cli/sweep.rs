@@ -204,7 +204,7 @@ fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Findi
         session.console.note(match &minimal {
             Ok(text) => match finding.save(folder, text, session.registry).map_err(Error::infrastructure)? {
                 Some(path) => format!("saved {}", path.display()),
-                None => format!("{} has it already", folder.display()),
+                None => format!("{} already has a regression with this signature", folder.display()),
             },
             Err(why) => format!("no regression saved: {why}"),
         });
@@ -233,7 +233,7 @@ fn say_how_to_resume(session: &mut Session<'_, '_>, args: &SweepArgs) {
     }
     let command = program::command(&session.secrets.command(&session.arguments));
     let resume = if args.resume { "" } else { " --resume" };
-    session.console.note(format!("interrupted; go on with: {command}{resume}"));
+    session.console.note(format!("interrupted; resume with: {command}{resume}"));
 }
 
 fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {

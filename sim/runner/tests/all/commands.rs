@@ -63,7 +63,7 @@ fn a_broken_invariant_exits_1_and_replays_the_same_way() {
     let printed = failing.into_iter().find(|printed| printed.exit != Exit::Passed).expect("T01 is found");
     assert_eq!(printed.exit, Exit::Violated);
     assert!(printed.out.contains("VIOLATED  by promise, invariant K1\n  number "), "{}", printed.out);
-    assert!(printed.out.contains("events that carried the facts"), "{}", printed.out);
+    assert!(printed.out.contains("events that show the failure"), "{}", printed.out);
     let token = printed.out.lines().last().unwrap().split(' ').next_back().unwrap();
     let replayed = command(&registry(), &["replay", token]);
     assert_eq!(replayed.exit, Exit::Violated);

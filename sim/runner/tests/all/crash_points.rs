@@ -68,7 +68,7 @@ fn more_samples_of_what_survives_are_run_only_where_something_is_unsynced() {
     assert_eq!(number(&nine, "/runs") - number(&one, "/runs"), 8 * (6 + 2 * 2));
 }
 
-/// Where the crashes of a failed certificate struck.
+/// Where the crashes of a failed certificate happened.
 fn place(object: &Value) -> String {
     let places = object["failure"]["at"].as_array().unwrap();
     places.iter().map(|place| place.as_str().unwrap()).collect::<Vec<_>>().join(" / ")
@@ -173,8 +173,8 @@ fn a_token_that_names_no_boundary_is_refused_or_said_to_be_stale() {
     let folder = Folder::new("tokens");
     let file = folder.write("tiny.toml", &tiny(2, ""));
     for (token, why) in [
-        ("teller-0/main@5", "is no boundary: write PROCESS@NANOSECONDS:crash"),
-        ("teller-0/main@5:boom", "is no boundary"),
+        ("teller-0/main@5", "is not a crash point: write PROCESS@NANOSECONDS:crash"),
+        ("teller-0/main@5:boom", "is not a crash point"),
         ("nobody@5:crash", "no process `nobody`"),
         ("teller-0/main@5:crash+teller-0/main@5:power0", "two in the order of time"),
     ] {
@@ -184,5 +184,5 @@ fn a_token_that_names_no_boundary_is_refused_or_said_to_be_stale() {
     }
     let printed = command(&registry(), &["crash-points", &file, "--at", "teller-0/main@123456789:power1"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
-    assert!(printed.out.contains("meets no boundary any more"), "{}", printed.out);
+    assert!(printed.out.contains("there is no boundary at"), "{}", printed.out);
 }

@@ -93,7 +93,7 @@ fn stepping_back_over_an_act_undoes_it() {
     for act in [
         "crash teller-0/main 300ms",
         "power teller-1 1s",
-        "strike partition teller-0 2s",
+        "inject partition teller-0 2s",
         "strike pause teller-1 2s",
         "fork 9",
         "heal",

@@ -141,7 +141,7 @@ fn damage_never_goes_beyond_the_budget_and_reaches_every_node() {
         let affected: BTreeSet<NodeId> = damaging(&drawn).flat_map(|spec| spec.targets.iter().copied()).collect();
         assert_eq!(affected.len(), 2, "seed {}: all faults share the nodes: {affected:?}", drawn.seed);
         assert!(!scenario.is_beyond_budget(&affected));
-        assert_eq!(drawn.settings.faults[2].targets.len(), 4, "a pause may strike everybody");
+        assert_eq!(drawn.settings.faults[2].targets.len(), 4, "a pause may affect any node");
         ever.insert(affected);
     }
     assert_eq!(ever.len(), 6, "every pair of the four nodes");

@@ -59,7 +59,7 @@ fn a_regression_is_saved_once_and_swept_with_its_own_seed() {
     assert_eq!(files.len(), 1, "{files:?}{}", printed.err);
     let text = read(&files[0]);
     assert!(text.starts_with("# Fails: answered/LIVE"), "{text}");
-    assert!(command(&registry(), &sweep).err.contains("has it already"));
+    assert!(command(&registry(), &sweep).err.contains("already has a regression"));
     assert!(entries(&saved) == files && read(&files[0]) == text, "a saved file is never overwritten");
     let again = command(&registry(), &["sweep", &saved, "--json"]);
     let summary: Value = serde_json::from_str(again.out.lines().last().unwrap()).unwrap();
@@ -81,7 +81,7 @@ fn a_run_that_takes_too_long_is_a_failure() {
     assert!(printed.out.contains("time limit: the run took longer than it may"), "{}", printed.out);
     assert!(printed.out.contains("8 runs, first seed 0") && printed.out.contains("replay: stormproof replay SP1:"));
     let found = entries(&format!("{out}/failures"));
-    assert!(read(&found[0].join("facts.txt")).contains("not shrunk: the run does not repeat"));
+    assert!(read(&found[0].join("facts.txt")).contains("not shrunk: the failure is not reproducible"));
     let unlimited = command(&registry(), &["sweep", &file, "--seeds", "0..30", "--run-limit", "0"]);
     assert_eq!(unlimited.exit, Exit::Passed, "{}", unlimited.out);
 }

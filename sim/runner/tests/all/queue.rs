@@ -234,14 +234,14 @@ fn a_range_that_was_taken_too_often_and_one_that_does_not_fit_end_the_sweep_by_n
     let scenarios = load(&[&passing], &registry);
     let queue = Arc::new(Fake { room: 100, ..Fake::default() });
     let why = over(&queue, &scenarios, &registry).0.unwrap_err();
-    assert!(why.contains("passing.toml: worker 1 says: its results are "), "{why}");
-    assert!(why.ends_with("the queue takes 100: sweep with a smaller --range"), "{why}");
+    assert!(why.contains("passing.toml: worker 1 says: the results have "), "{why}");
+    assert!(why.ends_with("the queue's limit is 100: sweep with a smaller --range"), "{why}");
     let body = |seeds: &str| format!("{{\"number\":0,\"scenario\":\"x\",\"hash\":\"0\",{seeds}}}").into_bytes();
     let row = Row { body: body("\"first\":1,\"step\":2,\"count\":2"), attempts: ATTEMPTS_MAX, held: false };
     let queue = Fake::new(0);
     queue.table.lock().unwrap().work.insert(0, row);
     let why = over(&queue, &scenarios, &registry).0.unwrap_err();
-    assert!(why.contains("given up: workers took it 5 times and never finished"), "{why}");
+    assert!(why.contains("given up: workers took this range 5 times and never finished"), "{why}");
 }
 
 #[test]

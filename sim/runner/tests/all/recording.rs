@@ -51,7 +51,7 @@ fn an_unchanged_build_makes_the_recorded_run_again() {
     let (exit, object) = replayed(&registry(), &recording);
     assert_eq!((exit, &object["failure"], &object["same_fingerprint"]), (Exit::Violated, &"same".into(), &true.into()));
     assert_eq!((&object["divergence"], &object["verdict"]), (&Value::Null, &"violated".into()));
-    assert!(command(&registry(), &["replay", &recording]).err.contains("is not what was recorded"));
+    assert!(command(&registry(), &["replay", &recording]).err.contains("has changed or is missing"));
     drop(folder);
 }
 
@@ -159,7 +159,7 @@ fn a_run_that_does_not_repeat_is_not_recorded() {
         .map(|seed: u64| command(&registry(), &["run", &file, "--seed", &seed.to_string(), "--record", &recording]));
     let printed = runs.into_iter().find(|printed| printed.exit != Exit::Passed).expect("somebody waits in the end");
     assert_eq!(printed.exit, Exit::NotDeterministic, "{}", printed.out);
-    assert!(printed.err.contains("went another way when it was recorded"), "{}", printed.err);
+    assert!(printed.err.contains("ran differently when it was recorded"), "{}", printed.err);
     assert!(!std::path::Path::new(&recording).exists());
 }
 

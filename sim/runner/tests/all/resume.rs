@@ -95,7 +95,7 @@ fn ctrl_c_ends_a_sweep_with_its_sums_and_how_to_go_on() {
     child.wait().unwrap();
     let printed = read(&format!("{passing}.printed"));
     assert!(printed.starts_with("Vacuous\n") && printed.contains("interrupted after "), "{printed}");
-    let line = printed.lines().find(|line| line.starts_with("interrupted; go on with: ")).unwrap();
+    let line = printed.lines().find(|line| line.starts_with("interrupted; resume with: ")).unwrap();
     let words: Vec<&str> = line.split(' ').skip_while(|word| *word != "sweep").collect();
     assert_eq!(words.last(), Some(&"--resume"), "{line}");
     assert_eq!(command(&registry(), &words).exit, Exit::Passed);
@@ -130,7 +130,7 @@ fn only_the_same_sweep_goes_on() {
     assert_eq!(sweep("0..20").exit, Exit::Passed);
     let other = sweep("0..30");
     assert_eq!(other.exit, Exit::Usage);
-    assert!(other.err.contains("had `seeds` \"0..20\", this one has \"0..30\": go on with"), "{}", other.err);
+    assert!(other.err.contains("had `seeds` \"0..20\", this one has \"0..30\": use the same"), "{}", other.err);
     folder.write("passing.toml", &format!("{PASSING}# changed\n"));
     let other = sweep("0..20");
     assert!(other.exit == Exit::Usage && other.err.contains("had `scenarios`"), "{}", other.err);

@@ -238,7 +238,7 @@ fn a_named_occurrence_keeps_the_time_that_it_had_among_the_others() {
         let decisions = finished.world.decisions().iter().filter(|decision| !decision.message && decision.slot == 0);
         decisions.map(|decision| (decision.key, decision.at, decision.node)).collect::<Vec<_>>()
     };
-    // Two strikes early enough that the clients are certainly still working.
+    // Two occurrences early enough that the clients are certainly still working.
     let early = |occurrences: &Vec<(u64, u64, _)>| occurrences.get(1).is_some_and(|(_, at, _)| *at < 1_500_000_000);
     let (seed, full) = (0..50).map(|seed| (seed, occurrences(&fixed, seed))).find(|(_, full)| early(full)).unwrap();
     assert_eq!(occurrences(&second, seed), [full[1]]);
@@ -303,7 +303,7 @@ fn removals(whole: &Table) -> Vec<(String, Table)> {
     let safety = units::duration(whole["limits"]["safety"].as_str().unwrap()).unwrap();
     if let Some(shorter) = safety.checked_sub(Duration::from_millis(100)).filter(|time| !time.is_zero()) {
         let shorter = units::show_nanos(shorter.as_nanos() as u64);
-        without("100ms of the storm".into(), &|table| {
+        without("100ms of the safety phase".into(), &|table| {
             part(table, "limits").insert("safety".into(), Value::String(shorter.clone()));
         });
     }

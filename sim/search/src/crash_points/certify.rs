@@ -23,7 +23,7 @@ pub struct Options {
     /// Number of second crashes to try during recoveries, spread evenly and drawn from the seed, or `all`.
     #[arg(long, value_name = "SAMPLE", default_value = "20000", value_parser = Second::parse)]
     second: Second,
-    /// Number of samples of what survives of unsynced changes in a power loss.
+    /// Power losses to try at each boundary. Each draws anew which unsynced changes survive.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub variants: u32,
     /// Worker threads; by default one per core. Results do not depend on it.

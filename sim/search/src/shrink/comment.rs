@@ -58,7 +58,7 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>
 
 fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
     if scenario.faults[slot as usize].is_disabled() {
-        return wrapped("Never occurs. It keeps the moments at which copies of the run are healed as they were.");
+        return wrapped("Never occurs. It only keeps the times of the liveness checks unchanged.");
     }
     let world = &last.world;
     let mine: Vec<&Decision> = world.decisions().iter().filter(|decision| decision.slot == slot).collect();

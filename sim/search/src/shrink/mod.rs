@@ -187,7 +187,7 @@ pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(S
 /// Fills in `after` and `text`. Then parses the text and runs it, to make sure that it reproduces the failure.
 fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Option<&str>) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
-        let why = format!("the shrunk file does not say what was run: {why}");
+        let why = format!("the shrunk file does not reproduce the failure: {why}");
         Refusal { exit: Exit::NotDeterministic, why }
     };
     let unbuilt = |error: PlanError| lost(error.to_string());

@@ -50,7 +50,7 @@ pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<
     let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
     let reaches = reach::usual_of(scenarios.iter().map(|it| &*it.path))?;
     if reaches.iter().all(|reach| reach.marks.is_empty()) {
-        return Err("--changed has to know what the scenarios reach: sweep them with --learn first".to_owned());
+        return Err("--changed needs reach.txt: sweep the scenarios with --learn first".to_owned());
     }
     let mut weights = vec![0.0; scenarios.len()];
     for change in &changes {

@@ -85,7 +85,7 @@ impl Finding<'_> {
             return Ok(kept);
         }
         if !self.repeats() {
-            return Err("not shrunk: the run does not repeat".to_owned());
+            return Err("not shrunk: the failure is not reproducible".to_owned());
         }
         if options.time == Some(Duration::ZERO) {
             return Err("not shrunk: --shrink-time is 0".to_owned());
@@ -209,6 +209,10 @@ impl Finding<'_> {
                 Err(error) => return Err(broken(error)),
             }
         }
-        Err(format!("{} has other files under both names of `{}`: rename them", folder.display(), self.signature))
+        Err(format!(
+            "{} already has other scenarios under both file names for `{}`: rename one",
+            folder.display(),
+            self.signature
+        ))
     }
 }

@@ -47,7 +47,7 @@ pub fn read(file: &Path) -> Result<Vec<Value>, String> {
     };
     let night = |(line, number)| {
         let night = serde_json::from_str::<Value>(line).ok().filter(|night| night["failures"].is_object());
-        night.ok_or_else(|| format!("{}:{number}: this is no night; delete the line", file.display()))
+        night.ok_or_else(|| format!("{}:{number}: this is not the summary of a sweep; delete the line", file.display()))
     };
     text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()).map(night).collect()
 }

@@ -25,10 +25,10 @@ pub struct Options {
     /// reports how many new states it has reached.
     #[arg(long, value_enum)]
     pub strategy: Option<Strategy>,
-    /// Runs seeds from the first on for this long, alternating between the scenarios.
+    /// Runs consecutive seeds for this long, alternating between the scenarios.
     #[arg(long, value_parser = units::duration)]
     pub time: Option<Duration>,
-    /// Runs seeds from the first on until N events were handled, alternating between the scenarios.
+    /// Runs consecutive seeds until N events were handled, alternating between the scenarios.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub events: Option<u64>,
     /// Keeps running a negative scenario after its first failure.
@@ -60,11 +60,11 @@ pub struct Options {
     /// Runs every N-th seed twice and compares the runs; 0 for none.
     #[arg(long, value_name = "N", default_value_t = 256)]
     pub recheck: u64,
-    /// Writes what each scenario reached to reach.txt beside it. Later sweeps fail (exit 6) if one of these marks falls
-    /// silent.
+    /// Writes the marks that each scenario reached to reach.txt beside it. Later sweeps exit with 6 if they no longer
+    /// reach one of them.
     #[arg(long, conflicts_with = "strategy")]
     pub learn: bool,
-    /// Spends --time on what these files have to do with: the scenarios that reach their marks, faults right after those
+    /// Spends --time on testing these changed files: on the scenarios that reach their marks, faults right after those
     /// marks, and saved failures. Needs reach.txt, which --learn writes.
     #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
     pub changed: Option<Vec<PathBuf>>,

@@ -278,7 +278,7 @@ impl Tally {
             let known = counted(known, "state");
             let new = counted(new.count(), "new one");
             let runs = counted(runs, "run");
-            lines.push(format!("{}: {known} known from {RUNS} lessons, {new} in {runs}", strategy.name()));
+            lines.push(format!("{}: {known} known from {RUNS} learning runs, {new} in {runs}", strategy.name()));
         }
         lines
     }
@@ -314,7 +314,7 @@ impl Tally {
             // An oracle that was idle in all runs makes the result vacuous instead.
             if !self.is_regression && idle * 2 > self.passed && idle < self.passed {
                 let share = format!("{idle} of {}", counted(self.passed, "run"));
-                lines.push(format!("oracle {oracle} judged nothing in {share}: give them more to do (`requests`)"));
+                lines.push(format!("oracle {oracle} judged nothing in {share}: raise `requests`"));
             }
         }
         lines
@@ -329,7 +329,7 @@ impl Tally {
         let lasted = self.virtual_time as f64 / 1e9 / self.counts.runs as f64;
         let safety = self.safety.as_secs_f64();
         let remedy = if lasted < safety {
-            format!("the work was done after {lasted:.1} s, and faults may strike for {safety} s: raise `requests`, or")
+            format!("the work was done after {lasted:.1} s, and faults may occur for {safety} s: raise `requests`, or")
         } else {
             "to prove more,".to_owned()
         };
@@ -415,7 +415,7 @@ impl Tally {
         for (mark, share) in &self.usual {
             if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {
                 let counts = format!("in {} of {} before, in 0 of {runs} now", share.seen, counted(share.of, "run"));
-                why.push(format!("mark {mark} has fallen silent: {counts}; --learn accepts that"));
+                why.push(format!("mark {mark} has fallen silent: {counts}; if that is intended, sweep with --learn"));
             }
         }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
@@ -454,7 +454,7 @@ mod tests {
         for idle in [&["often", "always"][..], &["often", "always"], &["always", "once"]] {
             tally.add(&verdict(idle));
         }
-        let named = "oracle often judged nothing in 2 of 3 runs: give them more to do (`requests`)";
+        let named = "oracle often judged nothing in 2 of 3 runs: raise `requests`";
         assert_eq!(tally.warnings(), [named]);
     }
 }

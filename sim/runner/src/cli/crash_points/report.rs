@@ -146,12 +146,12 @@ fn summary(console: &mut Console<'_>, base: &Base<'_>, certificate: &Certificate
         return console.say(format!("{word}  {done}: no certificate"));
     }
     let word = console.paint(Tone::Good, "CERTIFIED");
-    let taken_back = if *gone == 0 { String::new() } else { format!(" ({gone} taken back by drawn crashes)") };
+    let taken_back = if *gone == 0 { String::new() } else { format!(" ({gone} undone by drawn crashes)") };
     console.say(format!("{word}  {struck} of {} recovered{taken_back}", counted(all - gone, "boundary")));
     let how = if tried == total { "all" } else { "sampled" };
     console.say(format!("second crash in the recovery: {how} {tried} of {total}, all recovered"));
     let samples = counted(variants, "sample");
-    console.say(format!("power loss: {samples} of what survives wherever something was unsynced; 1 in second crashes"));
+    console.say(format!("power loss: {samples} of the unsynced changes at each boundary; 1 for second crashes"));
 }
 
 /// Describes each crash, with details from a narrated run.

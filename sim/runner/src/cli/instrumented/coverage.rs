@@ -26,7 +26,7 @@ pub struct CoverArgs {
     /// Seeds A..B, excluding B; by default each scenario's own, or 0..1000.
     #[arg(long, value_parser = units::seeds)]
     seeds: Option<Range<u64>>,
-    /// Runs seeds from the first on for this long, alternating between the scenarios.
+    /// Runs consecutive seeds for this long, alternating between the scenarios.
     #[arg(long, value_parser = units::duration)]
     time: Option<Duration>,
     /// Runs only the I-th of N parts of the seeds, I from 1.

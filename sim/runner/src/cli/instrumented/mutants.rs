@@ -18,16 +18,16 @@ use std::time::Duration;
 
 #[derive(Args)]
 pub struct MutantsArgs {
-    /// Sound scenario files, or folders of them.
+    /// Scenario files without planted defects, or folders of them.
     #[arg(required = true)]
     paths: Vec<String>,
     /// How many mutants to draw, a third of each kind: wrong conditions, wrong values and missing calls.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     count: u32,
-    /// Selects the sample. Measure on another one than you tuned on.
+    /// Selects the sample. After tuning scenarios on one sample, measure on another.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// The processor time that a sweep has to find a mutant.
+    /// The processor time that a sweep may spend on each mutant.
     #[arg(long, default_value = "40s", value_parser = units::duration)]
     time: Duration,
     /// How long to shrink a failure before it is explained; 0 to do neither.

@@ -127,7 +127,7 @@ fn a_hasty_protocol_exits_1_with_the_shortest_sequence_and_the_state_of_the_disk
     let printed = command(&counters(), &["exhaust", "hasty"]);
     assert_eq!(printed.exit, Exit::Violated);
     for line in [
-        "NOT RECOVERED  first, and with no shorter sequence:",
+        "NOT RECOVERED  the shortest sequence that fails:",
         "1. \"count\" -> \"counted\"",
         "power loss after operation 1 was acknowledged",
         "write of bytes 0..1 in counter: lost",
@@ -185,7 +185,7 @@ fn what_is_not_known_exits_2_and_names_what_is() {
     assert!(printed.err.contains("no file protocol `nothing`; known: careful, hasty"), "{}", printed.err);
     let printed = command(&counters(), &["exhaust", "careful", "--profile", "zfs"]);
     assert_eq!(printed.exit, Exit::Usage);
-    assert!(printed.err.contains("known: posix-min, ext4-ordered"), "{}", printed.err);
+    assert!(printed.err.contains("possible values: posix-min, ext4-ordered"), "{}", printed.err);
     let help = command(&counters(), &["exhaust", "--help"]);
     assert!(help.exit == Exit::Passed && help.out.contains("stormproof exhaust all --length 3 --profile all"));
 }

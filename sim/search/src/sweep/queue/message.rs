@@ -79,7 +79,7 @@ impl Outcome {
         let Outcome { worker, wall_nanos, runs } = serde_json::from_slice(body).map_err(BadMessage::Outcome)?;
         let checked = runs.and_then(|runs| {
             if runs.len() != seeds.len() {
-                return Err(format!("{} runs of {} seeds", runs.len(), seeds.len()));
+                return Err(format!("it returned {} runs for {} seeds", runs.len(), seeds.len()));
             }
             runs.into_iter().zip(seeds).map(|(run, seed)| run.checked(scenario, *seed)).collect()
         });

@@ -247,7 +247,7 @@ impl<'a> Worker<'a> {
         let start = Instant::now();
         let runs = if lease.attempt() > ATTEMPTS_MAX {
             let attempts = lease.attempt() - 1;
-            Err(format!("given up: workers took it {attempts} times and never finished; run these seeds alone"))
+            Err(format!("given up: workers took this range {attempts} times and never finished; run these seeds alone"))
         } else {
             self.run(recipes, lease)
         };
@@ -260,7 +260,8 @@ impl<'a> Worker<'a> {
         let bytes = body.len();
         let room = self.queue.room();
         if bytes > room {
-            let why = format!("its results are {bytes} bytes, the queue takes {room}: sweep with a smaller --range");
+            let why =
+                format!("the results have {bytes} bytes, the queue's limit is {room}: sweep with a smaller --range");
             outcome.runs = Err(why);
             body = outcome.write().map_err(|error| error.to_string())?;
         }
