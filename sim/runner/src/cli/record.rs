@@ -48,7 +48,9 @@ pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: 
     if let Some(out) = out {
         scenario.path = out.to_string_lossy().replace('\\', "/");
     }
-    let expected = Expected { seed: shrunk.seed, signature: Some(&shrunk.signature), fingerprint: None };
+    // `shrunk.seed` is that of the original run. The search may have moved to another.
+    let seed = scenario.seed.unwrap_or(shrunk.seed);
+    let expected = Expected { seed, signature: Some(&shrunk.signature), fingerprint: None };
     write(session, file, &scenario, &shrunk.text, expected)
 }
 

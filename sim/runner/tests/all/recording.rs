@@ -130,6 +130,27 @@ fn a_sweep_and_a_search_for_the_smallest_record_as_well() {
 }
 
 #[test]
+fn a_shrunk_run_is_recorded_with_the_seed_of_the_shrunk_file() {
+    let folder = Folder::new("record-seed");
+    let file = folder.write("T01.toml", &planted("T01", ""));
+    let recording = folder.path("small.recording");
+    for seed in 0..200 {
+        let args = ["shrink", &file, "--seed", &seed.to_string(), "--effort", "3", "--record", &recording];
+        let printed = command(&registry(), &args);
+        if printed.err.contains("nothing to shrink") {
+            continue;
+        }
+        assert_eq!(printed.exit, Exit::Passed, "{}", printed.err);
+        let recorded = Recording::decode(&std::fs::read(&recording).unwrap()).unwrap();
+        assert!(recorded.text.contains(&format!("\nseed = {}\n", recorded.seed)), "{}", recorded.text);
+        if recorded.seed != seed {
+            return;
+        }
+    }
+    panic!("no search moved to another seed");
+}
+
+#[test]
 fn a_long_run_is_sampled_and_still_compared() {
     let folder = Folder::new("record-long");
     let late = PASSING.replace("liveness = \"30s\"", "liveness = \"1ns\"").replace("requests = 40", "requests = 90000");
