@@ -33,7 +33,7 @@ pub fn between(before: &str, after: &str) -> Vec<String> {
             continue;
         }
         last = Some(path);
-        let side = |value: Option<&String>| value.map_or("nothing".to_owned(), |value| shortened(value));
+        let side = |value: Option<&String>| value.map_or("nothing".to_owned(), |value| shortened(value, VALUE_MAX));
         told.push(format!("{path}: {} -> {}", side(was), side(is)));
     }
     if told.len() > TOLD_MAX {
@@ -145,8 +145,9 @@ fn close(part: Option<Open>, found: &mut BTreeMap<String, String>) {
     }
 }
 
-fn shortened(value: &str) -> String {
-    match value.char_indices().nth(VALUE_MAX) {
+/// Cuts a text after this many characters.
+pub(crate) fn shortened(value: &str, chars_max: usize) -> String {
+    match value.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}...", &value[..end]),
         None => value.to_owned(),
     }

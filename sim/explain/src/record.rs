@@ -2,7 +2,7 @@
 
 use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
-use crate::{nearest, touched};
+use crate::{changes, nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
@@ -148,11 +148,7 @@ fn add_text(all: &mut String, text: &str) {
 }
 
 fn shortened(text: &str) -> String {
-    let text = legible::short(text);
-    match text.char_indices().nth(TEXT_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text,
-    }
+    changes::shortened(&legible::short(text), TEXT_MAX)
 }
 
 /// Pairs the beginning of each fault with its end.

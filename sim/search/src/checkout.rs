@@ -45,8 +45,7 @@ pub fn commit(name: &str) -> Result<String, String> {
     found.map(|lines| lines.concat()).map_err(|why| format!("`{name}` is not a commit of this repository; {why}"))
 }
 
-/// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
-pub type Changes = BTreeMap<PathBuf, Vec<Range<u32>>>;
+pub use explain::locate::tracee::Changes;
 
 /// The differences between a commit and the working tree, including Rust files that git does not know yet.
 pub fn changes(since: &str) -> Result<Changes, String> {

@@ -196,8 +196,7 @@ impl Claim<'_> {
     fn crashes(&self, tell: Tell<'_>) -> Checked {
         let scenario = &self.scenario;
         let registry = self.registry;
-        let seed = self.own.seed;
-        let subject = Subject { scenario, registry, seed, background: Background::Drawn };
+        let subject = Subject { scenario, registry, seed: self.own.seed, background: Background::Drawn };
         let base = Base::new(subject, Keep::LITTLE)?;
         let replay = |points: &[_]| program::command(&crash_points::command(points, &base));
         if base.verdict.failed() {

@@ -110,10 +110,12 @@ struct Lead {
 
 /// The places to look at first. Empty if the run passed or no place stands out. Fails if the program cannot be traced.
 pub fn spots(run: &Run, _slice: &Slice, tracee: &Tracee) -> io::Result<Vec<Spot>> {
-    match run.verdict.failed().then(|| search(run, tracee)).transpose()? {
-        Some(Search::Found(spots)) => Ok(spots),
-        _ => Ok(Vec::new()),
+    if run.verdict.failed()
+        && let Search::Found(spots) = search(run, tracee)?
+    {
+        return Ok(spots);
     }
+    Ok(Vec::new())
 }
 
 /// Runs both experiments on a failure.

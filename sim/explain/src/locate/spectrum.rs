@@ -32,9 +32,8 @@ pub struct Telltale {
 impl Telltale {
     /// A line of the failing run, before other runs are looked at.
     pub(crate) fn new(line: Line, statement: &Statement) -> Telltale {
-        let event = statement.after.parse().unwrap_or_default();
         let spectrum = Spectrum { failing: (1, 1), passing: (0, 0) };
-        Telltale { line, event, spectrum, at: statement.at }
+        Telltale { line, event: statement.after.parse().unwrap_or_default(), spectrum, at: statement.at }
     }
 }
 

@@ -202,10 +202,9 @@ fn candidates(case: &Case<'_>, edits: Edits, sources: &mut Sources) -> Result<Ve
         let is_outside = run.is_in_client(event) || is_supervision(Path::new(&line.file));
         let allowed = edits.of(&condition).into_iter().filter(|edit| program.allows(condition.at, *edit));
         for (turn, edit) in allowed.enumerate() {
-            let line = line.clone();
             let condition = condition.clone();
             let costs = BTreeMap::new();
-            all.push((turn, Suspect { line, event, similar, is_outside, nth, costs, condition, edit }));
+            all.push((turn, Suspect { line: line.clone(), event, similar, is_outside, nth, costs, condition, edit }));
         }
     }
     all.sort_by_key(|(turn, _)| *turn);

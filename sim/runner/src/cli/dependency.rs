@@ -1,7 +1,5 @@
 //! Where a new project takes the framework from.
 
-#![allow(clippy::disallowed_methods, reason = "it looks for the framework's sources")]
-
 use super::Error;
 use clap::Args;
 use sources::{FACADE_FOLDER, Framework, Git};

@@ -36,8 +36,7 @@ pub struct Ready<'a> {
 impl Ready<'_> {
     fn job(&self) -> RealJob<'_> {
         let path = Path::new(&self.args.file);
-        let engines = &self.args.engine;
-        RealJob { path, scenario: &self.scenario, drawn: &self.drawn, engines }
+        RealJob { path, scenario: &self.scenario, drawn: &self.drawn, engines: &self.args.engine }
     }
 
     /// Runs it on real processes.
@@ -105,8 +104,7 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
     if let Some(engine) = args.engine.iter().find(|engine| roles().all(|role| role != engine.role)) {
         let role = &engine.role;
         let file = &args.file;
-        let known = listed(roles());
-        return Err(Error::usage(format!("--engine: no role `{role}` in {file}; it has {known}")));
+        return Err(Error::usage(format!("--engine: no role `{role}` in {file}; it has {}", listed(roles()))));
     }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let drawn = draw::draw(&scenario, seed, 0, false).map_err(Error::usage)?;

@@ -1,7 +1,5 @@
 //! `stormproof replay`: repeats a run, says whether it still fails the same way, and compares it with a recording.
 
-#![allow(clippy::disallowed_methods, reason = "recordings are files of whoever asks for their replay")]
-
 use super::{Error, Outcome, Session, run};
 use crate::console::Tone;
 use crate::real::Inputs;
@@ -140,9 +138,8 @@ fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earl
 fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
     if !Token::is_one(what) {
         let scenario = session.load(what)?;
-        let seed = scenario.seed.unwrap_or(0);
         let signature = scenario.expect.signature.as_deref().map(Token::digest);
-        return Ok(Earlier { scenario, seed, signature, fingerprint: None });
+        return Ok(Earlier { seed: scenario.seed.unwrap_or(0), scenario, signature, fingerprint: None });
     }
     let (scenario, Token { seed, signature, fingerprint, .. }) = session.named(what)?;
     Ok(Earlier { scenario, seed, signature, fingerprint: Some(fingerprint) })
