@@ -15,10 +15,6 @@ SAMPLE := 0
 COVER_SEEDS := 0..16
 # The program without real networking, which builds sooner.
 SIMULATED := -p stormproof-scenarios --no-default-features --features planted
-# The shipped systems, without the equipment of their tests that file names do not give away.
-EQUIPMENT := archive/src/segment/files.rs archive/src/tombstones/files.rs consensus/src/exam consensus/src/files.rs dss/src/files.rs \
-	dss/src/model edge/src/commands edge/src/files names/src/team.rs outbound/src/exchange outbound/src/world.rs workspace/src/files
-SYSTEMS := $(addprefix --skip actors/,$(EQUIPMENT))
 SIMULATOR := cargo run --quiet --locked $(SIMULATED) --
 KILLS := 5000
 OUTAGES := 10
@@ -312,14 +308,14 @@ duel: peers ## Measures how soon this simulator and three others find twelve def
 	target/peers/release/duel
 
 cover: ## Shows what COVER_SEEDS (0..16) of the fast scenarios never reach in the shipped systems; writes a page to target/cover.
-	$(SIMULATOR) cover scenarios/fast --seeds $(COVER_SEEDS) --only actors $(SYSTEMS) --out $(TARGET)/cover -- $(SIMULATED)
+	$(SIMULATOR) cover scenarios/fast --seeds $(COVER_SEEDS) --only actors --out $(TARGET)/cover -- $(SIMULATED)
 
 mutants: ## Makes MUTANTS (30) random mistakes drawn with SAMPLE (0), and measures how many sweeps find and explain; resumable.
-	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --shrink-time 3s --only actors $(SYSTEMS) --out $(TARGET)/mutants -- $(SIMULATED)
+	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --shrink-time 3s --only actors --out $(TARGET)/mutants -- $(SIMULATED)
 
 scores: ## Like `mutants`, for EACH (10) mistakes per component, with ten-second sweeps and no explanations.
 	for component in $(wildcard actors/*/src); do $(SIMULATOR) mutants scenarios/fast --count $(or $(EACH),10) --seed $(SAMPLE) \
-		--time 10s --shrink-time 0 --only $$component $(SYSTEMS) --out $(TARGET)/scores -- $(SIMULATED) || exit 1; done
+		--time 10s --shrink-time 0 --only $$component --out $(TARGET)/scores -- $(SIMULATED) || exit 1; done
 
 false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must pass.
 	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms

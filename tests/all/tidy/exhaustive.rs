@@ -187,8 +187,7 @@ fn unlisted(folder: &str, files: &[TextFile], released: &str) -> Vec<String> {
     let mut parsed = Vec::new();
     let mut finder = Finder::default();
     for file in files {
-        let is_test = file.path.contains("/tests/") || file.path.ends_with("/tests.rs");
-        if file.under(&format!("{folder}/src/")) && !is_test {
+        if file.under(&format!("{folder}/src/")) && !file.is_test() {
             let tokens = tokens(file);
             // This pass only collects the macros, which an earlier file may call.
             finder.find(&tokens);

@@ -6,12 +6,9 @@ use super::tree::{self, TextFile};
 
 /// Lines of tests that print a skip, which the harness hides, or that look for the public data themselves.
 fn hidden_skips(files: &[TextFile]) -> Vec<String> {
-    let is_test = |file: &&TextFile| {
-        file.under("tests/all/") || file.path.contains("/tests/") || file.path.ends_with("/tests.rs")
-    };
     let is_exempt = |file: &&TextFile| file.under("tests/skip/") || file.under("tests/all/tidy/skips.rs");
     let mut complaints = Vec::new();
-    for file in files.iter().filter(is_test).filter(|file| !is_exempt(file)) {
+    for file in files.iter().filter(|file| file.is_test() && !is_exempt(file)) {
         let code = Source::read(&file.text).code;
         for (index, (line, code)) in file.text.lines().zip(&code).enumerate() {
             let prints_skip = code.contains("println!") && (code.contains("return ") || line.contains("skipped"));

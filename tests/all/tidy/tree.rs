@@ -18,6 +18,11 @@ impl TextFile {
         TextFile { path: path.to_owned(), text: text.to_owned() }
     }
 
+    /// Whether the file holds only tests.
+    pub fn is_test(&self) -> bool {
+        self.under("tests/all/") || self.path.contains("/tests/") || self.path.ends_with("tests.rs")
+    }
+
     /// Whether the file is in the folder, or has that path itself.
     pub fn under(&self, folder: &str) -> bool {
         if let Some((before, after)) = folder.split_once("*/") {
@@ -63,12 +68,17 @@ pub fn exists(path: &str) -> bool {
     top().join(path).exists()
 }
 
-fn walk(folder: &Path, prefix: &str, files: &mut Vec<TextFile>) {
+/// The names in a folder, in order.
+pub fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{} cannot be listed: {error}", folder.display()));
     let mut names: Vec<String> =
         entries.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
     names.sort();
-    for name in names {
+    names
+}
+
+fn walk(folder: &Path, prefix: &str, files: &mut Vec<TextFile>) {
+    for name in names(folder) {
         let (path, relative) = (folder.join(&name), format!("{prefix}{name}"));
         // A link only brings a file into a package; the walk finds the file in its own place.
         if path.is_symlink() {
