@@ -132,7 +132,11 @@ pub(crate) fn search(run: &Run, tracee: &Tracee) -> io::Result<Search> {
         match (edited(&case, &|_, _| true, &mut sources), telltale(&case, &mut sources)) {
             (Err(first), Err(second)) => {
                 sources.check()?;
-                return Ok(Search::Nothing(format!("{first} {second}")));
+                let mut why = format!("{first} {second}");
+                if let Some(left_out) = scenario::places::guessed_equipment(program.unwanted()) {
+                    why = format!("{why} {left_out}");
+                }
+                return Ok(Search::Nothing(why));
             }
             (edited, typical) => {
                 leads.extend(edited.map(Lead::from));

@@ -24,11 +24,7 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups =
         drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
-    for name in reserved::HOST {
-        if let Some(limit) = draw::host_limit(scenario, name, drawn.seed) {
-            explicit.set_host_limit(name, Bounds::exactly(limit));
-        }
-    }
+    explicit.update_host(draw::host(scenario, drawn.seed));
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
         *fault = if drawn.present[slot] {

@@ -71,6 +71,9 @@ impl BuildArgs {
         let project = Project::open(&self.cargo).map_err(Error::usage)?;
         let scope = Scope { only: self.only.clone(), skip: self.skip.clone() };
         let mut pace = Pace::start();
+        for line in project.left_out(&scope) {
+            session.console.note(line);
+        }
         session.console.note("building an instrumented copy of the project");
         let built = build(&project, &scope, &mut |line| pace.tell(session.console, || line.to_owned()));
         Ok((project, built.map_err(Error::usage)?))
