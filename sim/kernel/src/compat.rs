@@ -1,13 +1,16 @@
 //! Converts released types and signatures to the kernel's own.
 //!
-//! [`FaultSpec`] cannot gain a field, so it carries an operator's action as text in `after`. No other file of the kernel
-//! reads that text. See decision 0067.
+//! [`FaultSpec`] cannot gain a field, so it carries an operator's action or a variant as text in `after`. No other
+//! file of the kernel reads that text. See decision 0067.
 
 use crate::clock::{Clock, Error};
-use crate::fault::FaultSpec;
+use crate::fault::{FaultSpec, FaultVariant};
 use crate::slot::{Fault, Slot, SlotKind};
 use crate::trace::{Record, Trace, What};
 use rand_core::Rng;
+
+/// Begins the `after` of a variant. Its name follows, and then a space and the awaited mark, if there is one.
+const VARIANT: &str = "variant:";
 
 impl FaultSpec {
     /// If `after` begins with this, the slot is no fault but an operator's action, and the next word names it.
@@ -21,6 +24,36 @@ impl FaultSpec {
     /// The name of its action or of its kind.
     pub fn name(&self) -> &str {
         self.action().unwrap_or(self.kind.name())
+    }
+
+    /// The variant of its kind, if it is one.
+    pub fn variant(&self) -> Option<FaultVariant> {
+        self.kind.variant(self.after.as_deref()?.strip_prefix(VARIANT)?.split(' ').next()?)
+    }
+
+    /// Makes the fault a variant of its kind. Set `after` first: an assignment to it removes the variant.
+    pub fn set_variant(&mut self, variant: FaultVariant) {
+        assert_eq!(variant.kind(), self.kind, "a variant belongs to one kind");
+        self.after = Self::encode_after(Some(variant), Self::mark_in(self.after.as_deref())).map(Into::into);
+    }
+
+    /// The `after` of a fault with this variant, which waits for this kind of mark.
+    #[doc(hidden)]
+    pub fn encode_after(variant: Option<FaultVariant>, mark: Option<&str>) -> Option<String> {
+        match (variant, mark) {
+            (Some(variant), Some(mark)) => Some(format!("{VARIANT}{} {mark}", variant.name())),
+            (Some(variant), None) => Some(format!("{VARIANT}{}", variant.name())),
+            (None, mark) => mark.map(str::to_owned),
+        }
+    }
+
+    /// The kind of mark in a fault's `after`.
+    #[doc(hidden)]
+    pub fn mark_in(after: Option<&str>) -> Option<&str> {
+        match after?.strip_prefix(VARIANT) {
+            Some(words) => words.split_once(' ').map(|(_, mark)| mark),
+            None => after,
+        }
     }
 
     pub(crate) fn to_slot(&self, index: usize) -> Slot {
@@ -41,7 +74,8 @@ impl FaultSpec {
 
     fn to_fault(&self) -> Fault {
         let FaultSpec { kind, after, peers, chance_ppm, amount, messages, .. } = self.clone();
-        Fault { kind, after, peers, chance_ppm, amount, messages }
+        let after = Self::mark_in(after.as_deref()).map(Into::into);
+        Fault { kind, variant: self.variant(), after, peers, chance_ppm, amount, messages }
     }
 }
 

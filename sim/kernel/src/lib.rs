@@ -51,7 +51,7 @@ pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0")
 
 pub use details::{Detail, Details};
 pub use effect::{Effect, EffectKind};
-pub use fault::{Family, FaultCount, FaultKind, FaultSpec, Scope};
+pub use fault::{Family, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
 pub use note::{DiskNote, Finder, Note, Origin};

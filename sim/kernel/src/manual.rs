@@ -38,7 +38,8 @@ impl World {
             return false;
         }
         let slot = self.faults.add_slot();
-        let once = FaultSpec { limit: 1, after: None, occurrences: None, ..spec };
+        let after = FaultSpec::encode_after(spec.variant(), None).map(Arc::from);
+        let once = FaultSpec { limit: 1, after, occurrences: None, ..spec };
         Arc::make_mut(&mut self.slots).push(once.to_slot(slot));
         self.begin_occurrence(slot);
         true

@@ -3,7 +3,7 @@
 //! A slot's index identifies it in the trace. [`crate::compat`] makes slots of the public `FaultSpec`, which also
 //! documents the fields.
 
-use crate::fault::{FaultKind, Scope};
+use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::span::Span;
 use contract::NodeId;
 use std::collections::BTreeSet;
@@ -33,6 +33,7 @@ pub(crate) enum SlotKind {
 #[derive(Clone, Debug)]
 pub(crate) struct Fault {
     pub kind: FaultKind,
+    pub variant: Option<FaultVariant>,
     /// The kind of mark that each occurrence waits for.
     pub after: Option<Arc<str>>,
     pub peers: Vec<NodeId>,

@@ -10,7 +10,7 @@ use kernel::{FaultCount, FaultKind, FaultSpec, Settings, TraceLine};
 use scenario::Exit;
 use scenario::draw::Drawn;
 use scenario::file::procedure::Procedure;
-use scenario::file::write::fault_rows;
+use scenario::file::write::slot_rows;
 use scenario::file::{FaultAsk, Group, Hardware, Scenario, keys, knob};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::{Verdict, hex};
@@ -90,7 +90,7 @@ fn fault_line(scenario: &Scenario, ask: &FaultAsk, spec: &FaultSpec, present: bo
     if !present {
         return format!("{name:<18} left out by this seed");
     }
-    let rows = fault_rows(scenario, &ask.drawn(spec)).into_iter().skip(1);
+    let rows = slot_rows(scenario, &ask.drawn(spec)).into_iter().skip(1);
     let said = rows.filter_map(|(key, value)| Some(format!("{key} {}", value?.replace('"', ""))));
     format!("{name:<18} {}", said.collect::<Vec<_>>().join(", "))
 }

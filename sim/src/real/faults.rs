@@ -35,8 +35,7 @@ pub fn plan(drawn: &Drawn) -> Schedule {
     let mut schedule = Schedule { strikes: Vec::new(), small_disks: BTreeSet::new(), skipped: Vec::new() };
     let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
     for (slot, spec) in drawn.settings.faults.iter().enumerate().filter(|(slot, _)| drawn.present[*slot]) {
-        let unattended = || Skipped("the operator acts only in the simulator; each command runs once".to_owned());
-        if let Err(skipped) = spec.action().map_or(drive::supports(spec.kind.name()), |_| Err(unattended())) {
+        if let Err(skipped) = check_support(spec) {
             if !schedule.skipped.contains(&skipped) {
                 schedule.skipped.push(skipped);
             }
@@ -52,6 +51,20 @@ pub fn plan(drawn: &Drawn) -> Schedule {
         }
     }
     schedule
+}
+
+fn check_support(spec: &FaultSpec) -> Result<(), Skipped> {
+    if spec.action().is_some() {
+        return Err(Skipped("the operator acts only in the simulator; each command runs once".to_owned()));
+    }
+    if let Some(variant) = spec.variant() {
+        return Err(Skipped(format!(
+            "the variant `{}` of {} exists only in the simulator",
+            variant.name(),
+            spec.name()
+        )));
+    }
+    drive::supports(spec.kind.name())
 }
 
 fn injection(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Injection> {

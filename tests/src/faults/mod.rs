@@ -25,7 +25,7 @@ use kernel::{FaultCount, FaultKind};
 pub struct Experiment {
     /// The kind.
     pub kind: FaultKind,
-    /// What is special about this configuration; empty for the usual one.
+    /// The name of the variant, or what else is special about this configuration; empty for the usual one.
     pub how: &'static str,
     /// Runs the experiment. Panics with the reason if the effect is not observed.
     pub show: fn() -> Shown,

@@ -2,7 +2,7 @@
 
 use super::{Experiment, Run, Shown, usual};
 use contract::NodeId;
-use kernel::{FaultKind, Span};
+use kernel::{FaultKind, FaultVariant, Span};
 use std::collections::BTreeSet;
 
 pub const ALL: &[Experiment] = &[
@@ -15,6 +15,8 @@ pub const ALL: &[Experiment] = &[
     usual(FaultKind::Partition, partition),
     Experiment { kind: FaultKind::Partition, how: "peers", show: partition_from_one_peer },
     usual(FaultKind::OneWayPartition, one_way_partition),
+    Experiment { kind: FaultKind::OneWayPartition, how: "inbound", show: || one_way(FaultVariant::Inbound, 0, 1) },
+    Experiment { kind: FaultKind::OneWayPartition, how: "outbound", show: || one_way(FaultVariant::Outbound, 1, 0) },
     usual(FaultKind::PartialPartition, partial_partition),
 ];
 
@@ -118,6 +120,13 @@ fn one_way_partition() -> Shown {
     assert!(4 * (lost.0 + lost.1) < 3 * most, "{lost:?} against {most}");
     run.others_are_well();
     run.shown(format!("{} notes lost outward, {} inward, at different times", lost.0, lost.1))
+}
+
+fn one_way(variant: FaultVariant, cut_receiver: u32, other_receiver: u32) -> Shown {
+    let run = Run::of(variant.kind(), 12, |spec| spec.set_variant(variant));
+    assert!(longest_gap(&run, cut_receiver) > 7, "one way is cut");
+    assert_eq!(missing(&run, other_receiver), 0, "the other way never is");
+    run.shown(format!("{} notes lost one way, none the other", missing(&run, cut_receiver)))
 }
 
 fn partial_partition() -> Shown {

@@ -57,7 +57,7 @@ macro_rules! catalogue {
     };
 }
 
-// `FaultKind` is released and exhaustive, so a new kind is a breaking change. Decision 0067 has the alternative.
+// `FaultKind` is released and exhaustive, so it cannot grow. Add a new fault in `variant.rs`.
 catalogue! {
     /// One process of the target is killed; the page cache survives. Restarts after `lasts`.
     ProcessCrash("process_crash", Family::Process) {

@@ -1,8 +1,10 @@
 //! Fault kinds, and how a run requests them.
 
 mod catalogue;
+mod variant;
 
 pub use catalogue::FaultKind;
+pub use variant::FaultVariant;
 
 use crate::span::Span;
 use catalogue::Entry;

@@ -14,7 +14,7 @@ mod version_skew;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
-use crate::fault::{FaultKind, Scope};
+use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
@@ -120,7 +120,11 @@ impl World {
         self.record_begin(&occurrence, &victims);
         for target in victims {
             // Each victim gets a clone of the stream, so that a whole zone has the same clock jump, for example.
-            self.apply(fault, &mut Occurrence { target, ..occurrence.clone() });
+            let occurrence = &mut Occurrence { target, ..occurrence.clone() };
+            match fault.variant {
+                Some(variant) => self.apply_variant(variant, fault, occurrence),
+                None => self.apply(fault, occurrence),
+            }
         }
         self.queue.push(self.now + occurrence.lasts, Event::EndOccurrence(occurrence.slot as u32));
     }
@@ -204,6 +208,13 @@ impl World {
                 let drift = within(occurrence.rng.next_u64(), 0, 2 * most as u64) as i64 - most;
                 self.nodes[target].clock.set_drift(self.now, if drift == 0 { most } else { drift });
             }
+        }
+    }
+
+    /// Like [`World::apply`], for a variant.
+    fn apply_variant(&mut self, variant: FaultVariant, fault: &Fault, occurrence: &mut Occurrence) {
+        match variant {
+            FaultVariant::Inbound | FaultVariant::Outbound => self.partition(fault, occurrence),
         }
     }
 

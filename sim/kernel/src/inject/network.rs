@@ -3,7 +3,7 @@
 use super::Occurrence;
 use crate::draw::{Identity, within};
 use crate::event::{Event, Message};
-use crate::fault::{FaultKind, Scope};
+use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::net::{Cut, Direction, LinkEffect, Window};
 use crate::queue::Revision;
 use crate::slot::Fault;
@@ -48,7 +48,11 @@ impl World {
 
     pub(super) fn partition(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
         let Occurrence { slot, target, .. } = *occurrence;
-        let cuts_outward = occurrence.coin();
+        let cuts_outward = match fault.variant {
+            Some(FaultVariant::Inbound) => false,
+            Some(FaultVariant::Outbound) => true,
+            _ => occurrence.coin(),
+        };
         let mut peers = self.peers(fault, target);
         let one_peer = occurrence.pick(&peers);
         let is_zone = self.slots[slot].scope == Scope::Zone;

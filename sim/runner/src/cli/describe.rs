@@ -58,6 +58,9 @@ pub fn list(session: &mut Session<'_, '_>, as_json: bool) -> Outcome {
     console.say_as(Tone::Strong, "faults");
     for kind in FaultKind::ALL {
         console.say(format!("  {:<18} {}", kind.name(), kind.about()));
+        for variant in kind.variants() {
+            console.say(format!("    variant {}: {}", variant.name(), variant.about()));
+        }
     }
     console.say_as(Tone::Strong, "operator actions");
     for (name, action) in Procedure::ALL {
@@ -80,7 +83,10 @@ fn object(registry: &Registry) -> Value {
         json!({ "name": role.name, "about": role.about, "knobs": knobs })
     };
     let roles = |kind| registry.roles.iter().filter(|it| it.kind == kind).map(role).collect::<Vec<_>>();
-    let fault = |kind: FaultKind| json!({ "name": kind.name(), "about": kind.about() });
+    let fault = |kind: FaultKind| {
+        let variants: Vec<&str> = kind.variants().map(|variant| variant.name()).collect();
+        json!({ "name": kind.name(), "about": kind.about(), "variants": variants })
+    };
     let oracle = |it: &OracleKind| json!({ "name": it.name, "about": it.about, "invariants": it.invariants });
     let defect =
         |it: &DefectInfo| json!({ "id": it.id, "title": it.title, "oracle": it.oracle, "scenario": it.scenario });

@@ -266,6 +266,8 @@ fn only_faults_of_messages_name_messages_and_what_they_name_are_identities() {
     for (line, why) in [
         ("kind = \"pause\"\nmessages = []", "fault `pause` has no `messages`"),
         ("kind = \"loss\"\nmessages = \"xyz\"", "`xyz` is not a message identity"),
+        ("kind = \"one_way_partition\"\nvariant = \"inbund\"", "did you mean `inbound`?"),
+        ("kind = \"node_join\"\nvariant = \"inbound\"", "fault `node_join` has no `variant`"),
         ("kind = \"loss\"\noccurrences = [0]", "must hold whole numbers from 1"),
         ("kind = \"loss\"\noccurrences = 3", "`occurrences` must be a list of whole numbers from 1"),
         ("kind = \"loss\"\nat = \"1s\"\noccurrences = [1]", "both `occurrences` and `at`"),
@@ -274,6 +276,19 @@ fn only_faults_of_messages_name_messages_and_what_they_name_are_identities() {
         let errors = Scenario::parse("a.toml", &text, &registry()).map(|_| ()).unwrap_err();
         assert!(errors.render(false).contains(why), "{}", errors.render(false));
     }
+}
+
+#[test]
+fn a_variant_is_drawn_and_written_with_or_without_an_awaited_mark() {
+    let table = "[[fault]]\nkind = 'one_way_partition'\nvariant = 'inbound'\nafter = 'system.boot'\n[expect]";
+    let scenario = Scenario::parse("a.toml", &PASSING.replacen("[expect]", table, 1), &registry()).unwrap();
+    let fault = scenario.faults.last().unwrap();
+    assert_eq!(fault.awaited(), Some("system.boot"));
+    let drawn = runner::draw::draw(&scenario, 0, 0, false).unwrap();
+    assert_eq!(drawn.settings.faults.last().unwrap().variant(), Some(kernel::FaultVariant::Inbound));
+    let rows = runner::scenario::write::slot_rows(&scenario, &fault.without_awaited());
+    assert!(rows.contains(&("variant", Some("\"inbound\"".to_owned()))), "{rows:?}");
+    assert!(rows.contains(&("after", None)), "{rows:?}");
 }
 
 /// All scenarios with one part less, with a description of what was removed. Works on the text, independently of the

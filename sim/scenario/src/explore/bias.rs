@@ -25,7 +25,7 @@ pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
         let marks = lessons.marks_of(scenario, &fault.targets);
         // The smallest hash is chosen, so that adding a kind of mark to the system changes few of the choices.
         let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt));
-        scenario.faults[slot].after = mark.map(ToString::to_string);
+        scenario.faults[slot].set_awaited(mark.map(ToString::to_string).as_deref());
     }
 }
 
@@ -34,7 +34,7 @@ pub fn aimed(scenario: &Scenario, seed: u64, mark: &str) -> Scenario {
     let mut aimed = Scenario { aim: Some(mark.to_owned()), ..scenario.clone() };
     for (slot, fault) in aimed.faults.iter_mut().enumerate() {
         if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
-            fault.after = Some(mark.to_owned());
+            fault.set_awaited(Some(mark));
         }
     }
     aimed

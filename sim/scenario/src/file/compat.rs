@@ -3,6 +3,7 @@
 //! | value | stored as |
 //! |---|---|
 //! | [`ActionSpec`] | a [`FaultAsk`] of the kind `ProcessCrash`, with its checks in `peers` and the rest as text in `after` |
+//! | [`FaultVariant`] | text in `after`, as in the kernel's [`FaultSpec`] |
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
 //! | `on_demand` | such an entry of its own group |
 //!
@@ -14,7 +15,7 @@ use super::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use super::{FaultAsk, Group, HostSettings, Scenario};
 use crate::units::Bounds;
 use contract::NodeId;
-use kernel::{FaultKind, FaultSpec};
+use kernel::{FaultKind, FaultSpec, FaultVariant};
 use std::sync::Arc;
 
 /// Entries of [`Group::set`] that are not knobs.
@@ -36,7 +37,7 @@ impl FaultAsk {
     pub fn slot(&self) -> Slot<'_> {
         match self.decode() {
             Some(action) => Slot::Action(action),
-            None => Slot::Fault { kind: self.kind, after: self.after.as_deref(), peers: &self.peers },
+            None => Slot::Fault { kind: self.kind, after: self.awaited(), peers: &self.peers },
         }
     }
 
@@ -76,13 +77,28 @@ impl FaultAsk {
     /// The kind of mark that it waits for.
     #[doc(hidden)]
     pub fn awaited(&self) -> Option<&str> {
-        self.after.as_deref().filter(|_| self.procedure().is_none())
+        FaultSpec::mark_in(self.after.as_deref()).filter(|_| self.procedure().is_none())
+    }
+
+    /// Lets a fault wait for this kind of mark, or for none. An action never waits for a mark.
+    pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
+        if self.procedure().is_none() {
+            self.after = FaultSpec::encode_after(self.variant(), mark);
+        }
+    }
+
+    /// The variant of its kind, if it is one.
+    #[doc(hidden)]
+    pub fn variant(&self) -> Option<FaultVariant> {
+        self.usual_spec().variant()
     }
 
     /// The same fault or action, not waiting for any mark.
     #[doc(hidden)]
     pub fn without_awaited(&self) -> FaultAsk {
-        FaultAsk { after: self.procedure().and(self.after.clone()), ..self.clone() }
+        let mut fault = self.clone();
+        fault.set_awaited(None);
+        fault
     }
 
     /// The knobs that its action may change.

@@ -198,6 +198,7 @@ table! {
 /// `[[fault]]`
 pub const FAULT: &[Key] = keys! {
     kind: Form::Name(Vocabulary::Fault), "What goes wrong; `stormproof list` explains each kind.";
+    variant: Form::Text, "A variant of the kind; `stormproof list` shows them below their kinds.";
     target: Form::Names(Vocabulary::Target), "The roles or nodes that the fault affects; every system node if left out.";
     peers: Form::Names(Vocabulary::Target),
         "The other ends of the affected links: roles or nodes; all other nodes if left out.";

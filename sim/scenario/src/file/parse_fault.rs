@@ -5,10 +5,10 @@ use crate::file::reader::{Place, Section};
 use crate::file::{FaultAsk, Scenario};
 use contract::NodeId;
 use contract::time::nanos;
-use kernel::{Family, FaultKind, Span};
+use kernel::{Family, FaultKind, FaultSpec, FaultVariant, Span};
 use std::collections::BTreeSet;
 
-/// The marks that the simulator itself states.
+/// The marks that the simulator itself emits.
 const SYSTEM_MARKS: [&str; 2] = ["system.boot", "system.exit"];
 
 /// Reads a fault; `None` if its kind is unknown.
@@ -26,13 +26,25 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     let fault = FaultAsk {
         peers,
         scope: section.read("scope").unwrap_or_default(),
-        after: read_after(section),
+        after: FaultSpec::encode_after(read_variant(section, kind), read_after(section).as_deref()),
         chance_ppm: section.read("chance"),
         amount: section.read("amount"),
         messages: section.read("messages"),
         ..FaultAsk::new(kind, targets)
     };
     Some(read_schedule(section, fault))
+}
+
+fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> {
+    let has_variants = |kind: FaultKind| kind.variants().next().is_some();
+    refuse(section, kind, "variant", has_variants, "leave it out", "faults with variants:");
+    let (name, place) = section.name("variant").filter(|_| has_variants(kind))?;
+    let variant = kind.variant(name);
+    if variant.is_none() {
+        let known: Vec<&str> = kind.variants().map(FaultVariant::name).collect();
+        section.sink.push(unknown("variant", name, place, &known));
+    }
+    variant
 }
 
 /// Adds the keys that say when a fault or an action occurs.

@@ -63,7 +63,7 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         text.push('\n');
         comment(&mut text, comments.faults.get(index).map_or(&[], Vec::as_slice));
         text.push_str(if fault.procedure().is_some() { "[[operator]]\n" } else { "[[fault]]\n" });
-        table(&mut text, "", fault_rows(scenario, fault));
+        table(&mut text, "", slot_rows(scenario, fault));
     }
     let damage = scenario.groups.iter().zip(&scenario.budget.damage).filter(|(_, damage)| **damage > 0);
     let damage = counts(damage.map(|(group, damage)| (group.role.name, *damage)));
@@ -105,6 +105,14 @@ fn knobs(group: &Group) -> impl Iterator<Item = Row> + '_ {
 }
 
 /// The keys of a fault or action, its name first.
+#[doc(hidden)]
+pub fn slot_rows(scenario: &Scenario, fault: &FaultAsk) -> Vec<Row> {
+    let mut rows = fault_rows(scenario, fault).to_vec();
+    rows.insert(1, ("variant", fault.variant().map(|variant| quoted(variant.name()))));
+    rows
+}
+
+/// The rows that fit the released signature. Further keys belong into [`slot_rows`].
 #[doc(hidden)]
 pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     fn row<T: Value>(name: &'static str, value: Option<&T>) -> Row {

@@ -34,7 +34,8 @@ impl Column {
 /// Leaves the simulator only the faults that the real run attempted.
 pub fn restrict(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) {
     for fault in &mut drawn.settings.faults {
-        if fault.action().is_some() || attempted.iter().all(|(kind, _)| *kind != fault.kind) {
+        let is_only_simulated = fault.action().is_some() || fault.variant().is_some();
+        if is_only_simulated || attempted.iter().all(|(kind, _)| *kind != fault.kind) {
             fault.limit = 0;
         }
         // Real faults do not wait for marks.
@@ -47,8 +48,9 @@ pub fn reliefs(drawn: &Drawn) -> Vec<(&'static str, Time)> {
     let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
     let mut reliefs = Vec::new();
     for (slot, fault) in drawn.settings.faults.iter().enumerate() {
-        let strikes = world.schedule(slot).take_while(|(at, ..)| *at < drawn.safety).filter(|it| !it.2.is_empty());
-        reliefs.extend(strikes.map(|(at, lasts, _)| (fault.kind.name(), Time::ZERO + drawn.safety.min(at + lasts))));
+        let occurrences = world.schedule(slot).take_while(|(at, ..)| *at < drawn.safety).filter(|it| !it.2.is_empty());
+        reliefs
+            .extend(occurrences.map(|(at, lasts, _)| (fault.kind.name(), Time::ZERO + drawn.safety.min(at + lasts))));
     }
     reliefs
 }

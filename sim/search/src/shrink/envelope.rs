@@ -123,6 +123,7 @@ impl Envelope<'_> {
         let allows = |source: &FaultAsk| {
             (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
                 && has_settings_of(source)
+                && source.variant() == fault.variant()
                 && source.options() == fault.options()
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)

@@ -1,0 +1,52 @@
+//! Variants: further faults, each under the released kind that it resembles most. See decision 0067.
+
+use super::catalogue::FaultKind;
+
+macro_rules! variants {
+    ($($variant:ident($kind:ident, $name:literal): $about:literal,)*) => {
+        /// A fault with an effect of its own. It has the keys and defaults of its kind, and reports count it as that kind.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum FaultVariant {
+            $(#[doc = $about] $variant,)*
+        }
+
+        impl FaultVariant {
+            /// Every variant.
+            pub const ALL: &[FaultVariant] = &[$(FaultVariant::$variant),*];
+
+            /// The kind that it belongs to.
+            pub fn kind(self) -> FaultKind {
+                [$(FaultKind::$kind),*][self as usize]
+            }
+
+            /// The value of `variant` in scenario files: one word.
+            pub fn name(self) -> &'static str {
+                [$($name),*][self as usize]
+            }
+
+            /// A one-line description.
+            pub fn about(self) -> &'static str {
+                [$($about),*][self as usize]
+            }
+        }
+    };
+}
+
+// Append new ones. The compiler then asks for their effect in `World::apply_variant`.
+variants! {
+    Inbound(OneWayPartition, "inbound"): "a node can send, but receives nothing",
+    Outbound(OneWayPartition, "outbound"): "a node can receive, but what it sends is lost",
+}
+
+impl FaultKind {
+    /// The variants of this kind.
+    pub fn variants(self) -> impl Iterator<Item = FaultVariant> {
+        FaultVariant::ALL.iter().copied().filter(move |variant| variant.kind() == self)
+    }
+
+    /// The variant of this kind with that name.
+    pub fn variant(self, name: &str) -> Option<FaultVariant> {
+        self.variants().find(|variant| variant.name() == name)
+    }
+}
