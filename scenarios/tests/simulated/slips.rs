@@ -1,6 +1,6 @@
-//! `explain` names a wrong value by repairing it, and a missing call among recent changes. Twins start this program again.
+//! `explain` names a wrong value by repairing it, and a missing call among recent changes. Tracees start this program again.
 
-use runner::explain::{Report, Twin, story, twin};
+use runner::explain::{Report, Tracee, story, twin};
 use runner::run::{self, Keep};
 use runner::{Scenario, draw};
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::Path;
 use stormproof::prelude::*;
 
-/// Tells a twin which run it repeats.
+/// Tells a tracee which run it repeats.
 const SEED: &str = "EXPLAINED_SEED";
 
 #[test]
@@ -181,9 +181,9 @@ fn check<D: Registered>(changes: &[Range<u32>], comment: &str, why: &str) {
     let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
     let seed = (0..100).find(fails).expect("the bug is found");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulated/slips.rs").canonicalize().unwrap();
-    let twin = Twin::of_test(std::thread::current().name().unwrap(), (SEED, seed.to_string())).unwrap();
-    let twin = twin.with_changes([(file, changes.to_vec())].into());
-    let report = Report::without_passing(&scenario, &registry, &drawn(seed)).with_spots(Some(&twin));
+    let tracee = Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed.to_string())).unwrap();
+    let tracee = tracee.with_changes([(file, changes.to_vec())].into());
+    let report = Report::without_passing(&scenario, &registry, &drawn(seed)).with_spots(Some(&tracee));
     let story = story::text(&report);
     if let Some(why) = story.lines().find(|line| line.contains("traced line by line: this machine")) {
         return skip::because(why);

@@ -9,7 +9,7 @@ use component::{Judge, facts};
 use contract::Observed;
 use hosted::Sim;
 use runner::explain::twin::{self, Variant};
-use runner::explain::{Report, Twin, story};
+use runner::explain::{Report, Tracee, story};
 use scenario::draw::{self, Drawn};
 use scenario::{Registry, Scenario, run};
 use std::cell::LazyCell;
@@ -98,12 +98,12 @@ fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
 }
 
 /// The traced process of the running test. In that process, this carries out the orders and does not return.
-fn tracee(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) -> Twin {
+fn tracee(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) -> Tracee {
     if twin::is_asked() {
         twin::be(scenario, registry, &drawn(scenario, std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
         std::process::exit(0);
     }
-    Twin::of_test(std::thread::current().name().unwrap(), (SEED, seed().to_string())).unwrap()
+    Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed().to_string())).unwrap()
 }
 
 /// Skips the test if `ptrace` is forbidden, and fails it on any other error.

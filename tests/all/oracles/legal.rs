@@ -95,12 +95,12 @@ impl World {
     /// Delivers and acknowledges everything, as a healed system would.
     fn settle(&mut self) {
         for edge in [1, 2, 1, 2] {
-            let calm = Step { what: 0, pick: 0, cut: u8::MAX, power: false };
+            let faultless = Step { what: 0, pick: 0, cut: u8::MAX, power: false };
             self.drain(edge, usize::MAX, false);
             while self.undelivered(edge).next().is_some() {
-                self.deliver(edge, calm, usize::MAX);
+                self.deliver(edge, faultless, usize::MAX);
             }
-            self.commit(edge, calm, usize::MAX);
+            self.commit(edge, faultless, usize::MAX);
         }
         while !self.ingests.is_empty() || !self.scans.is_empty() {
             self.complete(Step { what: 0, pick: 0, cut: u8::MAX, power: false });

@@ -15,7 +15,7 @@ use stormproof::hosted::Result;
 
 const POLICY: &str = "version = 1\n[destinations.vendor]\nurl = \"http://vendor-0:80\"\ntrust = \"own\"\n";
 const CLUSTER: &str = include_str!("../../../actors/outbound/real/cluster.toml");
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(300);
 
 fn outbound(arguments: &str) -> Result<ExitCode> {
@@ -71,8 +71,8 @@ pub fn send(share: Share) -> Result {
 }
 
 fn post(body: &str) -> Result<Message> {
-    let mut stream = TcpStream::connect_timeout(&(machine::address("gateway")?, 8787).into(), PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    let mut stream = TcpStream::connect_timeout(&(machine::address("gateway")?, 8787).into(), TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let head = format!("POST /vendor/echo HTTP/1.1\r\nhost: gateway\r\ncontent-length: {}\r\n\r\n", body.len());
     stream.write_all((head + body).as_bytes())?;
     Message::read(&mut BufReader::new(stream))

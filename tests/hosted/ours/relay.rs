@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 const FILE: &str = "cluster.toml";
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// Events by their numbers.
@@ -40,7 +40,7 @@ pub fn host(nodes: &[&str]) -> Result {
     let catalog = Catalog { roles: atproto::roles(), metrics: atproto::METRICS.to_vec(), ..Catalog::default() };
     let nodes = Embedded::launch_nodes(Cluster::load(Path::new(FILE), &catalog)?, nodes, &catalog)?;
     while !nodes.has_ended() {
-        std::thread::sleep(PATIENCE);
+        std::thread::sleep(TIMEOUT);
     }
     Err(nodes.stop().to_string().into())
 }
@@ -58,7 +58,7 @@ pub async fn consume(share: Share) -> Result {
     for nth in 0..share.requests {
         let text = format!("record {nth} of client {}.", share.client);
         let change = Change::Records(vec![(format!("app.bsky.feed.post/{}-{nth}", share.client), Some(text.clone()))]);
-        let retry = Retry { first: PATIENCE, longest: PATIENCE, deadline: None };
+        let retry = Retry { first: TIMEOUT, longest: TIMEOUT, deadline: None };
         let has_text = |event: &Vec<u8>| event.windows(text.len()).any(|part| part == text.as_bytes());
         while !live.values().any(has_text) {
             // It changes nothing if the account does not exist yet, or has the record already.
@@ -78,7 +78,7 @@ pub async fn consume(share: Share) -> Result {
 
 /// Reads on from the last event for a while, over a new connection.
 async fn follow(events: &mut Events, is_enough: impl Fn(&Events) -> bool) {
-    if timeout(PATIENCE, read(events, is_enough)).await.is_ok_and(|read| read.is_err()) {
+    if timeout(TIMEOUT, read(events, is_enough)).await.is_ok_and(|read| read.is_err()) {
         sleep(PAUSE).await;
     }
 }

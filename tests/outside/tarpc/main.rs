@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 /// The deadline, and a second for the timers.
-const PATIENCE: Duration = Duration::from_secs(11);
+const TIMEOUT: Duration = Duration::from_secs(11);
 
 async fn negate(number: u64) -> u64 {
     sleep(Duration::from_millis(choose([0, 10, 500]))).await;
@@ -59,7 +59,7 @@ async fn call(channel: &Channel<u64, u64>, number: u64) -> Result {
     let response = channel.call(context::current(), "negate", number);
     #[cfg(not(feature = "older"))]
     let response = channel.call(context::current(), number);
-    let response = timeout(PATIENCE, response).await.expect("a call ends by its deadline")?;
+    let response = timeout(TIMEOUT, response).await.expect("a call ends by its deadline")?;
     assert!(response == !number, "a call got the response to another");
     Ok(())
 }

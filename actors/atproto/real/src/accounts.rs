@@ -13,7 +13,7 @@ use atproto::stream::parts::fitting;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Blob, Context, Duration, Halt, Time, mark, message};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::Requests;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ pub struct Config {
     /// Where connections may lead.
     pub reach: Reach,
     /// Delivers the thread's results to the process.
-    pub door: Door,
+    pub door: ProcessHandle,
 }
 
 /// The blueprint of the process.

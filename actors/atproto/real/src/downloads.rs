@@ -7,7 +7,7 @@ use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::{Chunk, ChunkRequest};
 use component::{Answered, Asked};
-use host::Door;
+use host::ProcessHandle;
 use http_body_util::BodyExt;
 use hyper::Response;
 use hyper::body::Incoming;
@@ -30,7 +30,7 @@ const IDLE: Duration = Duration::from_secs(15);
 pub(crate) struct Downloads(BTreeMap<u64, Sender<Asked<Subscribe>>>);
 
 impl Downloads {
-    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, mailbox: &Door) {
+    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, mailbox: &ProcessHandle) {
         self.0.retain(|_, download| !download.is_closed());
         let connection = asked.question.connection;
         if !self.0.contains_key(&connection) && self.0.len() < DOWNLOADS_MAX {
@@ -44,7 +44,7 @@ impl Downloads {
     }
 }
 
-async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: Door) {
+async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: ProcessHandle) {
     let mut download = Download::default();
     let mut last: Option<Answered<Subscribe>> = None;
     while let Ok(Some(asked)) = timeout(IDLE, requests.recv()).await {

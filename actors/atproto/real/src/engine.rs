@@ -4,7 +4,7 @@ use crate::dial::Reach;
 use crate::service::Service;
 use crate::{accounts, relays, servers};
 use contract::cell::Blueprint;
-use host::Door;
+use host::ProcessHandle;
 use std::sync::Arc;
 
 /// The role of the servers.
@@ -15,7 +15,7 @@ pub const RELAY: &str = "relay";
 pub const DIRECTORY: &str = "directory";
 
 /// The blueprint that replaces the servers. `public` keeps connections out of this network.
-pub fn servers(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
+pub fn servers(url: &str, mailbox: &ProcessHandle) -> Result<Arc<dyn Blueprint>, String> {
     let reach = match url {
         "sockets://public" => Reach::Public,
         "sockets://everywhere" => Reach::Everywhere,
@@ -25,7 +25,7 @@ pub fn servers(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> 
 }
 
 /// The blueprint that replaces the relay.
-pub fn relay(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
+pub fn relay(url: &str, mailbox: &ProcessHandle) -> Result<Arc<dyn Blueprint>, String> {
     let service = Service::parse(url).map_err(|error| format!("{error:#}"))?;
     // It connects to nothing else, so a private relay needs none of the system's authorities.
     let reach = if service.tls.is_some() { Reach::Everywhere } else { reach(url) };
@@ -47,7 +47,7 @@ fn reach(url: &str) -> Reach {
 }
 
 /// The blueprint that replaces the directory. Accounts name the places of their documents, so they may not lead into this network.
-pub fn directory(url: &str, mailbox: &Door) -> Result<Arc<dyn Blueprint>, String> {
+pub fn directory(url: &str, mailbox: &ProcessHandle) -> Result<Arc<dyn Blueprint>, String> {
     Service::parse(url).map_err(|error| format!("{error:#}"))?.announce(mailbox.health());
     Ok(accounts::blueprint(accounts::Config { address: url.to_owned(), reach: reach(url), door: mailbox.clone() }))
 }

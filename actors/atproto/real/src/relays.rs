@@ -17,7 +17,7 @@ use atproto::wire::Frame;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::Requests;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -41,7 +41,7 @@ pub struct Config {
     /// Where connections may lead.
     pub reach: Reach,
     /// Delivers the thread's results to the process.
-    pub door: Door,
+    pub door: ProcessHandle,
 }
 
 /// The blueprint of the process.

@@ -17,7 +17,7 @@ use atproto::stream::status::StatusRequest;
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Actor, Addr, Context, Halt, mark, message};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::Requests;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ pub struct Config {
     /// Whether it may be a relay, which passes on what others say. Two that follow each other would do that for ever.
     pub may_be_relay: bool,
     /// Delivers the thread's results to the process.
-    pub door: Door,
+    pub door: ProcessHandle,
 }
 
 /// The blueprint of the process.
@@ -162,7 +162,7 @@ async fn status(http: &Http, asked: &Asked<Subscribe>) -> Option<Done> {
 
 /// The connection of one process to one server.
 struct Reader {
-    mailbox: Door,
+    mailbox: ProcessHandle,
     may_be_relay: bool,
     dialer: Dialer,
     dials: Arc<Semaphore>,

@@ -6,7 +6,7 @@
 use component::{Answered, Asked};
 use contract::plan::Directory;
 use contract::{Blob, Duration, Payload};
-use host::Door;
+use host::ProcessHandle;
 use outbound::evidence::TRANSMISSIONS;
 use outbound::message::{Carry, Declare, Outcome, Receipt, Refusal, Transmit};
 use outbound::request::Examined;
@@ -23,7 +23,7 @@ pub(super) struct Permits(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    handle: Door,
+    handle: ProcessHandle,
     /// The last transmission; `None` if a session has to begin.
     last: Option<u64>,
     waiting: BTreeMap<u64, oneshot::Sender<Result<Permit, Refusal>>>,
@@ -34,7 +34,7 @@ pub(super) struct Permit {
     pub(super) payload: Blob,
     /// The receipt that the boundary gets when the permit is dropped.
     pub(super) receipt: Receipt,
-    handle: Door,
+    handle: ProcessHandle,
     question: u64,
 }
 
@@ -59,9 +59,9 @@ impl Drop for Waiting<'_> {
 
 impl Permits {
     /// The handle for another start of the boundary.
-    pub(super) fn handle(self: &Arc<Self>) -> Door {
+    pub(super) fn handle(self: &Arc<Self>) -> ProcessHandle {
         let permits = Arc::downgrade(self);
-        let handle = Door::with_outlet(move |message| {
+        let handle = ProcessHandle::with_outlet(move |message| {
             if let Some(permits) = permits.upgrade() {
                 permits.hear(message);
             }
@@ -72,13 +72,13 @@ impl Permits {
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
     pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, Refusal>) {
-        let question = examined.declare(Directory::known(Door::OUTSIDE));
+        let question = examined.declare(Directory::known(ProcessHandle::OUTSIDE));
         let (tell, told) = oneshot::channel();
         let waiting = {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
             state.last = Some(id);
-            if state.handle.put(Asked { id, reply_to: Directory::known(Door::OUTSIDE), question }) {
+            if state.handle.put(Asked { id, reply_to: Directory::known(ProcessHandle::OUTSIDE), question }) {
                 state.waiting.insert(id, tell);
             } else {
                 return (id, Err(Refusal::Unrecorded));

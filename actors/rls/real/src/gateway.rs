@@ -5,7 +5,7 @@ use crate::streams::{FENCED, Streams};
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::{Health, Requests};
 use rls::message::Request;
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,7 @@ pub struct Config {
     /// The number of logs.
     pub logs: u32,
     /// The way back into the process.
-    pub door: Door,
+    pub door: ProcessHandle,
 }
 
 /// The blueprint of the process.
@@ -76,15 +76,15 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-async fn serve(Config { url, logs, door }: Config, mut waiting: Requests<Asked<Request>>) {
+async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Requests<Asked<Request>>) {
     let streams = loop {
         match Streams::connect(&url, logs).await {
             Ok(streams) => break streams,
-            Err(error) => door.health().failed(CONNECTION, error),
+            Err(error) => mailbox.health().failed(CONNECTION, error),
         }
         sleep(PAUSE).await;
     };
-    tokio::spawn(monitor(streams.clone(), door.health().clone()));
+    tokio::spawn(monitor(streams.clone(), mailbox.health().clone()));
     let pending = Arc::new(Mutex::new(BTreeSet::new()));
     while let Some(Asked { id, reply_to, question }) = waiting.recv().await {
         // One answer serves a request and its retries, which would multiply the load on a slow server.
@@ -92,18 +92,18 @@ async fn serve(Config { url, logs, door }: Config, mut waiting: Requests<Asked<R
             continue;
         }
         let pending = Arc::clone(&pending);
-        let (streams, door, log) = (streams.clone(), door.clone(), question.log);
+        let (streams, mailbox, log) = (streams.clone(), mailbox.clone(), question.log);
         tokio::spawn(async move {
             let served = streams.serve(id, question).await;
             pending.lock().await.remove(&(reply_to, id));
             match served {
                 Ok(None) => {}
-                Ok(Some(answer)) => _ = door.put(Done::Served(reply_to, Answered { id, answer })),
+                Ok(Some(answer)) => _ = mailbox.put(Done::Served(reply_to, Answered { id, answer })),
                 Err(error) => {
                     if error != FENCED {
-                        door.health().failed(REQUESTS, format!("log {log}: {error}"));
+                        mailbox.health().failed(REQUESTS, format!("log {log}: {error}"));
                     }
-                    _ = door.put(Done::Failed(error));
+                    _ = mailbox.put(Done::Failed(error));
                 }
             }
         });

@@ -115,7 +115,7 @@ impl Judge for Commits {
             }
             Fact::Committed { batch, durable } => {
                 let last = history.batches.last_mut().filter(|last| last.number == batch);
-                let last = last.ok_or_else(|| Self::senseless(seen, "this batch is not in progress"))?;
+                let last = last.ok_or_else(|| Self::invalid_mark(seen, "this batch is not in progress"))?;
                 last.promise = if durable { Promise::Durable } else { Promise::WhileOpen };
                 (last.event, history.last_error) = (seen.event, None);
             }

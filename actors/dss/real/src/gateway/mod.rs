@@ -1,6 +1,6 @@
 //! The process that replaces `dss_store` in real runs: it serves the same requests from a [`Bucket`].
 //!
-//! Requests run on a thread of their own, which returns answers through the process's [`Door`]. If the bucket fails, the
+//! Requests run on a thread of their own, which returns answers through the process's [`ProcessHandle`]. If the bucket fails, the
 //! request is not answered, and its sender repeats it. Nothing is written before the store has shown that it never overwrites.
 
 mod index;
@@ -14,7 +14,7 @@ use dss::fact::Fact;
 use dss::objects::Ask;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::Requests;
 use index::Index;
 use serde::{Deserialize, Serialize};
@@ -30,18 +30,18 @@ const OPEN_PUTS_MAX: usize = 48;
 const ENVELOPE_BYTES: usize = 64;
 
 /// The blueprint of the process.
-pub fn blueprint(bucket: Bucket, door: &Door) -> Arc<dyn Blueprint> {
+pub fn blueprint(bucket: Bucket, mailbox: &ProcessHandle) -> Arc<dyn Blueprint> {
     for check in [watch::CONNECTION, watch::WRITES, index::LISTING] {
-        door.health().require(check);
+        mailbox.health().require(check);
     }
-    cell::blueprint::<Gateway>(Config { bucket, door: door.clone() })
+    cell::blueprint::<Gateway>(Config { bucket, mailbox: mailbox.clone() })
 }
 
 /// Its configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
     bucket: Bucket,
-    door: Door,
+    mailbox: ProcessHandle,
 }
 
 /// A result that the thread passes to the process.
@@ -102,7 +102,7 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
 /// The state that all open requests share.
 struct Server {
     bucket: Bucket,
-    door: Door,
+    mailbox: ProcessHandle,
     index: Index,
     watch: Watch,
     /// Room for keys or bytes in a reply.
@@ -110,17 +110,17 @@ struct Server {
 }
 
 /// Serves requests and watches the store until the process ends.
-async fn serve(Config { bucket, door }: Config, waiting: Requests<Asked<Ask>>) {
+async fn serve(Config { bucket, mailbox }: Config, waiting: Requests<Asked<Ask>>) {
     let payload_bytes = waiting.message_bytes_max.saturating_sub(ENVELOPE_BYTES).max(1);
-    let server = Server { bucket, door, index: Index::default(), watch: Watch::default(), payload_bytes };
-    let Server { bucket, door, index, watch, .. } = &server;
+    let server = Server { bucket, mailbox, index: Index::default(), watch: Watch::default(), payload_bytes };
+    let Server { bucket, mailbox, index, watch, .. } = &server;
     let found = |keys| {
-        door.put(Done::Found(keys));
+        mailbox.put(Done::Found(keys));
     };
     tokio::select! {
         () = server.run(waiting) => {}
-        () = index.follow(bucket, door.health(), found) => {}
-        () = watch.run(bucket, door.health()) => {}
+        () = index.follow(bucket, mailbox.health(), found) => {}
+        () = watch.run(bucket, mailbox.health()) => {}
     }
 }
 
@@ -170,7 +170,7 @@ impl Server {
                 served.inspect(|_| self.index.remove(&deleted)).inspect_err(|_| self.watch.suspect(0))
             }
         };
-        self.door.put(match served {
+        self.mailbox.put(match served {
             Ok(answer) => Done::Served { reply_to, answered: Answered { id, answer }, stored, deleted },
             Err(error) => Done::Failed(explain(&error)),
         });

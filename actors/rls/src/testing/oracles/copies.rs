@@ -124,7 +124,7 @@ impl Judge for Copies {
                         bookie.records.extend(records(&has));
                         Ok(())
                     }
-                    None => Err(Self::senseless(seen, "the bookie has not started on this disk")),
+                    None => Err(Self::invalid_mark(seen, "the bookie has not started on this disk")),
                 }
             }
             Fact::Dropped { start } => {

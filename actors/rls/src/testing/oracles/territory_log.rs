@@ -235,7 +235,7 @@ impl TerritoryLog {
     fn shown(&mut self, log: u32, lsn: u64, seen: &Observed) -> Result<(), Violation> {
         let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process).filter(|reader| reader.log == log)
         else {
-            return Err(Self::senseless(seen, "the reader has not started"));
+            return Err(Self::invalid_mark(seen, "the reader has not started"));
         };
         let expected = *next;
         let before = *event;
@@ -294,7 +294,7 @@ impl Judge for TerritoryLog {
             }
             Fact::Skipped { log, start, holds } => {
                 let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process) else {
-                    return Err(Self::senseless(seen, "the reader has not started"));
+                    return Err(Self::invalid_mark(seen, "the reader has not started"));
                 };
                 let lacks = *next;
                 let before = std::mem::replace(event, seen.event);

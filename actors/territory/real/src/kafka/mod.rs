@@ -24,7 +24,7 @@ use component::{Answered, Asked};
 use connection::Error;
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::{Health, Requests};
 use sasl::Mechanism;
 use serde::{Deserialize, Serialize};
@@ -51,13 +51,13 @@ const CONNECTION: &str = "connection";
 const TOPICS: &str = "topics";
 
 /// The blueprint of the process, without TLS and credentials.
-pub fn blueprint(servers: Servers, mailbox: &Door) -> Arc<dyn Blueprint> {
+pub fn blueprint(servers: Servers, mailbox: &ProcessHandle) -> Arc<dyn Blueprint> {
     Engine::from(servers).blueprint(mailbox)
 }
 
 impl Engine {
     /// The blueprint of the process.
-    pub fn blueprint(self, mailbox: &Door) -> Arc<dyn Blueprint> {
+    pub fn blueprint(self, mailbox: &ProcessHandle) -> Arc<dyn Blueprint> {
         mailbox.health().require(CONNECTION);
         cell::blueprint::<Gateway>(Config { engine: Arc::new(self), mailbox: mailbox.clone() })
     }
@@ -67,7 +67,7 @@ impl Engine {
 #[derive(Clone, Debug)]
 pub struct Config {
     engine: Arc<Engine>,
-    mailbox: Door,
+    mailbox: ProcessHandle,
 }
 
 /// The results that the thread passes to the process.

@@ -81,7 +81,7 @@ impl Judge for Locks {
             Fact::Ticket { token } => {
                 return match self.owners.insert(token.clone(), Owner { process: seen.process, runs: true }) {
                     None => Ok(()),
-                    Some(_) => Err(Self::senseless(seen, "the token was stated before")),
+                    Some(_) => Err(Self::invalid_mark(seen, "the token was stated before")),
                 };
             }
             Fact::Wanted { lock, token }
@@ -91,7 +91,7 @@ impl Judge for Locks {
             | Fact::Broken { lock, by: token, .. } => (lock.clone(), token.clone()),
         };
         if self.owners.get(&token) != Some(&Owner { process: seen.process, runs: true }) {
-            return Err(Self::senseless(seen, "the token was never stated by this incarnation"));
+            return Err(Self::invalid_mark(seen, "the token was never stated by this incarnation"));
         }
         let lock = self.locks.entry(name.clone()).or_default();
         match fact {
@@ -100,7 +100,7 @@ impl Judge for Locks {
             Fact::Refused { .. } => _ = lock.wanted.remove(&token),
             Fact::Left { .. } => {
                 let held = lock.held.take_if(|(holder, _)| *holder == token);
-                held.ok_or_else(|| Self::senseless(seen, "this locker does not hold it"))?;
+                held.ok_or_else(|| Self::invalid_mark(seen, "this locker does not hold it"))?;
             }
             Fact::Taken { .. } => {
                 lock.wanted.remove(&token);

@@ -15,12 +15,12 @@ use stormproof_peers::cli::Options;
 use stormproof_peers::outcome::Run;
 use stormproof_peers::pingpong::{MESSAGE_BYTES, Message, Node, Tally};
 
-use crate::world::{self, Doors, Failures, Stream, address, spawn, write_now};
+use crate::world::{self, AcceptLocks, Failures, Stream, address, spawn, write_now};
 
 /// State shared by the tasks of one node.
 struct Local {
     network: SimNetworkProvider,
-    doors: Arc<Doors>,
+    accept_locks: Arc<AcceptLocks>,
     tally: Arc<Tally>,
     failures: Failures,
     inner: Mutex<Inner>,
@@ -36,14 +36,14 @@ pub fn run(options: &Options) -> Result<Run> {
     let started = Instant::now();
     let tally = Arc::new(Tally::new(options));
     let failures = Failures::default();
-    let doors = Arc::new(Doors::new(options.nodes));
+    let accept_locks = Arc::new(AcceptLocks::new(options.nodes));
     let mut simulated = world::create(options.seed);
     let network = simulated.network_provider();
     let elapsed = Executor::new(options.seed).block_on(async {
         for id in 0..options.nodes {
             let local = Arc::new(Local {
                 network: network.clone(),
-                doors: Arc::clone(&doors),
+                accept_locks: Arc::clone(&accept_locks),
                 tally: Arc::clone(&tally),
                 failures: Arc::clone(&failures),
                 inner: Mutex::new(Inner { node: Node::new(id, options), lanes: HashMap::new() }),
@@ -77,7 +77,7 @@ async fn serve(id: usize, outstanding: usize, local: Arc<Local>) -> Result<()> {
 async fn accept_all(id: usize, local: Arc<Local>) -> Result<()> {
     let listener = local.network.bind(&address(id)).await?;
     loop {
-        let stream = local.doors.accept(id, &listener).await?;
+        let stream = local.accept_locks.accept(id, &listener).await?;
         let replying = reply_all(stream, Arc::clone(&local));
         drop(spawn(&local.failures, "server", replying));
     }
@@ -120,7 +120,7 @@ async fn ask(local: &Arc<Local>, target: usize, request: Message) -> Result<()> 
     if let Entry::Occupied(mut lane) = local.inner.lock().expect("one thread").lanes.entry(target) {
         return write_now(lane.get_mut(), &wire);
     }
-    let stream = local.doors.connect(target, &local.network).await?;
+    let stream = local.accept_locks.connect(target, &local.network).await?;
     let (reader, mut writer) = stream.split();
     write_now(&mut writer, &wire)?;
     let mut inner = local.inner.lock().expect("one thread");

@@ -19,7 +19,7 @@ use stormproof_peers::quorum::{
 };
 
 use crate::log::{self, Disks, Log};
-use crate::world::{self, Doors, Failures, Stream, address, ip, spawn, write_now};
+use crate::world::{self, AcceptLocks, Failures, Stream, address, ip, spawn, write_now};
 
 /// State shared by the tasks and the driver.
 struct World {
@@ -27,7 +27,7 @@ struct World {
     progress: Progress,
     audit: Audit,
     network: SimNetworkProvider,
-    doors: Doors,
+    accept_locks: AcceptLocks,
     disks: Disks,
     failures: Failures,
 }
@@ -42,7 +42,7 @@ pub fn run(options: &Options) -> Result<Run> {
         progress: Progress::new(options.appends),
         audit: Audit::new(options.appends),
         network: simulated.network_provider(),
-        doors: Doors::new(NODES),
+        accept_locks: AcceptLocks::new(NODES),
         disks: Disks::new(options.disk.then_some(providers)),
         failures: Failures::default(),
     });
@@ -108,7 +108,7 @@ async fn audit(simulated: &mut SimWorld, world: &Arc<World>) -> Result<u64> {
 }
 
 async fn append_all(client: usize, world: Arc<World>) -> Result<()> {
-    let stream = world.doors.connect(LEADER, &world.network).await?;
+    let stream = world.accept_locks.connect(LEADER, &world.network).await?;
     let (mut reader, mut writer) = stream.split();
     let name = client as u32;
     for serial in 0..quota(client, world.appends) {
@@ -150,7 +150,7 @@ async fn lead(world: Arc<World>) -> Result<()> {
 async fn accept_all(world: Arc<World>, inputs: UnboundedSender<Input>) -> Result<()> {
     let listener = world.network.bind(&address(LEADER)).await?;
     for connection in 0.. {
-        let stream = world.doors.accept(LEADER, &listener).await?;
+        let stream = world.accept_locks.accept(LEADER, &listener).await?;
         let (mut reader, writer) = stream.split();
         let inputs = inputs.clone();
         drop(spawn(&world.failures, "reader", async move {
@@ -245,7 +245,7 @@ impl Office<'_> {
 
 async fn follow(replica: usize, world: Arc<World>) -> Result<()> {
     let mut log = Log::open(replica, &world.disks).await?;
-    let stream = world.doors.connect(LEADER, &world.network).await?;
+    let stream = world.accept_locks.connect(LEADER, &world.network).await?;
     let (mut reader, mut writer) = stream.split();
     let name = replica as u32;
     let mut follower = Follower::recover(replica, log.records);

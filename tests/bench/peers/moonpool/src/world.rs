@@ -56,33 +56,33 @@ pub fn address(node: usize) -> String {
 
 /// Allows one unaccepted connection per node at a time. moonpool keeps only the most recent one and silently loses
 /// earlier ones, with everything sent on them.
-pub struct Doors {
-    doors: Vec<Door>,
+pub struct AcceptLocks {
+    accept_locks: Vec<AcceptLock>,
 }
 
 #[derive(Default)]
-struct Door {
+struct AcceptLock {
     free: Arc<futures::lock::Mutex<()>>,
     /// Held until the waiting connection is accepted.
     taken: Mutex<Option<OwnedMutexGuard<()>>>,
 }
 
-impl Doors {
+impl AcceptLocks {
     pub fn new(nodes: usize) -> Self {
-        let doors = (0..nodes).map(|_| Door::default()).collect();
-        Self { doors }
+        let accept_locks = (0..nodes).map(|_| AcceptLock::default()).collect();
+        Self { accept_locks }
     }
 
     pub async fn connect(&self, target: usize, network: &SimNetworkProvider) -> Result<Stream> {
-        let door = &self.doors[target];
-        let guard = Arc::clone(&door.free).lock_owned().await;
-        *door.taken.lock().expect("one thread") = Some(guard);
+        let lock = &self.accept_locks[target];
+        let guard = Arc::clone(&lock.free).lock_owned().await;
+        *lock.taken.lock().expect("one thread") = Some(guard);
         Ok(network.connect(&address(target)).await?)
     }
 
     pub async fn accept(&self, node: usize, listener: &Listener) -> Result<Stream> {
         let (stream, _) = listener.accept().await?;
-        drop(self.doors[node].taken.lock().expect("one thread").take());
+        drop(self.accept_locks[node].taken.lock().expect("one thread").take());
         Ok(stream)
     }
 }

@@ -10,7 +10,7 @@ use super::space::{ITEM_BYTES, Room, Space};
 use component::Answered;
 use consensus::rcs::message::{self, Answer, Ask, Change, Refusal, Watch};
 use contract::Addr;
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::etcd::{Etcd, EtcdError, Event, Keys, Read, Watcher};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ const POLLS_MAX: usize = 4_096;
 pub struct Feed {
     etcd: Arc<Etcd>,
     space: Space,
-    door: Door,
+    mailbox: ProcessHandle,
     shared: Arc<Mutex<Shared>>,
 }
 
@@ -86,15 +86,15 @@ enum Told {
 
 impl Feed {
     /// Starts the background watch.
-    pub fn start(etcd: Arc<Etcd>, space: Space, door: Door) -> Result<Feed, String> {
-        let feed = Feed { etcd, space, door, shared: Arc::default() };
+    pub fn start(etcd: Arc<Etcd>, space: Space, mailbox: ProcessHandle) -> Result<Feed, String> {
+        let feed = Feed { etcd, space, mailbox, shared: Arc::default() };
         let watching = feed.clone();
         let thread = std::thread::Builder::new().name("etcd-watch".to_owned()).spawn(move || watching.run());
         thread.map_err(|error| format!("cannot start the thread that watches etcd: {error}"))?;
         Ok(feed)
     }
 
-    /// Answers a poll. `None` means that the reply comes later, through the door.
+    /// Answers a poll. `None` means that the reply comes later, through the mailbox.
     pub fn ask(&self, watch: Watch, call: u64, reply_to: Addr<Answered<Ask>>) -> Option<Answer> {
         let reached = match self.reached(&watch) {
             Ok(reached) => reached,
@@ -236,7 +236,7 @@ impl Feed {
                 Told::Past => Answer::Retry { leader: None },
             };
             // If the reply is lost, the client retries.
-            self.door.put(Finished { reply_to: poll.reply_to, answered: Answered { id: poll.call, answer } });
+            self.mailbox.put(Finished { reply_to: poll.reply_to, answered: Answered { id: poll.call, answer } });
             false
         });
     }

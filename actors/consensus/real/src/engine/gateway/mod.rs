@@ -14,7 +14,7 @@
 //!
 //! Writing a session's key creates a revision in etcd. Revisions therefore grow with every operation of a session, even
 //! where our own store's would not. Sessions expire after an hour without an operation; their number is not limited.
-//! Requests run on threads, which return answers through the process's [`Door`].
+//! Requests run on threads, which return answers through the process's [`ProcessHandle`].
 
 mod compactor;
 mod feed;
@@ -40,7 +40,7 @@ use consensus::wal;
 use contract::cell::{self, Blueprint};
 use contract::{Actor, Addr, Context, Halt, ProcessId, inbox, message};
 use feed::Feed;
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::etcd::Etcd;
 use monitor::Monitor;
 use operations::Service;
@@ -59,11 +59,16 @@ const WAITING: usize = 1_024;
 ///
 /// # Errors
 /// If the role has no such process.
-pub fn blueprint(servers: &Servers, process: &str, index: usize, door: &Door) -> Result<Arc<dyn Blueprint>, String> {
-    let config = Config { servers: servers.clone(), index, door: door.clone() };
+pub fn blueprint(
+    servers: &Servers,
+    process: &str,
+    index: usize,
+    mailbox: &ProcessHandle,
+) -> Result<Arc<dyn Blueprint>, String> {
+    let config = Config { servers: servers.clone(), index, mailbox: mailbox.clone() };
     match process {
         "member" => {
-            door.health().require(monitor::CHECK);
+            mailbox.health().require(monitor::CHECK);
             Ok(cell::blueprint::<Gateway>(config))
         }
         "log" => Ok(cell::blueprint::<Idle>(())),
@@ -87,7 +92,7 @@ pub struct Config {
     servers: Servers,
     /// The gateway's index, which selects the server that it tries first.
     index: usize,
-    door: Door,
+    mailbox: ProcessHandle,
 }
 
 /// A reply that a worker thread passes to the process.
@@ -133,8 +138,8 @@ impl Actor for Gateway {
         let Servers { addresses, name, options } = &config.servers;
         let etcd = Etcd::connect_as(addresses, config.index, &options.access).map_err(Halt::new)?;
         let space = Space::of(name);
-        let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.door.clone()).map_err(Halt::new)?;
-        let health = config.door.health().clone();
+        let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.mailbox.clone()).map_err(Halt::new)?;
+        let health = config.mailbox.health().clone();
         let monitor = Monitor::new(Arc::clone(&etcd), space.clone(), feed.clone(), health, options);
         let service = Arc::new(Service::new(etcd, space));
         let served = Arc::downgrade(&service);
@@ -143,10 +148,10 @@ impl Actor for Gateway {
         let (jobs, waiting) = sync_channel(WAITING);
         let waiting = Arc::new(Mutex::new(waiting));
         for number in 0..WORKERS {
-            let (service, feed, door) = (Arc::clone(&service), feed.clone(), config.door.clone());
+            let (service, feed, mailbox) = (Arc::clone(&service), feed.clone(), config.mailbox.clone());
             let waiting = Arc::clone(&waiting);
             let worker = std::thread::Builder::new().name(format!("etcd-{number}"));
-            let started = worker.spawn(move || work(&waiting, &service, &feed, &door));
+            let started = worker.spawn(move || work(&waiting, &service, &feed, &mailbox));
             started.map_err(|error| Halt::new(format!("no thread for requests to etcd: {error}")))?;
         }
         Ok(Gateway { jobs, pending: Pending::default() })
@@ -174,7 +179,7 @@ impl Actor for Gateway {
 }
 
 /// Serves requests one by one until the process ends.
-fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &Door) {
+fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, mailbox: &ProcessHandle) {
     loop {
         // No thread panics while it holds the lock.
         let job = waiting.lock().unwrap_or_else(PoisonError::into_inner).recv();
@@ -194,7 +199,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, door: &D
         };
         drop(permit);
         // If the reply is lost, the client retries.
-        door.put(Finished { reply_to, answered: Answered { id: call, answer } });
+        mailbox.put(Finished { reply_to, answered: Answered { id: call, answer } });
     }
 }
 

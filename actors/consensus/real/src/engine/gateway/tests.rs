@@ -16,7 +16,7 @@ use consensus::rcs::message::{
 use contract::plan::Directory;
 use contract::{Blob, ProcessId};
 use etcd_servers::Servers;
-use host::Door;
+use host::ProcessHandle;
 use host::gateway::etcd::{self, Etcd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,7 +47,7 @@ impl Rig {
         let etcd = connect(0);
         wait_for(|| etcd.leader());
         let gateways = [0, 1].map(|first| Service::new(connect(first), space.clone()));
-        let feed = Feed::start(Arc::clone(&etcd), space, Door::default()).unwrap();
+        let feed = Feed::start(Arc::clone(&etcd), space, ProcessHandle::default()).unwrap();
         Some(Rig { servers, etcd, gateways, feed, drawn: AtomicU64::new(1) })
     }
 
