@@ -8,7 +8,7 @@ use scenario::units::duration;
 
 /// Why a command was not executed.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     #[error("there is no command `{0}`; `help` lists them")]
     UnknownCommand(String),
     #[error("wrong number of arguments; write {0}")]

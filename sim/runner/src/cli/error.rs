@@ -4,7 +4,7 @@ use scenario::Exit;
 use scenario::diagnostic::FileErrors;
 use std::fmt::Display;
 
-pub enum Error {
+pub(crate) enum Error {
     /// The command line, or an input that it names, is wrong.
     Usage(String),
     /// The text of a scenario is wrong.

@@ -48,7 +48,7 @@ pub struct Failing {
 
 /// An occurrence of a fault, or its effect on one message.
 #[derive(Clone, Copy)]
-pub struct Injection {
+pub(crate) struct Injection {
     pub decision: Decision,
     pub lasts: Duration,
 }
