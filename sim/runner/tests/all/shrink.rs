@@ -102,7 +102,7 @@ fn the_result_does_not_depend_on_the_number_of_threads() {
     let folder = Folder::new("threads");
     let file = folder.write("T01.toml", &planted("T01", ""));
     let seed = failing_seed(&file);
-    let [one, three] = ["1", "3"].map(|jobs| shrunk(&file, &seed, &["--jobs", jobs]));
+    let [one, three] = ["1", "3"].map(|jobs| shrunk(&file, &seed, &["--jobs", jobs, "--time", "10m"]));
     assert_eq!(one["text"], three["text"]);
     assert_eq!(one["runs"], three["runs"]);
 }
