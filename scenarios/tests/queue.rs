@@ -236,7 +236,7 @@ fn a_worker_of_another_build_or_with_another_scenario_is_refused() {
     bytes.push(0);
     std::fs::copy(STORMPROOF, &other).unwrap();
     std::fs::write(&other, bytes).unwrap();
-    refused(&other, &root(), "start the workers from the very program that the sweep was started from");
+    refused(&other, &root(), "use the same executable");
     let elsewhere = server.folder.join("elsewhere");
     std::fs::create_dir_all(elsewhere.join("scenarios/fast")).unwrap();
     refused(STORMPROOF, &elsewhere, "start the worker in a folder with the sweep's own files");
@@ -270,7 +270,7 @@ fn a_range_that_ends_its_workers_is_given_up_and_named() {
     let said = String::from_utf8_lossy(&output.stderr);
     let why = format!("seeds 0..8 of {CUSTODY}: worker ");
     assert!(output.status.code() == Some(7) && said.contains(&why), "{said}");
-    assert!(said.contains("given up: workers took it 5 times and never finished"), "{said}");
+    assert!(said.contains("given up: workers took this range 5 times and never finished"), "{said}");
     // A range that was given up does not block another attempt.
     let again = stormproof(&sweep);
     assert!(String::from_utf8_lossy(&again.stdout).contains(" 8 runs in "), "{again:?}");

@@ -79,7 +79,7 @@ fn bisect_builds_little_and_blames_only_what_it_has_seen() {
     project.program(Some(("slow", 1)), "other");
     project.program(Some(("lost", 1)), "again");
     let suspects =
-        ["One of 3", "broken: does not build (error[E0425]", "other: fails otherwise (slow)", "again: fails"];
+        ["One of 3", "broken: does not build (error[E0425]", "other: fails in another way (slow)", "again: fails"];
     project.check("bisect red.toml", 6, &suspects);
 }
 

@@ -56,7 +56,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         folder: "sim/explain",
-        may_know: &["contract", "kernel", "oracles", "scenario", "trail"],
+        may_know: &["contract", "kernel", "oracles", "output", "scenario", "trail"],
         tests_may_know: &[],
         real: false,
     },
