@@ -123,7 +123,7 @@ fn classify(tokens: TokenStream, text: &str, kinds: &mut [Kind]) {
         match token {
             TokenTree::Group(group) => classify(group.stream(), text, kinds),
             TokenTree::Literal(_) if written.contains(['"', '\'']) => {
-                kinds[range.start + 1..range.end - 1].fill(Kind::Quoted)
+                kinds[range.start + 1..range.end - 1].fill(Kind::Quoted);
             }
             _ => kinds[range].fill(Kind::Code),
         }
