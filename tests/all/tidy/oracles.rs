@@ -21,7 +21,8 @@ fn rejects(file: &TextFile, oracle: &str, name: &str) -> bool {
     // An oracle that wraps others is built by a function of its own name.
     let wrapper = format!("check({}::<", oracle.to_lowercase());
     let of_it = [format!("judge::<{oracle}>"), format!("kind(\"{name}\")"), wrapper];
-    file.path.contains("/tests/") && file.text.contains("<- ") && of_it.iter().any(|it| file.text.contains(it))
+    let has_tests = file.is_test() || file.text.contains("#[test]");
+    has_tests && file.text.contains("<- ") && of_it.iter().any(|it| file.text.contains(it))
 }
 
 fn untried(files: &[TextFile]) -> Vec<String> {

@@ -2,12 +2,7 @@
 //! its server through the relay to a consumer, and what the processes need.
 //!
 //! `make relayed` runs it.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "it measures the real world"
-)]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it measures the real world")]
 
 mod support;
 
@@ -26,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-use support::usage::{memory_kib, processor_seconds};
+use support::usage::{SURPRISE, memory_kib, processor_seconds};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
@@ -41,7 +36,7 @@ const WARM: Duration = Duration::from_secs(5);
 fn main() {
     let args: Vec<String> = std::env::args().collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|it| it.parse().ok()).unwrap_or(default);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect(SURPRISE);
     if args.get(1).is_some_and(|it| it == "serve") {
         runtime.block_on(serve(number(2, 10_000) as usize, number(3, 600), number(4, 30)));
     } else {
@@ -69,7 +64,7 @@ async fn serve(servers: usize, rate: u64, seconds: u64) {
     support::listen("0.0.0.0", SERVERS_PORT, move |stream| {
         let opened = Arc::clone(&opened);
         async move {
-            let std::net::SocketAddr::V4(at) = stream.local_addr().unwrap() else { return };
+            let std::net::SocketAddr::V4(at) = stream.local_addr().expect(SURPRISE) else { return };
             if let Ok((_, socket)) = ServerBuilder::new().accept(stream).await {
                 opened.lock().await.insert(*at.ip(), (0, socket));
             }
@@ -99,7 +94,7 @@ async fn serve(servers: usize, rate: u64, seconds: u64) {
 }
 
 fn micros() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_micros() as u64
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect(SURPRISE).as_micros() as u64
 }
 
 /// The accounts with their servers, and their documents.
@@ -109,7 +104,7 @@ fn accounts(servers: usize) -> (Vec<(usize, Account)>, BTreeMap<String, String>)
         let secrets = [1, 2]
             .map(|kind: u8| std::array::from_fn(|at| 1 + (number >> (at % 2 * 7)) as u8 % 120 + kind * (at as u8 % 9)));
         let mut account =
-            Account::new(secrets, format!("a{number}.test"), 0, Tid::new(1_780_000_000_000_000, 0).unwrap());
+            Account::new(secrets, format!("a{number}.test"), 0, Tid::new(1_780_000_000_000_000, 0).expect(SURPRISE));
         let server = format!("http://{}:{}", address(home(number, servers)), SERVERS_PORT);
         documents.insert(account.did.clone(), account.document(&server).to_json());
         accounts.push((home(number, servers), account));
@@ -123,7 +118,7 @@ fn commits(accounts: &mut [(usize, Account)], count: usize) -> Vec<(usize, Vec<u
     let mut commits = Vec::new();
     for number in 0..count {
         let (server, account) = &mut accounts[number.wrapping_mul(7_919) % ACCOUNTS];
-        let rev = Tid::new(1_780_000_000_000_001 + number as u64, 0).unwrap();
+        let rev = Tid::new(1_780_000_000_000_001 + number as u64, 0).expect(SURPRISE);
         commits.push((*server, support::post(account, number / ACCOUNTS % 20, number as u8, rev)));
     }
     commits
@@ -131,8 +126,8 @@ fn commits(accounts: &mut [(usize, Account)], count: usize) -> Vec<(usize, Vec<u
 
 /// The program `stormproof` that was built beside this one.
 fn stormproof(args: &[&str]) -> Command {
-    let here = std::env::current_exe().unwrap();
-    let mut command = Command::new(here.ancestors().nth(2).unwrap().join("stormproof"));
+    let here = std::env::current_exe().expect(SURPRISE);
+    let mut command = Command::new(here.ancestors().nth(2).expect(SURPRISE).join("stormproof"));
     command.args(args).stdin(Stdio::null());
     command
 }
@@ -153,9 +148,9 @@ impl Relay {
             [settings.relay]\nserver_accounts = 1000\nper_second = 10000\nper_hour = 100000000\nper_day = 1000000000\n",
             DIRECTORY_PORT
         );
-        std::fs::write(&file, text).unwrap();
+        std::fs::write(&file, text).expect(SURPRISE);
         let path = file.display().to_string();
-        let up = stormproof(&["cluster", "up", &path]).output().unwrap();
+        let up = stormproof(&["cluster", "up", &path]).output().expect(SURPRISE);
         let said = String::from_utf8_lossy(&up.stdout).into_owned() + &String::from_utf8_lossy(&up.stderr);
         let processes = said.lines().filter_map(|line| {
             let (node, _) = line.split_once(" is ready")?;
@@ -163,8 +158,9 @@ impl Relay {
         });
         let mut processes: BTreeMap<String, u32> = processes.collect();
         assert!(processes.len() == 3, "{said}");
-        let front =
-            stormproof(&["atproto", "relay", "--cluster", &path, "--listen", "127.0.0.1:7823"]).spawn().unwrap();
+        let front = stormproof(&["atproto", "relay", "--cluster", &path, "--listen", "127.0.0.1:7823"])
+            .spawn()
+            .expect(SURPRISE);
         processes.insert("front".to_owned(), front.id());
         Relay { file, processes, front }
     }
@@ -184,12 +180,12 @@ async fn measure(servers: usize, seconds: u64) {
         "events/s", "p50 ms", "p99 ms", "max ms", "missing"
     );
     for rate in RATES {
-        let folder = tempfile::tempdir().unwrap();
-        let program = std::env::current_exe().unwrap();
+        let folder = tempfile::tempdir().expect(SURPRISE);
+        let program = std::env::current_exe().expect(SURPRISE);
         let arguments = ["serve".to_owned(), servers.to_string(), rate.to_string(), seconds.to_string()];
-        let mut player = Command::new(program).args(arguments).stdin(Stdio::null()).spawn().unwrap();
+        let mut player = Command::new(program).args(arguments).stdin(Stdio::null()).spawn().expect(SURPRISE);
         let relay = Relay::start(folder.path());
-        let cluster = Cluster::read(&relay.file).unwrap().role("relay").unwrap();
+        let cluster = Cluster::read(&relay.file).expect(SURPRISE).role("relay").expect(SURPRISE);
         let all: Vec<String> =
             (0..servers).map(|server| format!("http://{}:{}", address(server), SERVERS_PORT)).collect();
         let retry = Retry {
@@ -202,14 +198,14 @@ async fn measure(servers: usize, seconds: u64) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         for some in all.chunks(1_000) {
-            client.ask(Crawl { servers: some.to_vec() }, retry).await.unwrap();
+            client.ask(Crawl { servers: some.to_vec() }, retry).await.expect(SURPRISE);
         }
         let (news, mut heard) = mpsc::channel(10_000);
         let front = Server { address: "ws://127.0.0.1:7823".to_owned(), cursor: Some(0) };
-        follow(vec![front], &Dialer::new(Reach::Everywhere).unwrap(), &news);
+        follow(vec![front], &Dialer::new(Reach::Everywhere).expect(SURPRISE), &news);
         run(&mut heard, &relay, seconds).await;
-        player.kill().unwrap();
-        player.wait().unwrap();
+        player.kill().expect(SURPRISE);
+        player.wait().expect(SURPRISE);
     }
 }
 
@@ -236,12 +232,12 @@ async fn run(heard: &mut mpsc::Receiver<News>, relay: &Relay, seconds: u64) {
             ));
         }
         let Ok(Frame::Commit(event)) = Frame::decode(&payload) else { continue };
-        times.push(now.saturating_sub(event.time.parse().unwrap()));
+        times.push(now.saturating_sub(event.time.parse().expect(SURPRISE)));
         // Revisions were given out one by one.
-        let rev = Tid::parse(event.rev).unwrap().microseconds();
+        let rev = Tid::parse(event.rev).expect(SURPRISE).microseconds();
         events.insert(rev, event.seq);
     }
-    let (since, cpu) = before.unwrap();
+    let (since, cpu) = before.expect(SURPRISE);
     let lasted = since.elapsed().as_secs_f64();
     let processes = relay.processes.iter().map(|(name, id)| {
         let memory = memory_kib(*id, "VmRSS:") / 1_024.0;
@@ -250,7 +246,8 @@ async fn run(heard: &mut mpsc::Receiver<News>, relay: &Relay, seconds: u64) {
     let processes: Vec<String> = processes.collect();
     // Those at the edges may be on their way.
     let edge = events.len() as u64 / 20;
-    let (first, last) = (events.first_key_value().unwrap().0 + edge, events.last_key_value().unwrap().0 - edge);
+    let (first, last) =
+        (events.first_key_value().expect(SURPRISE).0 + edge, events.last_key_value().expect(SURPRISE).0 - edge);
     let missing = (first..last).filter(|rev| !events.contains_key(rev)).count();
     times.sort_unstable();
     let at = |part: f64| times[((times.len() - 1) as f64 * part) as usize] as f64 / 1e3;

@@ -2,12 +2,7 @@
 //! verified; then all connections break. Beside it, the same number of plain tokio-tungstenite connections.
 //!
 //! `make sockets` runs it.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "it measures the real world"
-)]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it measures the real world")]
 
 mod support;
 
@@ -24,7 +19,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
-use support::usage::{memory_kib, processor_seconds};
+use support::usage::{SURPRISE, memory_kib, processor_seconds};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio_websockets::{Message, ServerBuilder, WebSocketStream};
@@ -39,7 +34,7 @@ const RATES: [u64; 2] = [600, 2_000];
 fn main() {
     let args: Vec<String> = std::env::args().collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|it| it.parse().ok()).unwrap_or(default);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect(SURPRISE);
     if args.get(1).is_some_and(|it| it == "serve") {
         runtime.block_on(serve(number(2, 600)));
     } else {
@@ -91,7 +86,7 @@ fn commits() -> (Vec<Vec<u8>>, BTreeMap<String, String>) {
     let mut clock = 1_780_000_000_000_000;
     let mut rev = || {
         clock += 1;
-        Tid::new(clock, 0).unwrap()
+        Tid::new(clock, 0).expect(SURPRISE)
     };
     for number in 0..ACCOUNTS {
         let secrets = [1, 2].map(|kind| std::array::from_fn(|at| 1 + number.wrapping_add(kind * at as u8 % 97)));
@@ -105,8 +100,8 @@ fn commits() -> (Vec<Vec<u8>>, BTreeMap<String, String>) {
 }
 
 fn play(rate: u64) -> Child {
-    let program = std::env::current_exe().unwrap();
-    Command::new(program).args(["serve", &rate.to_string()]).stdin(Stdio::null()).spawn().unwrap()
+    let program = std::env::current_exe().expect(SURPRISE);
+    Command::new(program).args(["serve", &rate.to_string()]).stdin(Stdio::null()).spawn().expect(SURPRISE)
 }
 
 fn resident_kib() -> f64 {
@@ -120,9 +115,9 @@ async fn measure(count: usize, lasts: Duration) {
     tokio::time::sleep(Duration::from_secs(2)).await;
     let began = Instant::now();
     let address = format!("ws://127.0.0.1:{}", SERVERS_PORT);
-    let dialer = Dialer::new(Reach::Everywhere).unwrap();
+    let dialer = Dialer::new(Reach::Everywhere).expect(SURPRISE);
     follow(vec![Server { address, cursor: None }; count], &dialer, &news);
-    let directory = Directory::new(&format!("http://127.0.0.1:{}", DIRECTORY_PORT), dialer).unwrap();
+    let directory = Directory::new(&format!("http://127.0.0.1:{}", DIRECTORY_PORT), dialer).expect(SURPRISE);
     tokio::spawn(verify(waiting, directory, reports));
     let mut open = 0;
     while open < count {
@@ -135,8 +130,8 @@ async fn measure(count: usize, lasts: Duration) {
     );
     for (at, rate) in RATES.into_iter().enumerate() {
         if at > 0 {
-            servers.kill().unwrap();
-            servers.wait().unwrap();
+            servers.kill().expect(SURPRISE);
+            servers.wait().expect(SURPRISE);
             servers = play(rate);
             open = wait_for_all(&mut told, count).await;
         }
@@ -164,8 +159,8 @@ async fn measure(count: usize, lasts: Duration) {
             at(0.99)
         );
     }
-    servers.kill().unwrap();
-    servers.wait().unwrap();
+    servers.kill().expect(SURPRISE);
+    servers.wait().expect(SURPRISE);
     drop(told);
     drop(news);
     plain(count).await;
@@ -176,7 +171,7 @@ async fn wait_for_all(told: &mut mpsc::Receiver<Report>, count: usize) -> usize 
     let (began, mut open) = (Instant::now(), count);
     let mut lost = 0;
     while lost < count || open < count {
-        match told.recv().await.unwrap() {
+        match told.recv().await.expect(SURPRISE) {
             Report::Closed(..) if open > 0 && lost < count => (open, lost) = (open - 1, lost + 1),
             Report::Open(_) => open += 1,
             _ => {}
@@ -195,10 +190,11 @@ async fn plain(count: usize) {
     for _ in 0..count {
         let (open, dials) = (Arc::clone(&open), Arc::clone(&dials));
         tokio::spawn(async move {
-            let place = dials.acquire().await.unwrap();
-            let stream = TcpStream::connect(("127.0.0.1", SERVERS_PORT)).await.unwrap();
-            let (mut socket, _) =
-                tokio_tungstenite::client_async(format!("ws://127.0.0.1:{}/", SERVERS_PORT), stream).await.unwrap();
+            let place = dials.acquire().await.expect(SURPRISE);
+            let stream = TcpStream::connect(("127.0.0.1", SERVERS_PORT)).await.expect(SURPRISE);
+            let (mut socket, _) = tokio_tungstenite::client_async(format!("ws://127.0.0.1:{}/", SERVERS_PORT), stream)
+                .await
+                .expect(SURPRISE);
             drop(place);
             open.fetch_add(1, Ordering::Relaxed);
             while let Some(Ok(_)) = socket.next().await {}
@@ -213,6 +209,6 @@ async fn plain(count: usize) {
         memory / 1_024.0,
         (memory - empty).max(0.0) / count as f64
     );
-    servers.kill().unwrap();
-    servers.wait().unwrap();
+    servers.kill().expect(SURPRISE);
+    servers.wait().expect(SURPRISE);
 }

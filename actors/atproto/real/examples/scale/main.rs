@@ -3,7 +3,7 @@
 //!
 //! The first half of the commits comes at once and gives the rate. The second half comes in bursts, with a kill in the middle of
 //! each, and with repeats of old commits. The run fails if a commit is missing or doubled, or the directory is asked.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used, reason = "a measurement")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a measurement")]
 
 mod network;
 mod nodes;
@@ -25,6 +25,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use traffic::{SERVERS, Traffic};
+use usage::SURPRISE;
 
 const POLL: Duration = Duration::from_millis(20);
 /// How long the run may make no progress.
@@ -48,7 +49,8 @@ fn main() -> ExitCode {
     let bytes: usize = traffic.commits.iter().map(|commit| commit.len()).sum();
     println!("{commits} commits of {} bytes on average, {SERVERS} servers, {} cores", bytes / commits, cores());
     for &accounts in sizes {
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect(SURPRISE);
         runtime.block_on(async {
             let mut run = Run::start(Path::new(&args[0]), &traffic, accounts).await;
             run.measure_rate().await;
@@ -60,7 +62,7 @@ fn main() -> ExitCode {
 }
 
 fn cores() -> usize {
-    std::thread::available_parallelism().unwrap().get()
+    std::thread::available_parallelism().expect(SURPRISE).get()
 }
 
 struct Rate {
@@ -71,12 +73,12 @@ struct Rate {
 /// Checks signatures on all cores, with a parsed key, and does nothing else.
 fn bare_checks() -> Rate {
     const EACH: usize = 10_000;
-    let key = SigningKey::k256(&[7; 32]).unwrap();
+    let key = SigningKey::k256(&[7; 32]).expect(SURPRISE);
     let signed: Vec<_> = (0..=255).map(|byte| ([byte; 150], key.sign(&[byte; 150]))).collect();
     let (public, began, used) = (key.public(), Instant::now(), usage::processor_seconds(std::process::id()));
     let check = || {
         for (text, signature) in signed.iter().cycle().take(EACH) {
-            public.verify(text, signature).unwrap();
+            public.verify(text, signature).expect(SURPRISE);
         }
     };
     std::thread::scope(|scope| {
@@ -105,11 +107,12 @@ impl<'t> Run<'t> {
         let (network, began) = (Network::start().await, Instant::now());
         let mut nodes = Nodes::new(program, &network.directory, cores());
         nodes.start(RELAY);
-        nodes.client("relay").ask(Crawl { servers: network.servers.clone() }, RETRY).await.unwrap();
+        nodes.client("relay").ask(Crawl { servers: network.servers.clone() }, RETRY).await.expect(SURPRISE);
         nodes.kill(RELAY);
         traffic.preload(accounts, &network.servers, &nodes.disk(RELAY));
-        let files = std::fs::read_dir(nodes.disk(RELAY)).unwrap();
-        let each = files.map(|file| file.unwrap().metadata().unwrap().len()).sum::<u64>() / accounts as u64;
+        let files = std::fs::read_dir(nodes.disk(RELAY)).expect(SURPRISE);
+        let each =
+            files.map(|file| file.expect(SURPRISE).metadata().expect(SURPRISE).len()).sum::<u64>() / accounts as u64;
         println!("\n{accounts} known accounts: {each} bytes each on disk, loaded in {:.0?}", began.elapsed());
         for name in ALL {
             nodes.start(name);
@@ -122,7 +125,8 @@ impl<'t> Run<'t> {
     }
 
     async fn known_accounts(&self) -> u64 {
-        let hosts = self.nodes.client("relay").ask(Hosts { from: String::new(), count: 100 }, RETRY).await.unwrap();
+        let hosts =
+            self.nodes.client("relay").ask(Hosts { from: String::new(), count: 100 }, RETRY).await.expect(SURPRISE);
         hosts.iter().map(|host| host.accounts).sum()
     }
 
@@ -144,7 +148,7 @@ impl<'t> Run<'t> {
         self.wait_for_consumer(commits).await;
         let (last, since) = (self.consumer.borrow().last_seq, Instant::now());
         let archive = self.nodes.client("archive");
-        while let reached = archive.ask(Read::Proof { seq: 0 }, RETRY).await.unwrap().as_of
+        while let reached = archive.ask(Read::Proof { seq: 0 }, RETRY).await.expect(SURPRISE).as_of
             && reached < last
         {
             assert!(since.elapsed() < TIMEOUT, "the archive has {reached} of {last} events");
@@ -182,7 +186,7 @@ impl<'t> Run<'t> {
             self.nodes.start(name);
             match name {
                 RELAY => _ = self.known_accounts().await,
-                ARCHIVE => _ = self.nodes.client("archive").ask(Read::Proof { seq: 0 }, RETRY).await.unwrap(),
+                ARCHIVE => _ = self.nodes.client("archive").ask(Read::Proof { seq: 0 }, RETRY).await.expect(SURPRISE),
                 _ => {}
             }
             let replied = matches!(name, RELAY | ARCHIVE).then(|| format!("ready after {:.1?}, ", killed.elapsed()));
@@ -199,11 +203,11 @@ impl<'t> Run<'t> {
             self.nodes.kill(name);
         }
         let mut archived = Tally::default();
-        let scanned = Folder::open(&self.nodes.disk(ARCHIVE)).unwrap().scan(1, None, &mut |message| {
+        let scanned = Folder::open(&self.nodes.disk(ARCHIVE)).expect(SURPRISE).scan(1, None, &mut |message| {
             archived.count(&message.bytes);
             true
         });
-        scanned.unwrap();
+        scanned.expect(SURPRISE);
         let mut faults = self.network.lookups.load(Ordering::Relaxed) as usize;
         println!("  lookups in the directory: {faults}");
         for (name, tally) in [("consumer", &*self.consumer.borrow()), ("archive", &archived)] {

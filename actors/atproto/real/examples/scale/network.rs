@@ -1,6 +1,7 @@
 //! Stand-ins on loopback for the servers and the directory, and a consumer.
 
 use crate::traffic::{self, SERVERS};
+use crate::usage::SURPRISE;
 use atproto::wire::Frame;
 use firehose::dial::{Dialer, Reach};
 use firehose::upstream::{News, Server, follow};
@@ -47,8 +48,8 @@ async fn listen<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> String
 where
     F: Future<Output = Option<()>> + Send + 'static,
 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", listener.local_addr().unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect(SURPRISE);
+    let address = format!("http://{}", listener.local_addr().expect(SURPRISE));
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             tokio::spawn(handle(stream));
@@ -95,7 +96,7 @@ impl Tally {
     pub fn count(&mut self, message: &[u8]) {
         if let Some(number) = traffic::number(message) {
             self.doubled += usize::from(!self.seen.insert(number));
-            self.last_seq = Frame::decode(message).unwrap().seq().unwrap();
+            self.last_seq = Frame::decode(message).expect(SURPRISE).seq().expect(SURPRISE);
         }
     }
 }
@@ -104,7 +105,7 @@ impl Tally {
 pub fn consume(front: &str) -> watch::Receiver<Tally> {
     let ((news, mut heard), (tally, watched)) = (mpsc::channel(1_000), watch::channel(Tally::default()));
     let front = Server { address: format!("ws://{front}"), cursor: Some(0) };
-    follow(vec![front], &Dialer::new(Reach::Everywhere).unwrap(), &news);
+    follow(vec![front], &Dialer::new(Reach::Everywhere).expect(SURPRISE), &news);
     tokio::spawn(async move {
         while let Some(news) = heard.recv().await {
             if let News::Message(_, _, message) = news {

@@ -1,6 +1,6 @@
 //! The processes under test.
 
-use crate::usage::{memory_kib, processor_seconds};
+use crate::usage::{SURPRISE, memory_kib, processor_seconds};
 use client::{Client, Cluster};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,12 +26,14 @@ pub struct Nodes {
 
 impl Nodes {
     pub fn new(program: &Path, directory: &str, workers: usize) -> Nodes {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = tempfile::tempdir().expect(SURPRISE);
         // Below the ephemeral ports, so that no connection takes one while its node is down.
         let addresses = (7_830..8_000).map(|port| format!("127.0.0.1:{port}"));
         let mut free = addresses.filter(|address| TcpListener::bind(address).is_ok());
-        let lines =
-            ALL.iter().filter(|name| **name != FRONT).map(|name| format!("{name} = {:?}", free.next().unwrap()));
+        let lines = ALL
+            .iter()
+            .filter(|name| **name != FRONT)
+            .map(|name| format!("{name} = {:?}", free.next().expect(SURPRISE)));
         let nodes = lines.collect::<Vec<_>>().join("\n");
         let text = format!(
             "name = \"scale\"\ndata = \"data\"\n[nodes]\n{nodes}\n\
@@ -39,13 +41,15 @@ impl Nodes {
             [settings.relay]\nworkers = {workers}\nserver_accounts = 100000000\n\
             per_second = 1000000\nper_hour = 1000000000\nper_day = 1000000000\n"
         );
-        fs::write(folder.path().join("cluster.toml"), text).unwrap();
-        let front = free.next().unwrap();
+        fs::write(folder.path().join("cluster.toml"), text).expect(SURPRISE);
+        let front = free.next().expect(SURPRISE);
         Nodes { program: program.to_owned(), folder, front, running: BTreeMap::new(), heap: BTreeMap::new() }
     }
 
     pub fn client(&self, role: &str) -> Client {
-        Client::new(&Cluster::read(self.folder.path().join("cluster.toml")).unwrap().role(role).unwrap())
+        Client::new(
+            &Cluster::read(self.folder.path().join("cluster.toml")).expect(SURPRISE).role(role).expect(SURPRISE),
+        )
     }
 
     pub fn disk(&self, name: &str) -> PathBuf {
@@ -58,13 +62,13 @@ impl Nodes {
             FRONT => command.args(["atproto", "relay", "--listen", &self.front, "--cluster"]),
             _ => command.args(["node", "--node", name, "--config"]),
         };
-        let log = File::options().create(true).append(true).open(self.folder.path().join(name)).unwrap();
+        let log = File::options().create(true).append(true).open(self.folder.path().join(name)).expect(SURPRISE);
         command
             .arg(self.folder.path().join("cluster.toml"))
             .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
+            .stdout(log.try_clone().expect(SURPRISE))
             .stderr(log);
-        self.running.insert(name, command.spawn().unwrap());
+        self.running.insert(name, command.spawn().expect(SURPRISE));
     }
 
     /// Sends SIGKILL.

@@ -1,5 +1,6 @@
 //! The accounts that the relay knows, and the commits of those that write.
 
+use crate::usage::SURPRISE;
 use archive::identities::{Identity, Key, Name, Server, Status};
 use archives::IdentityFiles;
 use atproto::identity::key::SigningKey;
@@ -41,7 +42,7 @@ fn hash(value: impl Hash) -> u64 {
 fn did(writer: usize, idle: usize) -> String {
     static SORTED_BASE32: LazyLock<Encoding> = LazyLock::new(|| {
         let symbols = "234567abcdefghijklmnopqrstuvwxyz".to_owned();
-        Specification { symbols, ..Specification::new() }.encoding().unwrap()
+        Specification { symbols, ..Specification::new() }.encoding().expect(SURPRISE)
     });
     let order = (writer as u64) << 32 | idle as u64;
     let bits = u128::from(order) << 64 | u128::from(order.wrapping_mul(0x9e37_79b9_7f4a_7c15));
@@ -81,14 +82,14 @@ impl Traffic {
         turns.sort_by_key(|turn| hash(turn / SERVERS));
         let mut commits = vec![Arc::default(); 2 * writers];
         let write = |(writer, turn): (usize, usize)| {
-            let secret = *Cid::of_raw(&writer.to_le_bytes()).as_bytes().last_chunk().unwrap();
-            let (did, key) = (did(writer, 0), SigningKey::k256(&secret).unwrap());
-            let mut repository = Repository::new(&did, Tid::new(FIRST_REV - 1, 0).unwrap(), &key);
+            let secret = *Cid::of_raw(&writer.to_le_bytes()).as_bytes().last_chunk().expect(SURPRISE);
+            let (did, key) = (did(writer, 0), SigningKey::k256(&secret).expect(SURPRISE));
+            let mut repository = Repository::new(&did, Tid::new(FIRST_REV - 1, 0).expect(SURPRISE), &key);
             let head = Head { rev: repository.rev(), commit: repository.commit(), data: repository.data() };
             for number in [turn, writers + turn] {
-                let rev = Tid::new(FIRST_REV + number as u64, 0).unwrap();
+                let rev = Tid::new(FIRST_REV + number as u64, 0).expect(SURPRISE);
                 let envelope = Envelope { seq: 1, did: &did, time: "2023-11-14T22:13:20.000Z" };
-                let (frame, _) = repository.prepare(&writes(number, &text), rev, &key, envelope).unwrap();
+                let (frame, _) = repository.prepare(&writes(number, &text), rev, &key, envelope).expect(SURPRISE);
                 let Ok(Frame::Commit(event)) = Frame::decode(&frame) else { unreachable!() };
                 repository.take(&event);
                 commits[number] = frame.into();
@@ -101,15 +102,15 @@ impl Traffic {
     /// Fills a relay's disk. Idle accounts borrow a writer's key and head, which makes them no smaller.
     pub fn preload(&self, accounts: usize, servers: &[String], dir: &Path) {
         let each = accounts / self.writers.len();
-        let mut here = Local::open(dir, 64, Box::new(Silent)).unwrap();
+        let mut here = Local::open(dir, 64, Box::new(Silent)).expect(SURPRISE);
         let (now, random) = (here.wall(), here.random());
-        let mut table = IdentityFiles::open(dir, accounts, random).unwrap();
+        let mut table = IdentityFiles::open(dir, accounts, random).expect(SURPRISE);
         let mut identities = Vec::new();
         for (number, writer) in self.writers.iter().enumerate() {
             let key = Some(Key::from(&writer.key.public()));
             let identity = Identity { key, server: Server::default(), status: Status::Active, expires: Wall(i64::MAX) };
             for idle in 0..each {
-                table.put(Name::of(&did(number, idle).parse().unwrap()), &identity, now).unwrap();
+                table.put(Name::of(&did(number, idle).parse().expect(SURPRISE)), &identity, now).expect(SURPRISE);
             }
             identities.push((writer.key.public().to_did_key(), servers[number % SERVERS].clone()));
         }
@@ -123,8 +124,8 @@ impl Traffic {
             }
         };
         let disk = &mut Disk::new(here.storage());
-        let mut import = Import::open(random, now, disk).unwrap();
-        import.preload((0..accounts).map(account), disk).unwrap();
-        import.commit(disk).unwrap();
+        let mut import = Import::open(random, now, disk).expect(SURPRISE);
+        import.preload((0..accounts).map(account), disk).expect(SURPRISE);
+        import.commit(disk).expect(SURPRISE);
     }
 }

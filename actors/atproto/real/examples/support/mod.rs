@@ -10,16 +10,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use usage::SURPRISE;
 
 /// Handles each connection in a task of its own.
 pub async fn listen<F>(host: &str, port: u16, handle: impl Fn(TcpStream) -> F + Send + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let listener = TcpListener::bind((host, port)).await.unwrap();
+    let listener = TcpListener::bind((host, port)).await.expect(SURPRISE);
     tokio::spawn(async move {
         loop {
-            let (stream, _) = listener.accept().await.unwrap();
+            let (stream, _) = listener.accept().await.expect(SURPRISE);
             tokio::spawn(handle(stream));
         }
     });
@@ -50,7 +51,7 @@ pub fn post(account: &mut Account, record_key: usize, filler: u8, rev: Tid) -> V
     let writes = BTreeMap::from([(format!("app.bsky.feed.post/{record_key}"), Some(record))]);
     let (key, _) = account.signer();
     let envelope = Envelope { seq: 1, did: &account.did, time: "2026-12-24T00:00:00Z" };
-    let (frame, _) = account.repository.prepare(&writes, rev, &key, envelope).unwrap();
+    let (frame, _) = account.repository.prepare(&writes, rev, &key, envelope).expect(SURPRISE);
     if let Ok(Frame::Commit(event)) = Frame::decode(&frame) {
         account.repository.take(&event);
     }
