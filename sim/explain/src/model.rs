@@ -177,6 +177,14 @@ impl Window {
         self.action(run).is_some_and(|action| action != Procedure::FillDisk)
     }
 
+    /// The description of its action, variant or kind. A variant's name is the first event's text too.
+    pub(crate) fn about(&self, run: &Run) -> &'static str {
+        match run.events.get(self.event).and_then(|event| self.kind.variant(&event.text)) {
+            Some(variant) => variant.about(),
+            None => self.action(run).map_or(self.kind.about(), Procedure::about),
+        }
+    }
+
     pub(crate) fn kind_name(&self, run: &Run) -> &'static str {
         self.action(run).map_or(self.kind.name(), Procedure::name)
     }

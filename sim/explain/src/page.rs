@@ -144,9 +144,8 @@ fn run(run: &Run, slice: Option<&Slice>) -> Value {
 }
 
 fn shown_window(it: &Window, run: &Run) -> Value {
-    let about = it.action(run).map_or(it.kind.about(), |action| action.about());
     json!({
-        "kind": it.kind_name(run), "about": about, "number": it.number, "nodes": it.nodes,
+        "kind": it.kind_name(run), "about": it.about(run), "number": it.number, "nodes": it.nodes,
         "from": it.from, "to": it.to, "event": it.event, "of_messages": it.kind.family() == Family::Network,
     })
 }

@@ -172,7 +172,8 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             }
             continue;
         }
-        run.events[at].text.extend(drawn.settings.faults[slot as usize].action());
+        let spec = &drawn.settings.faults[slot as usize];
+        run.events[at].text.extend(spec.action().or(spec.variant().map(|variant| variant.name())));
         let affected = happening.notes.iter().find_map(|note| match note {
             Note::Struck(nodes) => Some(nodes.iter().map(|node| node.0 as usize).collect()),
             _ => None,

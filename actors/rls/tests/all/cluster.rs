@@ -44,7 +44,7 @@ fn a_quiet_log_takes_every_record_once() {
 }
 
 #[test]
-fn stormy_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
+fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     // Without damage no journal loses anything.
     rig().storms(150, &RARE, &["rls.journal_damaged"]);
 }
@@ -70,7 +70,7 @@ fn the_same_seed_gives_the_same_run() {
 
 #[cfg(feature = "planted")]
 #[test]
-fn storms_find_each_planted_defect() {
+fn random_faults_find_each_planted_defect() {
     for defect in ["P26", "P27", "P28", "P29", "P30"] {
         rig().finds(defect, "territory_log");
     }

@@ -69,7 +69,8 @@ impl Seat {
         self.recovery.is_up
     }
 
-    /// Handles the log's events in order, during and after the recovery. Returns `false` if another host has the log now.
+    /// Handles the log's events in order, during and after the recovery.
+    /// Returns `false` if another host has the log now, or if entries that the replay needs were trimmed.
     pub(super) fn on_log_events(&mut self, events: Vec<client::Event>, ctx: &mut Ctx<'_, Host>) -> Result<bool, Halt> {
         for event in events {
             match event {

@@ -21,7 +21,7 @@ const OPPOSITES: [(&str, &str); 8] = [
     ("saturating_add", "saturating_sub"),
 ];
 /// Calls that only tell oracles what happens.
-const REPORTS: [&str; 3] = ["mark", "mark_of", "state"];
+const REPORTS: [&str; 4] = ["emit", "mark", "mark_of", "state"];
 
 /// A kind of mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

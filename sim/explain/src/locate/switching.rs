@@ -22,8 +22,9 @@ use trail::{Condition, Edit, Line, Program};
 
 /// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);
-/// How many suspects get the first of the later rounds, and how many the last ones. Each round has a quarter fewer.
+/// How many suspects get the first of the later rounds. Each round has a quarter fewer.
 const FIELD_MAX: usize = 48;
+/// How many suspects get the last rounds.
 const FIELD_MIN: usize = 8;
 /// How many other failing runs a suspect must cure. Any change of timing can cure one or two.
 const CURES_MIN: u64 = 3;

@@ -137,7 +137,7 @@ fn differ(
         ("time", one.at != two.at),
         ("cause", one.cause != two.cause),
         ("content", one.digest != two.digest),
-        ("fingerprint (an earlier effect differs)", one.fingerprint != two.fingerprint),
+        ("past: effects that no sample shows", one.fingerprint != two.fingerprint),
     ];
     if let Some((field, _)) = fields.into_iter().find(|(_, differs)| *differs) {
         let side = |samples: &Samples, it: &Sample| format!("{}: {}", samples.word(it.process), samples.phrase(it));

@@ -10,6 +10,7 @@ use scenario::Exit;
 use search::compare::worlds::{self, Column, simulate};
 use search::compare::{Measured, PAGE};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -85,6 +86,11 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     row("failed or given up", &|it| it.measured.unsuccessful.to_string());
     row("retries that actors reported", &|it| it.measured.retries.values().sum::<u64>().to_string());
     row("longest recovery", &|it| rounded(it.measured.recoveries.values().map(|it| it.longest).max().unwrap_or(0)));
+    let kinds: BTreeSet<&str> = columns.iter().flat_map(|it| it.measured.retries.keys()).map(String::as_str).collect();
+    if !kinds.is_empty() {
+        let kinds = Vec::from_iter(kinds).join(", ");
+        console.say(format!("counted as retries, by their names unless they declare a meaning: {kinds}"));
+    }
     console.say("");
     for column in columns {
         console.say(format!("{}:", column.name));

@@ -72,7 +72,7 @@ fn play(
 }
 
 #[cfg(not(feature = "terminal"))]
-fn on_terminal(session: &mut Session<'_, '_>, _: Debugger) -> Outcome {
+fn on_terminal(_: &mut Session<'_, '_>, _: Debugger) -> Outcome {
     Err(Error::usage(
         "this program is built without the feature `terminal`; add it, or give commands with --script FILE or --batch",
     ))

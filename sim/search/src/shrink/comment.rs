@@ -81,7 +81,8 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
             } else {
                 format!("for {}", seconds(lasts))
             };
-            lines.extend(wrapped(&format!("At {at} on {node}, {end}: {}.", kind.about())));
+            let about = scenario.faults[slot as usize].variant().map_or(kind.about(), |variant| variant.about());
+            lines.extend(wrapped(&format!("At {at} on {node}, {end}: {about}.")));
         } else if scenario.faults[slot as usize].messages.is_some() {
             lines.push(format!("At {at} it affects message {:016x} from {node}.", decision.key));
         }
