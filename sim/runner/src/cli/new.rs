@@ -48,7 +48,7 @@ const ASYNC: Template = Template {
         ("service/src/ledger.rs", include_str!("new/async/service/src/ledger.rs")),
         ("service/src/lib.rs", include_str!("new/async/service/src/lib.rs")),
         ("service/src/main.rs", include_str!("new/async/service/src/main.rs")),
-        ("src/judge.rs", include_str!("new/async/src/judge.rs")),
+        ("src/testing.rs", include_str!("new/async/src/testing.rs")),
         ("src/lib.rs", include_str!("new/async/src/lib.rs")),
         ("src/main.rs", include_str!("new/async/src/main.rs")),
         ("tests/storm.rs", include_str!("new/async/tests/storm.rs")),

@@ -1,8 +1,8 @@
 //! Runs the shop and its client as nodes of the simulator.
 
-mod judge;
+mod testing;
 
-pub use judge::Orders;
+pub use testing::Orders;
 
 use service::Options;
 use stormproof::actor::{Duration, config, defects};
