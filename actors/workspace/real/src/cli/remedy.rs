@@ -12,7 +12,7 @@ pub(super) const SEE_THE_FORM: &str = "see the format:      stormproof workspace
 /// The commands, each after its purpose. `again` is the command line that failed.
 pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     let here = quoted(&dir.display().to_string());
-    let ask_again = again.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
+    let ask_again = command_line(again);
     match error {
         Error::Disk(failed) | Error::Unsafe(failed) => disk(failed.error, &here, &ask_again),
         Error::Directory(..) => vec![format!("look at it:          ls -ld {here}")],
@@ -26,12 +26,12 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
         Error::Contention(path, holder) if !is_visible(holder.owner) => vec![
             "that process is in another container, or has left processes that keep its lock".to_owned(),
             format!("look on the host:    fuser -v {}", quoted(&shown(dir, path))),
-            format!("wait longer:         {}", with_longer_timeout(&ask_again)),
+            format!("wait longer:         {}", with_longer_timeout(again)),
             format!("if nothing uses it:  rm {}", quoted(&shown(dir, path))),
         ],
         Error::Contention(_, holder) => vec![
             format!("see the holder:      ps -o pid,lstart,args -p {}", holder.owner.pid.0),
-            format!("wait longer:         {}", with_longer_timeout(&ask_again)),
+            format!("wait longer:         {}", with_longer_timeout(again)),
             format!("end it:              kill {}", holder.owner.pid.0),
         ],
         Error::LockUnreadable(path) | Error::LockTooDeep(path) => {
@@ -106,13 +106,17 @@ fn format(status: Status, here: &str) -> String {
     }
 }
 
-/// The same command with ten times the default timeout.
-fn with_longer_timeout(again: &str) -> String {
-    match again.split_once(" -- ") {
-        _ if again.contains("--patience") || again.contains("--timeout") => again.to_owned(),
-        Some((ours, command)) => format!("{ours} --timeout 300 -- {command}"),
-        None => format!("{again} --timeout 300"),
+/// The same command with ten times the default timeout, unless it sets one. The words after `--` are the child's.
+fn with_longer_timeout(again: &[String]) -> String {
+    let (ours, child) = again.split_at(again.iter().position(|word| word == "--").unwrap_or(again.len()));
+    if ours.iter().any(|word| matches!(word.split('=').next(), Some("--patience" | "--timeout"))) {
+        return command_line(again);
     }
+    command_line(&[ours, &["--timeout".to_owned(), "300".to_owned()], child].concat())
+}
+
+fn command_line(words: &[String]) -> String {
+    words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }
 
 fn disk(error: DiskError, here: &str, again: &str) -> Vec<String> {
@@ -129,4 +133,24 @@ fn disk(error: DiskError, here: &str, again: &str) -> Vec<String> {
 /// Quotes a word for the shell. That fails only for a zero byte, which no argument or path has.
 fn quoted(word: &str) -> String {
     shlex::try_quote(word).unwrap_or_default().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_longer_timeout;
+
+    #[test]
+    fn a_timeout_is_added_unless_our_own_options_set_one() {
+        for (failed, remedy) in [
+            ("repair w", "repair w --timeout 300"),
+            ("lock a w -- wget --timeout 5", "lock a w --timeout 300 -- wget --timeout 5"),
+            ("lock a w -- git diff --patience -- f", "lock a w --timeout 300 -- git diff --patience -- f"),
+            ("lock a--timeout 'v -- w' -- true", "lock a--timeout 'v -- w' --timeout 300 -- true"),
+            ("lock a w --timeout 1 -- true", "lock a w --timeout 1 -- true"),
+            ("repair w --patience=1", "repair w --patience=1"),
+        ] {
+            let suggested = with_longer_timeout(&shlex::split(failed).unwrap());
+            assert_eq!(shlex::split(&suggested), shlex::split(remedy), "{failed}");
+        }
+    }
 }
