@@ -1,7 +1,7 @@
 //! The process that replaces a log's own one in real runs: it passes requests on to [`Streams`]. If they fail, the request is
 //! not answered, and its sender repeats it.
 
-use crate::streams::{FENCED, Streams};
+use crate::streams::{Failure, Streams};
 use component::{Answered, Asked};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
@@ -94,16 +94,16 @@ async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Request
         let pending = Arc::clone(&pending);
         let (streams, mailbox, log) = (streams.clone(), mailbox.clone(), question.log);
         tokio::spawn(async move {
-            let served = streams.serve(id, question).await;
+            let served = streams.execute(id, question).await;
             pending.lock().await.remove(&(reply_to, id));
             match served {
                 Ok(None) => {}
                 Ok(Some(answer)) => _ = mailbox.put(Done::Served(reply_to, Answered { id, answer })),
                 Err(error) => {
-                    if error != FENCED {
+                    if !matches!(error, Failure::Fenced) {
                         mailbox.health().failed(REQUESTS, format!("log {log}: {error}"));
                     }
-                    _ = mailbox.put(Done::Failed(error));
+                    _ = mailbox.put(Done::Failed(error.to_string()));
                 }
             }
         });

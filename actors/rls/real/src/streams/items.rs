@@ -55,23 +55,23 @@ impl Page {
 
 /// Appends items, if the stream ends at `end` or that is `None`. Returns whether it did.
 pub(super) async fn append(stream: &S2Stream, end: Option<u64>, items: &[Item]) -> Result<bool, Failure> {
-    let encoded = items.iter().map(|item| {
-        AppendRecord::new(codec::encode(item).map_err(|error| error.to_string())?).map_err(|error| error.to_string())
-    });
-    let records: Vec<AppendRecord> = encoded.collect::<Result<_, String>>()?;
-    let mut input = AppendInput::new(AppendRecordBatch::try_from_iter(records).map_err(|error| error.to_string())?);
+    let mut records = Vec::with_capacity(items.len());
+    for item in items {
+        records.push(AppendRecord::new(codec::encode(item)?)?);
+    }
+    let mut input = AppendInput::new(AppendRecordBatch::try_from_iter(records)?);
     input.match_seq_num = end;
     match stream.append(input).await {
         Ok(ack) if end.is_none_or(|end| ack.start.seq_num == end) => Ok(true),
-        Ok(_) => Err("this server ignores `match_seq_num`, so two owners could write a log: use S2".to_owned()),
+        Ok(_) => Err(Failure::ConditionIgnored),
         Err(AppendError::ConditionFailed(_)) => Ok(false),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error.into()),
     }
 }
 
 /// The place of the next item.
 pub(super) async fn end(stream: &S2Stream) -> Result<u64, Failure> {
-    Ok(stream.check_tail().await.map_err(|error| error.to_string())?.seq_num)
+    Ok(stream.check_tail().await?.seq_num)
 }
 
 /// The first items that are left from a place on, up to the next gap.
@@ -93,11 +93,11 @@ async fn read(stream: &S2Stream, from: u64, limits: ReadLimits) -> Result<Option
             let consecutive = (place..).zip(&batch.records).take_while(|(place, record)| record.seq_num == *place);
             let items = consecutive.map(|(place, record)| {
                 let item = codec::decode(&record.body).ok().filter(|_| !record.is_command_record());
-                item.ok_or_else(|| format!("record {place} of the stream was not written by a log"))
+                item.ok_or(Failure::ForeignRecord(place))
             });
             Ok(Some(Page { place, items: items.collect::<Result<_, _>>()? }))
         }
         Err(ReadError::ReadUnwritten(_)) => Ok(None),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error.into()),
     }
 }

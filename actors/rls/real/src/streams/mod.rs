@@ -15,10 +15,12 @@
 //! That stream also has checkpoints: the same item again, with the current table of producers. A takeover reads only the
 //! records after the newest one in that table. Release 6e590f6 ignores the table.
 
+mod failure;
 mod items;
 mod retention;
 mod server;
 
+pub(crate) use failure::Failure;
 pub use server::{address, basin};
 
 use items::{Content, Item, PAGE_BYTES, PAGE_ITEMS, Page, page};
@@ -43,12 +45,6 @@ const CHECKPOINT_PAGES: usize = 10;
 const START_KEPT_FOR: Duration = Duration::from_secs(5);
 /// No stream ends here.
 const NOWHERE: u64 = 1 << 62;
-
-/// Why a log cannot be opened that was last opened by 0.1.0.
-const EXPIRED: &str = "the last record of the stream has expired, so the log's next LSN is unknown: \
-                       delete the stream to start an empty log";
-/// Why an append fails although S2 works.
-pub(crate) const FENCED: &str = "another process writes the log";
 
 /// A log that this program may write.
 #[derive(Clone, Debug, Default)]
@@ -95,9 +91,6 @@ impl Open {
     }
 }
 
-/// Why nothing is known of a request's result. It is asked again.
-type Failure = String;
-
 /// The logs in a basin of an S2.
 #[derive(Clone, Debug)]
 pub struct Streams {
@@ -127,7 +120,7 @@ impl Streams {
 
     /// Checks that S2 answers, lets this program append, and checks the condition of an append. Writes nothing if so. After
     /// a failure, further requests use new connections, with the token and the certificates as they are then.
-    pub(crate) async fn probe(&self) -> Result<(), Failure> {
+    pub(crate) async fn probe(&self) -> Result<(), String> {
         let [_, epochs] = stream_names(0);
         let content = Content::Opened { owner: 0, since: 0, producers: Producers::default() };
         let probe = [Item { epoch: 0, begun: 0, content }];
@@ -160,7 +153,12 @@ impl Streams {
     ///
     /// # Errors
     /// If S2 does not answer, or not as expected.
-    pub async fn serve(&self, id: u64, Request { log, action }: Request) -> Result<Option<Reply>, Failure> {
+    pub async fn serve(&self, id: u64, request: Request) -> Result<Option<Reply>, String> {
+        self.execute(id, request).await.map_err(|failure| failure.to_string())
+    }
+
+    /// Like [`Streams::serve`], with a typed error.
+    pub(crate) async fn execute(&self, id: u64, Request { log, action }: Request) -> Result<Option<Reply>, Failure> {
         let Some(state) = self.logs.get(log as usize) else {
             return Ok(Some(Reply::NoLog { logs: self.logs.len() as u32 }));
         };
@@ -262,7 +260,7 @@ async fn last(stream: &S2Stream, epochs: &S2Stream, end: u64, claim: Claim) -> R
     let Some(before) = end.checked_sub(1) else { return Ok(nobody) };
     let recorded = last_epoch(epochs, end).await?;
     let newest = page(stream, before, 1).await?.map(|mut page| page.items.swap_remove(0));
-    let &Item { epoch, begun, .. } = newest.as_ref().or(recorded.as_ref()).ok_or(EXPIRED)?;
+    let &Item { epoch, begun, .. } = newest.as_ref().or(recorded.as_ref()).ok_or(Failure::Expired)?;
     // The item that names the owner may have expired. Whoever had the log in this very epoch is still its owner.
     let (owner, since) = match (recorded.as_ref().filter(|item| item.epoch == epoch), claim) {
         (Some(&Item { content: Content::Opened { owner, since, .. }, .. }), _) => (owner, since),
@@ -347,7 +345,7 @@ async fn append(stream: &S2Stream, open: &mut Open, batch: Batch) -> Result<Opti
             let rest = records.split_off(count);
             let items: Vec<Item> = records.iter().map(|record| open.item(Content::Record(record.clone()))).collect();
             if !write(stream, open, &items).await? {
-                return Err(FENCED.to_owned());
+                return Err(Failure::Fenced);
             }
             let first = open.next() - count as u64;
             for (lsn, record) in (first..).zip(&records) {
@@ -405,7 +403,7 @@ async fn read(stream: &S2Stream, state: &Mutex<Option<Open>>, from: u64, limit: 
             return Ok(Reply::Trimmed { start: next });
         };
         let start = page.lsn();
-        let ahead = start.checked_sub(from).ok_or("the stream holds items of another log")?;
+        let ahead = start.checked_sub(from).ok_or(Failure::ForeignLog)?;
         if ahead == 0 {
             let record = |item: Item| if let Content::Record(record) = item.content { Some(record) } else { None };
             return Ok(Reply::Rows { from, records: page.items.into_iter().filter_map(record).collect() });
