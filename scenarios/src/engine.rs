@@ -39,7 +39,7 @@ impl Engines for External {
             #[cfg(feature = "kafka")]
             STREAM => territories::kafka::Engine::read(url)?.reach(),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => bucket(url)?.check(),
+            snapshots::ROLE => snapshots::bucket::Bucket::open(url)?.check(),
             #[cfg(feature = "s2")]
             logbook::ROLE | CANDIDATE => {
                 logbook::streams::reach(url).map_err(|error| format!("{error} (is it running?)"))
@@ -61,7 +61,7 @@ impl Engines for External {
             #[cfg(feature = "kafka")]
             STREAM => territories::kafka::Engine::read(url)?.blueprint(&handle),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => snapshots::gateway::blueprint(bucket(url)?, &handle),
+            snapshots::ROLE => snapshots::gateway::blueprint(snapshots::bucket::Bucket::open(url)?, &handle),
             #[cfg(feature = "s2")]
             logbook::ROLE | CANDIDATE => {
                 logbook::streams::address(url)?;
@@ -76,11 +76,6 @@ impl Engines for External {
         };
         Ok(StandIn { blueprint, door: handle })
     }
-}
-
-#[cfg(feature = "objects")]
-fn bucket(url: &str) -> Result<snapshots::bucket::Bucket, String> {
-    snapshots::bucket::Bucket::open(url).map_err(|error| error.to_string())
 }
 
 /// Why this build cannot replace `role`.

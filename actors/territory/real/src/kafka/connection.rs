@@ -10,7 +10,7 @@ use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest, ap
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use ring::rand::SystemRandom;
 use std::fmt::{self, Display};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -137,8 +137,8 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(engine: &Engine, keys: &KeyCache, address: &str) -> Result<Connection, Error> {
-        let socket =
-            timeout(REQUEST_TIMEOUT, dial(engine, address)).await.unwrap_or_else(|_| Err("no answer".to_owned()));
+        let dialled = timeout(REQUEST_TIMEOUT, dial(engine, address)).await;
+        let socket = dialled.unwrap_or_else(|_| Err(io::Error::other("no answer")));
         let socket = socket.map_err(|why| broken(format!("{address}: {why} (is Kafka running there?)")))?;
         let now = Instant::now();
         let mut connection = Connection {
@@ -273,12 +273,12 @@ impl Connection {
     }
 }
 
-async fn dial(engine: &Engine, address: &str) -> Result<Box<dyn Socket>, String> {
-    let socket = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
-    socket.set_nodelay(true).map_err(|error| error.to_string())?;
+async fn dial(engine: &Engine, address: &str) -> io::Result<Box<dyn Socket>> {
+    let socket = TcpStream::connect(address).await?;
+    socket.set_nodelay(true)?;
     let Some(tls) = &engine.access.tls else { return Ok(Box::new(socket)) };
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
-    let secured = TlsConnector::from(Arc::new(tls.config()?)).connect(name, socket).await;
-    Ok(Box::new(secured.map_err(|error| format!("TLS: {error}"))?))
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let secured = TlsConnector::from(Arc::new(tls.config().map_err(io::Error::other)?)).connect(name, socket).await;
+    Ok(Box::new(secured.map_err(|error| io::Error::other(format!("TLS: {error}")))?))
 }

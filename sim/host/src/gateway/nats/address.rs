@@ -4,7 +4,6 @@ use super::{NAME, verifier};
 use crate::gateway::access::{Access, Secret, Tls, redacted};
 use async_nats::{ConnectOptions, ServerAddr};
 use percent_encoding::percent_decode_str;
-use rustls::ClientConfig;
 use std::net::IpAddr;
 
 /// The options beside those for TLS.
@@ -70,7 +69,9 @@ impl Address {
 
     /// The credentials and certificates for `server`, as they are now.
     pub fn options(&self, server: &ServerAddr) -> Result<ConnectOptions, String> {
-        let mut tls = self.tls()?;
+        // A server may demand TLS although the URL does not. The client's own configuration for that case panics in a
+        // program whose rustls has two providers of cryptography, so it always gets ours.
+        let mut tls = self.access.tls.as_ref().map_or_else(Tls::fallback, Tls::config)?;
         if !self.servers.contains(server) && server.host().parse::<IpAddr>().is_ok() {
             verifier::accept_names(&mut tls, &self.access.tls.clone().unwrap_or_default(), &self.servers);
         }
@@ -98,12 +99,6 @@ impl Address {
             return Ok(Some(Login::Password { user: user.clone(), password: password.read()? }));
         }
         Ok(token.as_ref().map(Secret::read).transpose()?.map(Login::Token).or_else(|| self.login.clone()))
-    }
-
-    /// A server may demand TLS although the URL does not. The client's own configuration for that case panics in a
-    /// program whose rustls has two providers of cryptography, so it always gets ours.
-    fn tls(&self) -> Result<ClientConfig, String> {
-        self.access.tls.as_ref().map_or_else(Tls::fallback, Tls::config)
     }
 }
 

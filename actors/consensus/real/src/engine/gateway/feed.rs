@@ -86,11 +86,10 @@ enum Told {
 
 impl Feed {
     /// Starts the background watch.
-    pub fn start(etcd: Arc<Etcd>, space: Space, mailbox: ProcessHandle) -> Result<Feed, String> {
+    pub fn start(etcd: Arc<Etcd>, space: Space, mailbox: ProcessHandle) -> std::io::Result<Feed> {
         let feed = Feed { etcd, space, mailbox, shared: Arc::default() };
         let watching = feed.clone();
-        let thread = std::thread::Builder::new().name("etcd-watch".to_owned()).spawn(move || watching.run());
-        thread.map_err(|error| format!("cannot start the thread that watches etcd: {error}"))?;
+        std::thread::Builder::new().name("etcd-watch".to_owned()).spawn(move || watching.run())?;
         Ok(feed)
     }
 

@@ -138,7 +138,8 @@ impl Actor for Gateway {
         let Servers { addresses, name, options } = &config.servers;
         let etcd = Etcd::connect_as(addresses, config.index, &options.access).map_err(Halt::new)?;
         let space = Space::of(name);
-        let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.mailbox.clone()).map_err(Halt::new)?;
+        let feed = Feed::start(Arc::clone(&etcd), space.clone(), config.mailbox.clone())
+            .map_err(|error| Halt::new(format!("cannot start the thread that watches etcd: {error}")))?;
         let health = config.mailbox.health().clone();
         let monitor = Monitor::new(Arc::clone(&etcd), space.clone(), feed.clone(), health, options);
         let service = Arc::new(Service::new(etcd, space));
