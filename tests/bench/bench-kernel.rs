@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // a benchmark reads the clock
 
+use anyhow::{Context, bail, ensure};
 use contract::plan::Plan;
 use contract::{Duration, NodeId, ProcessId, Time};
 use kernel::draw::{Draw, Identity, Purpose, StreamFor, stream};
@@ -36,9 +37,9 @@ struct Report {
     checksum: u64,
 }
 
-fn options() -> Result<Options, String> {
+fn options() -> anyhow::Result<Options> {
     let mut args = std::env::args().skip(1);
-    let workload = args.next().ok_or(USAGE)?;
+    let workload = args.next().context(USAGE)?;
     let mut options = Options {
         workload,
         nodes: 64,
@@ -51,11 +52,9 @@ fn options() -> Result<Options, String> {
         seed: 1,
     };
     while let Some(flag) = args.next() {
-        if flag == "--no-disk" {
-            return Err("bench-kernel always runs with its disk".into());
-        }
+        ensure!(flag != "--no-disk", "bench-kernel always runs with its disk");
         let value =
-            args.next().and_then(|text| text.parse::<u64>().ok()).ok_or(format!("{flag} wants a number\n{USAGE}"))?;
+            args.next().and_then(|text| text.parse::<u64>().ok()).context(format!("{flag} wants a number\n{USAGE}"))?;
         match flag.as_str() {
             "--nodes" => options.nodes = value as u32,
             "--outstanding" => options.outstanding = value as u32,
@@ -65,7 +64,7 @@ fn options() -> Result<Options, String> {
             "--events" => options.events = value,
             "--rounds" => options.rounds = value.max(1),
             "--seed" => options.seed = value,
-            _ => return Err(format!("unknown flag {flag}\n{USAGE}")),
+            _ => bail!("unknown flag {flag}\n{USAGE}"),
         }
     }
     Ok(options)
@@ -91,31 +90,28 @@ fn run_pingpong(options: &Options, deliveries: u64, seed: u64) -> World {
     world
 }
 
-fn bench_pingpong(options: &Options) -> Result<Report, String> {
+fn bench_pingpong(options: &Options) -> anyhow::Result<Report> {
     let start = Instant::now();
     let world = run_pingpong(options, options.deliveries, options.seed);
     let nanos = start.elapsed().as_nanos();
-    if world.deliveries() != options.deliveries {
-        return Err(format!("{} deliveries instead of {}", world.deliveries(), options.deliveries));
-    }
-    Ok(Report { units: world.deliveries(), nanos, checksum: world.fingerprint() })
+    let units = world.deliveries();
+    ensure!(units == options.deliveries, "{units} deliveries instead of {}", options.deliveries);
+    Ok(Report { units, nanos, checksum: world.fingerprint() })
 }
 
-fn bench_short(options: &Options) -> Result<Report, String> {
+fn bench_short(options: &Options) -> anyhow::Result<Report> {
     let deliveries = options.deliveries.min(1_000);
     let mut checksum = 0;
     let start = Instant::now();
     for run in 0..options.runs {
         let world = run_pingpong(options, deliveries, options.seed + run);
-        if world.deliveries() != deliveries {
-            return Err("a short run ended early".into());
-        }
+        ensure!(world.deliveries() == deliveries, "a short run ended early");
         checksum ^= world.fingerprint();
     }
     Ok(Report { units: options.runs, nanos: start.elapsed().as_nanos(), checksum })
 }
 
-fn bench_quorum(options: &Options) -> Result<Report, String> {
+fn bench_quorum(options: &Options) -> anyhow::Result<Report> {
     let start = Instant::now();
     let mut world = World::new(Arc::new(quorum::plan(options.appends)), &settings(Span::millis(1, 10)), options.seed);
     let (mut marks, mut limit, mut crashes) = (Vec::new(), Time::ZERO, 0);
@@ -136,13 +132,11 @@ fn bench_quorum(options: &Options) -> Result<Report, String> {
     }
     let nanos = start.elapsed().as_nanos();
     let wanted = (options.appends - 1) / quorum::MARK_EVERY;
-    if u64::from(crashes) != wanted {
-        return Err(format!("{crashes} crashes instead of {wanted}"));
-    }
+    ensure!(u64::from(crashes) == wanted, "{crashes} crashes instead of {wanted}");
     let logs: Vec<_> = (0..3).map(|node| world.read_file(NodeId(node), quorum::LOG)).collect();
     let bytes = options.appends as usize * quorum::RECORD_BYTES;
     if logs.iter().any(|log| log != &logs[0]) || logs[0].as_ref().map(Vec::len) != Some(bytes) {
-        return Err("the replicas' logs differ or are incomplete".into());
+        bail!("the replicas' logs differ or are incomplete");
     }
     Ok(Report { units: options.appends, nanos, checksum: world.fingerprint() })
 }
@@ -214,39 +208,30 @@ fn bench_faults(options: &Options) -> ExitCode {
     if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
+fn print_report(options: &Options, Report { units, nanos, checksum }: Report) {
+    println!(
+        r#"{{"program":"stormproof","workload":"{}","nodes":{},"outstanding":{},"units":{units},"nanos":{nanos},"checksum":"{checksum:016x}"}}"#,
+        options.workload, options.nodes, options.outstanding
+    );
+}
+
+fn run() -> anyhow::Result<ExitCode> {
+    let options = options()?;
+    match options.workload.as_str() {
+        "pingpong" => print_report(&options, bench_pingpong(&options)?),
+        "short" => print_report(&options, bench_short(&options)?),
+        "quorum-log" => print_report(&options, bench_quorum(&options)?),
+        "draws" => bench_draws(&options),
+        "growth" => bench_growth(&options),
+        "faults" => return Ok(bench_faults(&options)),
+        other => bail!("unknown workload {other}\n{USAGE}"),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
 fn main() -> ExitCode {
-    match options() {
-        Ok(options) if options.workload == "draws" => {
-            bench_draws(&options);
-            return ExitCode::SUCCESS;
-        }
-        Ok(options) if options.workload == "growth" => {
-            bench_growth(&options);
-            return ExitCode::SUCCESS;
-        }
-        Ok(options) if options.workload == "faults" => return bench_faults(&options),
-        _ => {}
-    }
-    let report = options().and_then(|options| {
-        let report = match options.workload.as_str() {
-            "pingpong" => bench_pingpong(&options),
-            "short" => bench_short(&options),
-            "quorum-log" => bench_quorum(&options),
-            other => Err(format!("unknown workload {other}\n{USAGE}")),
-        };
-        report.map(|report| (options, report))
-    });
-    match report {
-        Ok((options, Report { units, nanos, checksum })) => {
-            println!(
-                r#"{{"program":"stormproof","workload":"{}","nodes":{},"outstanding":{},"units":{units},"nanos":{nanos},"checksum":"{checksum:016x}"}}"#,
-                options.workload, options.nodes, options.outstanding
-            );
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("bench-kernel: {error}");
-            ExitCode::from(2)
-        }
-    }
+    run().unwrap_or_else(|error| {
+        eprintln!("bench-kernel: {error:#}");
+        ExitCode::from(2)
+    })
 }

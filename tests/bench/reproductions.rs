@@ -3,6 +3,7 @@
 //!
 //! Arguments, all optional: the first seed (0), the seconds for each search (3), and the ids of some defects.
 
+use anyhow::{anyhow, bail, ensure};
 use runner::run::{self, Keep};
 use runner::shrink::{self, Options, Shrunk};
 use runner::{DefectInfo, Registry, Scenario};
@@ -55,7 +56,7 @@ fn reproduce(defect: &DefectInfo, registry: &Registry, first: u64, options: &Opt
         match shrink::shrink(&scenario, registry, seed, options, &mut |_| {}) {
             Err(refusal) => println!("REFUSED: {}", refusal.why),
             Ok(shrunk) => match check(&scenario, &shrunk, registry) {
-                Err(why) => println!("WRONG: {why}\n{}", shrunk.text),
+                Err(why) => println!("WRONG: {why:#}\n{}", shrunk.text),
                 Ok(()) => {
                     let Shrunk { before, after, .. } = &shrunk;
                     println!(
@@ -75,18 +76,17 @@ fn reproduce(defect: &DefectInfo, registry: &Registry, first: u64, options: &Opt
     Ok(right)
 }
 
-fn check(origin: &Scenario, shrunk: &Shrunk, registry: &Registry) -> Result<(), String> {
-    let mut small = Scenario::parse("small.toml", &shrunk.text, registry).map_err(|errors| errors.render(false))?;
+fn check(origin: &Scenario, shrunk: &Shrunk, registry: &Registry) -> anyhow::Result<()> {
+    let mut small =
+        Scenario::parse("small.toml", &shrunk.text, registry).map_err(|errors| anyhow!(errors.render(false)))?;
     if let Some(fault) = small.faults.iter().find(|fault| origin.faults.iter().all(|asked| asked.kind != fault.kind)) {
-        return Err(format!("the scenario does not ask for {}", fault.kind.name()));
+        bail!("the scenario does not ask for {}", fault.kind.name());
     }
     let signature = |scenario: &Scenario| {
         let finished = run::run(scenario, registry, scenario.seed.unwrap_or_default(), Keep::LITTLE);
-        finished.map(|it| it.verdict.signature).map_err(|error| error.to_string())
+        finished.map(|it| it.verdict.signature).map_err(|error| anyhow!("{error}"))
     };
-    if signature(&small)?.as_ref() != Some(&shrunk.signature) {
-        return Err("it does not show the failure".to_owned());
-    }
+    ensure!(signature(&small)?.as_ref() == Some(&shrunk.signature), "it does not show the failure");
     small.expect.defect = None;
-    signature(&small)?.map_or(Ok(()), |signature| Err(format!("it fails without the defect: {signature}")))
+    signature(&small)?.map_or(Ok(()), |signature| Err(anyhow!("it fails without the defect: {signature}")))
 }

@@ -34,16 +34,9 @@ const REMEDIES: [(&str, &str); 19] = [
 ];
 
 /// A text that can be shown as it is.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Explanation(String);
-
-impl std::fmt::Display for Explanation {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Explanation {}
 
 /// The body of an S3's refusal.
 #[derive(Deserialize)]

@@ -1,5 +1,6 @@
 //! The HTTP client below an S3's. The library's own takes no client certificate, and needs a default cryptography provider.
 
+use anyhow::bail;
 use host::gateway::access::Tls;
 use object_store::aws::AmazonS3ConfigKey;
 use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
@@ -21,7 +22,7 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub fn new(tls: Option<&Tls>, is_secure: bool) -> Result<Connector, String> {
+    pub fn new(tls: Option<&Tls>, is_secure: bool) -> anyhow::Result<Connector> {
         // An `http://` endpoint allows plain HTTP, unless a variable forbids it.
         let mut options = ClientOptions::new().with_allow_http(!is_secure);
         let mut tuned_by = None;
@@ -35,23 +36,21 @@ impl Connector {
                 options = options.with_config(key, value);
                 tuned_by = Some(name.to_owned());
             } else if !is_secure && !["1", "true", "on", "yes", "y"].contains(&value.to_ascii_lowercase().as_str()) {
-                return Err(format!("{name} forbids an endpoint without TLS: unset it, or use https://"));
+                bail!("{name} forbids an endpoint without TLS: unset it, or use https://");
             }
         }
         let tls = tls.cloned().unwrap_or_default();
         let tls = match tuned_by {
             Some(name) if tls != Tls::default() => {
-                return Err(format!(
-                    "{name} does not work with `ca` or `cert`: unset it; for a proxy, set HTTPS_PROXY"
-                ));
+                bail!("{name} does not work with `ca` or `cert`: unset it; for a proxy, set HTTPS_PROXY");
             }
             Some(_) => {
                 // A provider that the program has installed stays.
                 let _ = default_provider().install_default();
                 None
             }
-            None if is_secure => Some(tls.config()?),
-            None => Some(Tls::fallback()?),
+            None if is_secure => Some(tls.config().map_err(anyhow::Error::msg)?),
+            None => Some(Tls::fallback().map_err(anyhow::Error::msg)?),
         };
         Ok(Connector { options, tls })
     }

@@ -83,7 +83,7 @@ impl Bucket {
             let store = LocalFileSystem::new_with_prefix(path).map_err(|error| fails(&error))?.with_fsync(true);
             return Ok(bucket(Place::Folder { path: path.into(), store: Arc::new(store) }, Path::default()));
         }
-        let address = Address::parse(url).map_err(|error| fails(&error))?;
+        let address = Address::parse(url).map_err(|why| fails(&format_args!("{why:#}")))?;
         let prefix = address.prefix.clone();
         Ok(bucket(Place::S3(Arc::new(S3::new(address))), prefix))
     }
@@ -125,7 +125,7 @@ impl Bucket {
                 Err(failure(format!("the folder {} is gone; mount or restore it", path.display())))
             }
             Place::Folder { store, .. } => Ok(store.clone()),
-            Place::S3(s3) => Ok(Arc::new(s3.client().map_err(failure)?.store)),
+            Place::S3(s3) => Ok(Arc::new(s3.client().map_err(|why| failure(format!("{why:#}")))?.store)),
         }
     }
 

@@ -17,9 +17,27 @@ static OWN_PROBE: LazyLock<String> = LazyLock::new(|| {
 const REWRITE_AFTER: Duration = Duration::from_millis(1_100);
 /// How long a read may take before the store counts as down.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Why a store is refused on which a late request could replace a part that was verified.
-pub(crate) const OVERWRITES: &str = "the store ignores If-None-Match and overwrites objects, so no snapshot is stored in it; \
-    upgrade the server, or check the proxy in front of it";
+
+/// Why a store cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProbeError {
+    #[error("the store has not answered for {TIMEOUT:?}; check that it is running, and the network")]
+    Timeout,
+    #[error("{}", explain(.0))]
+    Read(object_store::Error),
+    #[error("writes fail: {}", explain(.0))]
+    Write(object_store::Error),
+    #[error("deletions fail: {}", explain(.0))]
+    Delete(object_store::Error),
+    #[error("listings fail: {}", explain(.0))]
+    Scan(object_store::Error),
+    /// A late request could replace a part that was verified.
+    #[error(
+        "the store ignores If-None-Match and overwrites objects, so no snapshot is stored in it; \
+         upgrade the server, or check the proxy in front of it"
+    )]
+    Overwrites,
+}
 
 impl Bucket {
     /// Checks that the store answers. Blocks, so it must not be called in a runtime.
@@ -40,19 +58,17 @@ impl Bucket {
             self.try_listing().await?;
             let keeps_objects = self.try_writing(1).await?;
             self.try_deleting().await?;
-            if keeps_objects { Ok(()) } else { Err(OVERWRITES.to_owned()) }
+            if keeps_objects { Ok(()) } else { Err(ProbeError::Overwrites) }
         })
     }
 
     /// The cheapest request that needs the server, the bucket and the key.
-    pub(crate) async fn try_reading(&self) -> Result<(), String> {
+    pub(crate) async fn try_reading(&self) -> Result<(), ProbeError> {
         let read = tokio::time::timeout(TIMEOUT, self.serve(Ask::Get { key: PROBE.to_owned(), from: 0, len: 1 }));
-        let silent =
-            |_| format!("the store has not answered for {TIMEOUT:?}; check that it is running, and the network");
-        read.await.map_err(silent)?.map(drop).map_err(|error| explain(&error))
+        read.await.map_err(|_| ProbeError::Timeout)?.map(drop).map_err(ProbeError::Read)
     }
 
-    pub(super) async fn try_listing(&self) -> Result<(), String> {
+    pub(super) async fn try_listing(&self) -> Result<(), ProbeError> {
         let first = async {
             let store = self.store()?;
             match &self.place {
@@ -60,11 +76,11 @@ impl Bucket {
                 _ => store.list(self.listed_prefix()).try_next().await.map(drop),
             }
         };
-        first.await.map_err(|error| explain(&self.failed(error)))
+        first.await.map_err(|error| ProbeError::Read(self.failed(error)))
     }
 
     /// Creates an object twice, and returns whether the store refused the second one.
-    pub(crate) async fn try_writing(&self, bytes: usize) -> Result<bool, String> {
+    pub(crate) async fn try_writing(&self, bytes: usize) -> Result<bool, ProbeError> {
         if self.refuses_second(PROBE, bytes).await? {
             return Ok(true);
         }
@@ -75,7 +91,7 @@ impl Bucket {
         refuses
     }
 
-    async fn refuses_second(&self, key: &str, bytes: usize) -> Result<bool, String> {
+    async fn refuses_second(&self, key: &str, bytes: usize) -> Result<bool, ProbeError> {
         let put = || self.serve(Ask::Put { key: key.to_owned(), bytes: vec![0; bytes].into() });
         let twice = async {
             put().await?;
@@ -85,18 +101,17 @@ impl Bucket {
             tokio::time::sleep(REWRITE_AFTER).await;
             put().await
         };
-        let second = twice.await.map_err(|error| format!("writes fail: {}", explain(&error)))?;
-        Ok(second == Answer::Exists)
+        Ok(twice.await.map_err(ProbeError::Write)? == Answer::Exists)
     }
 
     /// Deletes what [`Bucket::try_writing`] has left.
-    pub(crate) async fn try_deleting(&self) -> Result<(), String> {
+    pub(crate) async fn try_deleting(&self) -> Result<(), ProbeError> {
         let deleted = self.serve(Ask::Delete { keys: vec![PROBE.to_owned()] }).await;
-        deleted.map(drop).map_err(|error| format!("deletions fail: {}", explain(&error)))
+        deleted.map(drop).map_err(ProbeError::Delete)
     }
 }
 
-fn block_on(work: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+fn block_on(work: impl Future<Output = Result<(), ProbeError>>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| error.to_string())?.block_on(work)
+    runtime.map_err(|error| error.to_string())?.block_on(work).map_err(|error| error.to_string())
 }

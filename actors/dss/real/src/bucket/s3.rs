@@ -3,6 +3,7 @@
 use super::address::{Address, is_name};
 use super::foreign::Filtered;
 use super::http::Connector;
+use anyhow::{anyhow, bail};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, S3ConditionalPut};
 use object_store::{BackoffConfig, RetryConfig, StaticCredentialProvider};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,7 +31,7 @@ impl S3 {
         S3 { address, current: Mutex::default() }
     }
 
-    pub fn client(&self) -> Result<Client, String> {
+    pub fn client(&self) -> anyhow::Result<Client> {
         let mut current = self.current();
         match current.as_ref().filter(|client| client.made.elapsed() < AGE_MAX) {
             Some(client) => Ok(client.clone()),
@@ -47,7 +48,7 @@ impl S3 {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn connect(&self) -> Result<Client, String> {
+    fn connect(&self) -> anyhow::Result<Client> {
         let Address { bucket, access, .. } = &self.address;
         let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket);
         for (option, key) in [("endpoint", AmazonS3ConfigKey::S3Endpoint), ("region", AmazonS3ConfigKey::Region)] {
@@ -59,11 +60,12 @@ impl S3 {
             .get_config_value(&AmazonS3ConfigKey::Region)
             .is_none_or(|region| region.is_empty() || is_name(&region))
         {
-            return Err("AWS_REGION is not a valid name: set it to one such as eu-west-1".to_owned());
+            bail!("AWS_REGION is not a valid name: set it to one such as eu-west-1");
         }
         if let (Some(user), Some(password)) = (&access.user, &access.password) {
+            let secret_key = password.read().map_err(anyhow::Error::msg)?;
             // As a whole, so that AWS_SESSION_TOKEN is not sent with another key than its own.
-            let credential = AwsCredential { key_id: user.clone(), secret_key: password.read()?, token: None };
+            let credential = AwsCredential { key_id: user.clone(), secret_key, token: None };
             builder = builder.with_credentials(Arc::new(StaticCredentialProvider::new(credential)));
         }
         let endpoints = [AmazonS3ConfigKey::S3Endpoint, AmazonS3ConfigKey::Endpoint];
@@ -75,7 +77,7 @@ impl S3 {
             .with_conditional_put(S3ConditionalPut::ETagMatch)
             .with_retry(retry())
             .build()
-            .map_err(|error| format!("{error}; check the AWS_* variables"))?;
+            .map_err(|error| anyhow!("{error}; check the AWS_* variables"))?;
         Ok(Client { store, connector, made: Instant::now() })
     }
 }

@@ -89,7 +89,7 @@ async fn a_listing_of_a_folder_goes_on_past_foreign_files() {
         let path = folder.join(OsStr::from_bytes(name));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, "").unwrap();
-        assert_eq!(bucket.try_listing().await, Ok(()));
+        bucket.try_listing().await.unwrap();
     }
     for (link, target) in [("t/up", ".."), ("broken", "nowhere"), ("u", "t")] {
         symlink(target, folder.join(link)).unwrap();
@@ -108,13 +108,13 @@ async fn a_probe_that_another_program_deletes_does_not_condemn_the_store() {
         "PUT" => (412, String::new()),
         _ => deleted(),
     });
-    assert_eq!(bucket.try_writing(1).await, Ok(true));
+    assert!(bucket.try_writing(1).await.unwrap());
 }
 
 #[tokio::test]
 async fn a_store_that_overwrites_is_found_out() {
     let bucket = scripted(|method, _| if method == "PUT" { (200, String::new()) } else { deleted() });
-    assert_eq!(bucket.try_writing(1).await, Ok(false));
+    assert!(!bucket.try_writing(1).await.unwrap());
 }
 
 #[tokio::test]
@@ -128,5 +128,5 @@ async fn a_store_that_allows_one_write_a_second_to_a_key_passes() {
         Some(at) if at.elapsed() < Duration::from_secs(1) => (429, String::new()),
         Some(_) => (412, String::new()),
     });
-    assert_eq!(bucket.try_writing(1).await, Ok(true));
+    assert!(bucket.try_writing(1).await.unwrap());
 }

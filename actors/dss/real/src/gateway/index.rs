@@ -4,7 +4,8 @@
 //! late or the object that somebody else has stored. A stale index loses nothing: the controller deletes only keys that have
 //! no record, and a key is never here before its record was created.
 
-use crate::bucket::{Bucket, explain};
+use crate::bucket::Bucket;
+use crate::bucket::probe::ProbeError;
 use dss::objects::Answer;
 use host::gateway::Health;
 use std::collections::BTreeSet;
@@ -63,13 +64,13 @@ impl Index {
         }
     }
 
-    async fn scan(&self, bucket: &Bucket, mut found: impl FnMut(Vec<String>)) -> Result<(), String> {
+    async fn scan(&self, bucket: &Bucket, mut found: impl FnMut(Vec<String>)) -> Result<(), ProbeError> {
         let known = self.lock().keys.clone();
         self.lock().unconfirmed = known;
         let scanned = bucket.scan(|keys| found(keys.into_iter().filter(|key| self.add(key)).collect())).await;
         let mut state = self.lock();
         let missing = std::mem::take(&mut state.unconfirmed);
-        scanned.map_err(|error| format!("listings fail: {}", explain(&error)))?;
+        scanned.map_err(ProbeError::Scan)?;
         state.keys.retain(|key| !missing.contains(key));
         state.is_complete = true;
         Ok(())

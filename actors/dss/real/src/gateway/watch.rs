@@ -4,7 +4,7 @@
 //! writes are probed less often, and soon after a request has failed.
 
 use crate::bucket::Bucket;
-use crate::bucket::probe::OVERWRITES;
+use crate::bucket::probe::ProbeError;
 use host::gateway::Health;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -64,7 +64,7 @@ impl Watch {
         }
     }
 
-    async fn probe_writes(&self, bucket: &Bucket, health: &Health, is_advised: &mut bool) -> Result<(), String> {
+    async fn probe_writes(&self, bucket: &Bucket, health: &Health, is_advised: &mut bool) -> Result<(), ProbeError> {
         // Some servers create a missing bucket for a write.
         bucket.try_reading().await?;
         let bytes = self.refused_bytes.load(Relaxed);
@@ -77,6 +77,6 @@ impl Watch {
             }
         }
         let deleted = bucket.try_deleting().await;
-        if keeps_objects { deleted } else { Err(OVERWRITES.to_owned()) }
+        if keeps_objects { deleted } else { Err(ProbeError::Overwrites) }
     }
 }
