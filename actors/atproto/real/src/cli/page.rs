@@ -130,8 +130,8 @@ relay passed on: {arrived} have arrived, {} have not, and {} are still being wai
     if !found.is_whole {
         page += "<p class=\"note\">The audit began when the relay had been running already. It does not judge what was before.</p>";
     }
-    let xrpc: Vec<&Reason> = REASONS.iter().filter(|reason| count(found, |it| it == reason.verdict) > 0).collect();
-    for Reason { verdict, title, text } in xrpc {
+    let reasons: Vec<&Reason> = REASONS.iter().filter(|reason| count(found, |it| it == reason.verdict) > 0).collect();
+    for Reason { verdict, title, text } in reasons {
         let number = count(found, |it| it == *verdict);
         let _ = write!(page, "<section class=\"{verdict}\"><h2>{title} <span>{number}</span></h2><p>{text}</p>");
         page += &servers(found, verdict);
