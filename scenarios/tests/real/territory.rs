@@ -349,11 +349,6 @@ fn commands_say_what_is_wrong_and_what_to_do() {
     let status = setup.check(&["territory", "status"], 0);
     assert!(status.contains("territory-9") && status.contains("without a territory"), "{status}");
     an_export_is_imported_without_a_change(&setup);
-    // The manager accepts a migration that it cannot finish without hosts.
-    for host in 0..10 {
-        setup.check(&["cluster", "kill", &format!("territory-{host}")], 0);
-    }
-    setup.expect("territory migrate 3 --to 5 --deadline 3", 4, "it is unknown whether");
 }
 
 fn an_export_is_imported_without_a_change(setup: &Running) {

@@ -5,7 +5,8 @@ use client::AskError;
 /// Why a request did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Nothing was changed: no host could serve the request until the deadline. Try again later.
+    /// No host could serve the request until the deadline. Try again later. Nothing was changed, except that a growth,
+    /// a policy or a migration may still take effect.
     #[error("the graph is not available: {0}")]
     Unavailable(String),
     /// A change was sent, but it is unknown whether it was made. Read the edges before you decide what to do.
@@ -14,21 +15,6 @@ pub enum Error {
     /// The request has to be changed.
     #[error("the request is refused: {0}")]
     Invalid(String),
-}
-
-impl Error {
-    /// The error of a request that changes something. Without a reply, it may still take effect.
-    pub(crate) fn of_change(error: AskError) -> Error {
-        match error {
-            AskError::Unanswered(_) => Error::Unknown(error.to_string()),
-            _ => error.into(),
-        }
-    }
-
-    /// The same failure after a change may have been sent.
-    pub(crate) fn after_sending(self) -> Error {
-        if let Error::Unavailable(why) = self { Error::Unknown(why) } else { self }
-    }
 }
 
 impl From<AskError> for Error {

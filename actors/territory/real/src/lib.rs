@@ -204,11 +204,7 @@ impl Graph {
         let [subgraph, peer] = [edge.from, edge.to].map(|vertex| subgraph_of(vertex, subgraphs));
         let since = Some(self.version(subgraph).await?);
         let mandate = Mandate { id: self.managers.random(), subgraph, peer, edge, since };
-        match self
-            .at_host(subgraph, mandate, |answer| *answer != Mandated::Elsewhere)
-            .await
-            .map_err(Error::after_sending)?
-        {
+        match self.at_host(subgraph, mandate, |answer| *answer != Mandated::Elsewhere).await? {
             Mandated::Failed(reason) => Ok(Err(reason)),
             Mandated::TooLate(_) => Err(Error::Unknown(
                 "too many other changes overtook it; if this recurs, raise `window` of the role `territory`".to_owned(),
@@ -227,7 +223,7 @@ impl Graph {
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
         let mut asking = self.managers.open(ordain, retry).await?.patient(NODE_TIMEOUT);
         loop {
-            match asking.next().await.map_err(Error::of_change)? {
+            match asking.next().await? {
                 Some(epoch) => return Ok(epoch),
                 None => asking.elsewhere(None),
             }
@@ -264,7 +260,7 @@ impl Graph {
         // The reply comes when the subgraph is there.
         let mut asking = self.managers.open(Relocate { subgraph, to: territory }, retry).await?.patient(NODE_TIMEOUT);
         loop {
-            match asking.next().await.map_err(Error::of_change)? {
+            match asking.next().await? {
                 Relocated::Done => return Ok(()),
                 Relocated::Taken => {
                     let why = "the subgraph is already migrating elsewhere (wait for that), \

@@ -20,7 +20,8 @@ pub const ABOUT: &str = "Imports a graph into the territories of a running clust
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such path, or the edge may not grow · 2 usage, or no such cluster, or a file cannot be used
-  3 not available: nothing was changed · 4 it is unknown whether a change was made · 5 refused: the request has to be changed
+  3 not available: nothing was changed, but `grow`, `policy` and `migrate` may still take effect
+  4 it is unknown whether a change was made · 5 refused: the request has to be changed
   7 standard output could not be written";
 
 #[derive(Subcommand)]
@@ -225,7 +226,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let (code, remedy) = match &error {
             Error::Unavailable(_) => (3, "look at the hosts: stormproof territory status"),
-            Error::Unknown(_) => (4, "check with `stormproof territory query VERTEX` or `stormproof territory status`"),
+            Error::Unknown(_) => (4, "look at the edges: stormproof territory query VERTEX"),
             Error::Invalid(_) => (5, ""),
         };
         Failure { code, error: error.to_string(), remedy: remedy.to_owned() }
