@@ -71,7 +71,7 @@ client history.complete id=1 outcome=ok output=0
 #[test]
 fn the_registry_is_what_scenarios_name() {
     let names: Vec<&str> = all().iter().map(|kind| kind.name).collect();
-    assert_eq!(names, NAMES);
+    assert_eq!(names, NAMES, "add a new oracle to NAMES");
     for kind in all() {
         assert_eq!((kind.make)().name(), kind.name);
         assert_eq!((kind.make)().judged(), 0);
@@ -305,7 +305,11 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     assert_eq!(facts, 520_003);
     let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts repositories limits bounded_growth";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
-    assert_eq!(idle.join(" "), expected, "no limit was stated and no record kept");
+    assert_eq!(
+        idle.join(" "),
+        expected,
+        "these oracles saw no fact: add their marks above, or their names to `expected`"
+    );
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
 }

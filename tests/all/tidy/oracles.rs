@@ -20,9 +20,10 @@ fn oracles(file: &TextFile) -> Vec<&str> {
 fn rejects(file: &TextFile, oracle: &str, name: &str) -> bool {
     // An oracle that wraps others is built by a function of its own name.
     let wrapper = format!("check({}::<", oracle.to_lowercase());
-    let of_it = [format!("judge::<{oracle}>"), format!("kind(\"{name}\")"), wrapper];
-    let has_tests = file.is_test() || file.text.contains("#[test]");
-    has_tests && file.text.contains("<- ") && of_it.iter().any(|it| file.text.contains(it))
+    let of_it = [format!("judge::<{oracle}>"), format!("::{oracle}>()"), format!("kind(\"{name}\")"), wrapper];
+    let inline_tests = file.text.split_once("#[cfg(test)]").map_or("", |(_, tests)| tests);
+    let tests = if file.is_test() { &file.text } else { inline_tests };
+    tests.contains("<- ") && of_it.iter().any(|it| tests.contains(it))
 }
 
 fn untried(files: &[TextFile]) -> Vec<String> {

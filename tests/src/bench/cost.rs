@@ -8,7 +8,7 @@
 use super::steady;
 use contract::Duration;
 use contract::plan::Plan;
-use kernel::{FaultCount, FaultKind};
+use kernel::{FaultCount, FaultKind, FaultSpec, FaultVariant};
 use rustix::time::{ClockId, clock_gettime};
 use std::fmt::Write;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct Options {
 /// The results for one fault kind, or for all together.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// The kind's name, or `all`.
+    /// The name of the kind or variant, or `all`.
     pub name: &'static str,
     /// How often faults were requested and fired, over all rounds.
     pub count: FaultCount,
@@ -44,24 +44,35 @@ pub struct Row {
 struct Case {
     name: &'static str,
     kinds: Vec<FaultKind>,
+    faults: Vec<FaultSpec>,
     plan: Arc<Plan>,
 }
 
 fn cases() -> Vec<Case> {
     let (disks, messages) = (steady::plan(true), steady::plan(false));
-    let case = |name, kinds, plan: &Arc<Plan>| Case { name, kinds, plan: Arc::clone(plan) };
+    let case = |name, kinds: Vec<FaultKind>, plan: &Arc<Plan>| Case {
+        name,
+        faults: steady::faults(&kinds),
+        kinds,
+        plan: Arc::clone(plan),
+    };
     let alone = |kind: FaultKind| match kind {
         // A lost write shows only after a power loss.
         FaultKind::PhantomWrite => case("phantom_write+power", vec![kind, FaultKind::PowerLoss], &disks),
         _ => case(kind.name(), vec![kind], &disks),
     };
     let mut cases: Vec<Case> = steady::kinds().into_iter().map(alone).collect();
+    for &variant in FaultVariant::ALL.iter().filter(|variant| steady::kinds().contains(&variant.kind())) {
+        let mut case = Case { name: variant.name(), ..alone(variant.kind()) };
+        case.faults[0].set_variant(variant);
+        cases.push(case);
+    }
     cases.push(case("all", steady::kinds(), &disks));
     cases.push(case("all, no disk", steady::kinds(), &messages));
     cases
 }
 
-/// Measures every kind alone, then all together. Calls `progress` after each round.
+/// Measures every kind and variant alone, then all kinds together. Calls `progress` after each round.
 pub fn measure(options: Options, progress: &mut dyn FnMut(u64)) -> Vec<Row> {
     let cases = cases();
     let empty = |name| Row { name, count: FaultCount::default(), nanos: Vec::new(), quiet: Vec::new() };
@@ -70,7 +81,7 @@ pub fn measure(options: Options, progress: &mut dyn FnMut(u64)) -> Vec<Row> {
         let seed = options.seed + round;
         for (row, case) in rows.iter_mut().zip(&cases) {
             row.quiet.push(run(&case.plan, &[], seed, options.events).0);
-            let (nanos, counts) = run(&case.plan, &case.kinds, seed, options.events);
+            let (nanos, counts) = run(&case.plan, &case.faults, seed, options.events);
             row.nanos.push(nanos);
             let of_row = |kind: FaultKind| kind == case.kinds[0] || case.kinds.len() == steady::kinds().len();
             for (_, count) in counts.iter().filter(|(kind, _)| of_row(*kind)) {
@@ -89,8 +100,8 @@ pub fn unmet(rows: &[Row]) -> Vec<&'static str> {
 }
 
 /// Runs one measurement and returns its nanoseconds per event.
-fn run(plan: &Arc<Plan>, kinds: &[FaultKind], seed: u64, events: u64) -> (f64, Vec<(FaultKind, FaultCount)>) {
-    let mut world = steady::world(plan, steady::faults(kinds), seed);
+fn run(plan: &Arc<Plan>, faults: &[FaultSpec], seed: u64, events: u64) -> (f64, Vec<(FaultKind, FaultCount)>) {
+    let mut world = steady::world(plan, faults.to_vec(), seed);
     let mut marks = Vec::new();
     let start = busy();
     while world.events() < events {
