@@ -305,11 +305,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     assert_eq!(facts, 520_003);
     let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts repositories limits bounded_growth";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
-    assert_eq!(
-        idle.join(" "),
-        expected,
-        "these oracles saw no fact: add their marks above, or their names to `expected`"
-    );
+    assert_eq!(idle.join(" "), expected, "add the marks of an idle oracle above, or its name to `expected`");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
 }
