@@ -177,9 +177,9 @@ impl<S: Settings> Settings for Arc<S> {
 impl Settings for Retry {
     fn knobs() -> Vec<Knob> {
         vec![
-            Knob::millis("first", "wait before a question is repeated", 200, 20, 5_000),
-            Knob::millis("longest", "longest wait between two repetitions", 1_000, 50, 10_000),
-            Knob::millis("deadline", "after this an operation's outcome is unknown", 5_000, 100, 60_000),
+            Knob::millis("first", "wait before the first retry", 200, 20, 5_000),
+            Knob::millis("longest", "longest wait between two retries", 1_000, 50, 10_000),
+            Knob::millis("deadline", "timeout after which an operation's outcome is unknown", 5_000, 100, 60_000),
         ]
     }
     fn read(place: &Place<'_>) -> Result<Self, PlanError> {
@@ -316,7 +316,7 @@ fn split(requests: u64, clients: usize, index: usize) -> Result<u64, PlanError> 
 /// component::config! {
 ///     /// An account.
 ///     pub struct Account {
-///         opening: u64 = count(10_000, 0..=1_000_000, "money at the start"),
+///         opening: u64 = count(10_000, 0..=1_000_000, "the opening balance"),
 ///         rest: std::time::Duration = millis(500, 50..=5_000, "time between two looks, on average"),
 ///         node: String = node(),
 ///     }

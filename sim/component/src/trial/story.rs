@@ -35,8 +35,12 @@ pub fn check(judge: OracleKind, story: &str) {
                 assert_eq!(violation.invariant, invariant, "line {number}: {violation}");
                 return check_evidence(&judge, &violation, line, number);
             }
-            (Err(violation), None) => panic!("line {number} is legal, yet: {violation}\n{story}"),
-            (Ok(()), Some(invariant)) => panic!("line {number} breaks {invariant}, and nobody noticed\n{story}"),
+            (Err(violation), None) => {
+                panic!("line {number} is legal, but the oracle rejected it: {violation}\n{story}")
+            }
+            (Ok(()), Some(invariant)) => {
+                panic!("line {number} breaks {invariant}, but the oracle accepted it\n{story}")
+            }
         }
     }
 }
