@@ -1,6 +1,5 @@
 //! Record batches, as they are sent to a broker and as it returns them.
 
-use super::connection::{Error, broken};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::compression::{Decompressor, Snappy};
 use kafka_protocol::records::{Compression, Record, RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
@@ -34,7 +33,7 @@ impl Producer {
 }
 
 /// One batch. `timestamp` is in milliseconds since 1970.
-pub(super) fn encode(producer: Producer, timestamp: i64, values: &[impl AsRef<[u8]>]) -> Result<Bytes, Error> {
+pub(super) fn encode(producer: Producer, timestamp: i64, values: &[impl AsRef<[u8]>]) -> Result<Bytes, String> {
     let record = |(nth, value): (i32, &_)| Record {
         transactional: false,
         control: false,
@@ -52,13 +51,13 @@ pub(super) fn encode(producer: Producer, timestamp: i64, values: &[impl AsRef<[u
     };
     let (records, mut batch): (Vec<Record>, _) = ((0..).zip(values).map(record).collect(), BytesMut::new());
     let options = RecordEncodeOptions { version: 2, compression: Compression::None };
-    RecordBatchEncoder::encode(&mut batch, &records, &options).map_err(broken)?;
+    RecordBatchEncoder::encode(&mut batch, &records, &options).map_err(|error| error.to_string())?;
     Ok(batch.freeze())
 }
 
 /// The consecutive records from `offset` on, or from the first one after it, up to about `most` bytes. A broker may cut the
 /// last batch short, and the first may begin before `offset`.
-pub(super) fn decode(mut bytes: Bytes, offset: i64, most: usize) -> Result<Vec<Record>, Error> {
+pub(super) fn decode(mut bytes: Bytes, offset: i64, most: usize) -> Result<Vec<Record>, String> {
     let (mut records, mut size) = (Vec::<Record>::new(), 0);
     while let Some(length) = bytes.get(8..).and_then(|rest| rest.first_chunk()).map(|it| u32::from_be_bytes(*it))
         && length as usize <= bytes.len() - PREFIX_BYTES
@@ -75,8 +74,8 @@ pub(super) fn decode(mut bytes: Bytes, offset: i64, most: usize) -> Result<Vec<R
     Ok(records)
 }
 
-fn decode_one(mut batch: Bytes) -> Result<Vec<Record>, Error> {
-    let failed = |why: &dyn std::fmt::Display| broken(format!("a batch of records cannot be read: {why}"));
+fn decode_one(mut batch: Bytes) -> Result<Vec<Record>, String> {
+    let failed = |why: &dyn std::fmt::Display| format!("a batch of records cannot be read: {why}");
     let heads = RecordBatchDecoder::decode_batch_info(&mut batch.clone()).map_err(|why| failed(&why))?;
     // The library would reserve memory for any number of records, and add to any offset or time.
     let is_sane = |number: i64| number.unsigned_abs() < 1 << 62;

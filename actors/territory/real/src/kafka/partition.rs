@@ -152,8 +152,9 @@ impl Partition {
 
     async fn fetch_at(&mut self, offset: u64) -> Result<Vec<Record>, Error> {
         let wanted = i64::try_from(offset).unwrap_or(i64::MAX);
-        let decode =
-            |found: PartitionData| batches::decode(found.records.unwrap_or_default(), wanted, FETCH_BYTES as usize);
+        let decode = |found: PartitionData| {
+            batches::decode(found.records.unwrap_or_default(), wanted, FETCH_BYTES as usize).map_err(broken)
+        };
         let begins_right = |records: &[Record]| records.first().is_some_and(|first| first.offset == wanted);
         let found = self.fetch_raw(offset, FETCH_BYTES, FETCH_WAIT_MS).await?;
         let is_at_end = wanted >= found.high_watermark;
@@ -212,7 +213,7 @@ impl Partition {
     pub(super) async fn produce(&mut self, producer: Producer, records: &[Blob]) -> Result<i64, Error> {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
         let values: Vec<&[u8]> = records.iter().map(|record| &**record).collect();
-        let batch = batches::encode(producer, now, &values)?;
+        let batch = batches::encode(producer, now, &values).map_err(broken)?;
         let partitions = vec![PartitionProduceData::default().with_records(Some(batch))];
         let topic = TopicProduceData::default().with_name(self.topic.clone()).with_partition_data(partitions);
         let request = ProduceRequest::default().with_acks(ALL_REPLICAS).with_topic_data(vec![topic]);
