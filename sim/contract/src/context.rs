@@ -5,6 +5,7 @@ use crate::address::{Addr, Pid, ProcessId};
 use crate::disk::Disk;
 use crate::history;
 use crate::host::{Host, Identity, Liveness};
+use crate::limit::Limit;
 use crate::mark::Mark;
 use crate::message::Message;
 use crate::time::{Duration, Time, Wall, nanos};
@@ -187,5 +188,13 @@ impl<'c, A: Actor> Context<'c, A> {
     /// an early timeout, a minimal quorum. Always `false` on a real host.
     pub fn choose(&mut self, site: &'static str) -> bool {
         self.host.choose(site)
+    }
+
+    /// The value of the limit `name` in this run: `usual` on a real host, and as low as `least` in some seeds. See
+    /// [`limit!`](crate::limit!).
+    pub fn limit<T: Limit>(&mut self, name: &'static str, least: T, usual: T) -> T {
+        let units = self.host.limit(name, least.to_units(), usual.to_units());
+        // The conversion saturates, and production must get exactly its constant.
+        if units == usual.to_units() { usual } else { T::from_units(units) }
     }
 }

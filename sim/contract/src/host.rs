@@ -62,6 +62,10 @@ pub trait Host {
     fn message_bytes_max(&self) -> usize {
         crate::codec::BODY_MAX
     }
+    /// The value of the limit `name` in this run, from `least` to `usual`; always `usual` in production.
+    fn limit(&mut self, _name: &'static str, _least: u64, usual: u64) -> u64 {
+        usual
+    }
 
     // The rest is for the layer that runs children inside a process, not for actors.
 

@@ -13,6 +13,7 @@
 //! | retry, time out, deduplicate | [`calls`] |
 //! | report facts to oracles | [`mod@mark`], [`history`] |
 //! | say what runs where | [`plan`], [`knobs`] |
+//! | let small runs reach a large constant | [`limit!`] |
 //! | encode bytes for the network or the disk | [`codec`] |
 //! | write a host | [`host`], [`cell`], [`admission`] |
 
@@ -29,6 +30,7 @@ pub mod file_protocol;
 pub mod history;
 pub mod host;
 pub mod knobs;
+mod limit;
 pub mod mark;
 pub mod message;
 pub mod plan;
@@ -42,6 +44,7 @@ pub use context::Context;
 pub use disk::{Disk, DiskError, File, Open, Space};
 pub use file_protocol::FileProtocol;
 pub use host::Host;
+pub use limit::Limit;
 pub use mark::{Mark, Observed, Value};
 pub use message::{Inbox, Message, Payload, Protocol};
 pub use time::{Duration, Time, Wall};

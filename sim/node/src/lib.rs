@@ -12,7 +12,7 @@
 /// Actors: implement [`Service`](actor::Service), and list it in [`roles!`](actor::roles).
 pub mod actor {
     #[doc(inline)]
-    pub use crate::without_modules::{defects, facts, message, roles};
+    pub use crate::without_modules::{defects, facts, limit, message, roles};
     #[doc(inline)]
     pub use component::ask::{Answer as Reply, Ask as Request, Call, Question, To, once};
     #[doc(inline)]

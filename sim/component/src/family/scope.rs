@@ -64,6 +64,9 @@ impl Host for Scope<'_> {
     fn choose(&mut self, site: &'static str) -> bool {
         self.host.choose(site)
     }
+    fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {
+        self.host.limit(name, least, usual)
+    }
     fn child(&self) -> u64 {
         self.id
     }
