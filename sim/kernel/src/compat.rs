@@ -1,16 +1,19 @@
 //! Converts released types and signatures to the kernel's own.
 //!
-//! [`FaultSpec`] cannot gain a field, so it carries an operator's action or a variant as text in `after`. No other
-//! file of the kernel reads that text. See decision 0067.
+//! [`FaultSpec`] cannot gain a field, so it carries an operator's action, a variant or a pace as text in `after`. No
+//! other file of the kernel reads that text. See decision 0067.
 
 use crate::clock::{Clock, Error};
 use crate::fault::{FaultSpec, FaultVariant};
 use crate::slot::{Fault, Slot, SlotKind};
 use crate::trace::{Record, Trace, What};
 use rand_core::Rng;
+use std::ops::RangeInclusive;
 
 /// Begins the `after` of a variant. Its name follows, and then a space and the awaited mark, if there is one.
 const VARIANT: &str = "variant:";
+/// Begins the `after` of a fault that keeps pace with operations. `LEAST..MOST` follows, and then a space and the rest.
+const OPERATIONS: &str = "operations:";
 
 impl FaultSpec {
     /// If `after` begins with this, the slot is no fault but an operator's action, and the next word names it.
@@ -28,13 +31,30 @@ impl FaultSpec {
 
     /// The variant of its kind, if it is one.
     pub fn variant(&self) -> Option<FaultVariant> {
-        self.kind.variant(self.after.as_deref()?.strip_prefix(VARIANT)?.split(' ').next()?)
+        self.kind.variant(without_operations(self.after.as_deref())?.strip_prefix(VARIANT)?.split(' ').next()?)
     }
 
     /// Makes the fault a variant of its kind. Set `after` first: an assignment to it removes the variant.
     pub fn set_variant(&mut self, variant: FaultVariant) {
         assert_eq!(variant.kind(), self.kind, "a variant belongs to one kind");
-        self.after = Self::encode_after(Some(variant), Self::mark_in(self.after.as_deref())).map(Into::into);
+        let after = Self::encode_after(Some(variant), Self::mark_in(self.after.as_deref()));
+        self.after = Self::with_operations(after.as_deref(), self.operations()).map(Into::into);
+    }
+
+    /// After how many operations of the clients an occurrence comes early, if it does.
+    pub fn operations(&self) -> Option<RangeInclusive<u64>> {
+        let word = self.after.as_deref()?.strip_prefix(OPERATIONS)?.split(' ').next()?;
+        let (least, most) = word.split_once("..")?;
+        Some(least.parse().ok()?..=most.parse().ok()?).filter(|range| !range.is_empty())
+    }
+
+    /// The same `after` with these [operations](Self::operations), or without any.
+    #[doc(hidden)]
+    pub fn with_operations(after: Option<&str>, operations: Option<RangeInclusive<u64>>) -> Option<String> {
+        let rest = without_operations(after);
+        let Some(range) = operations else { return rest.map(str::to_owned) };
+        let word = format!("{OPERATIONS}{}..{}", range.start(), range.end());
+        Some(rest.map_or(word.clone(), |rest| format!("{word} {rest}")))
     }
 
     /// The `after` of a fault with this variant, which waits for this kind of mark.
@@ -50,6 +70,7 @@ impl FaultSpec {
     /// The kind of mark in a fault's `after`.
     #[doc(hidden)]
     pub fn mark_in(after: Option<&str>) -> Option<&str> {
+        let after = without_operations(after);
         match after?.strip_prefix(VARIANT) {
             Some(words) => words.split_once(' ').map(|(_, mark)| mark),
             None => after,
@@ -75,7 +96,23 @@ impl FaultSpec {
     fn to_fault(&self) -> Fault {
         let FaultSpec { kind, after, peers, chance_ppm, amount, messages, .. } = self.clone();
         let after = Self::mark_in(after.as_deref()).map(Into::into);
-        Fault { kind, variant: self.variant(), after, peers, chance_ppm, amount, messages }
+        Fault {
+            kind,
+            variant: self.variant(),
+            after,
+            operations: self.operations(),
+            peers,
+            chance_ppm,
+            amount,
+            messages,
+        }
+    }
+}
+
+fn without_operations(after: Option<&str>) -> Option<&str> {
+    match after?.strip_prefix(OPERATIONS) {
+        Some(words) => words.split_once(' ').map(|(_, rest)| rest),
+        None => after,
     }
 }
 

@@ -88,6 +88,17 @@ pub enum Purpose {
     Slot = 16,
 }
 
+/// Further purposes, which the released [`Purpose`] cannot gain.
+#[derive(Clone, Copy)]
+pub(crate) enum Topic {
+    /// Whether a limit is lowered in this run, and how far.
+    Limit = 8,
+    /// How many operations an occurrence waits for.
+    Pace = 9,
+    /// How soon after the last of them it begins.
+    Haste = 10,
+}
+
 /// All randomness of one seed: the keyed hash and the streams.
 #[derive(Clone, Copy, Debug)]
 pub struct Draw {
@@ -116,6 +127,11 @@ impl Draw {
     #[inline]
     pub fn bits(&self, about: Identity, purpose: Purpose) -> u64 {
         self.bits_for(about, purpose as u64)
+    }
+
+    /// 64 random bits about a key, for `topic`.
+    pub(crate) fn topic_bits(&self, key: u64, topic: Topic) -> u64 {
+        self.bits_for(Identity(key), topic as u64)
     }
 
     /// 64 random bits about the event, for a fault slot.

@@ -39,6 +39,12 @@ pub(crate) struct FaultState {
 struct SlotState {
     /// Occurrences begun.
     occurrence: u32,
+    /// When the next one begins. An event for another time has been overtaken.
+    due: u64,
+    /// After how many more operations the next one is hastened; 0 if it is not.
+    operations_left: u64,
+    /// Operations count from the end of the previous occurrence, even a skipped one, so that later ones keep their times.
+    counts_from: u64,
     /// The nodes that the current occurrence affects.
     active: Vec<NodeId>,
     /// Waits for a mark of a target: see [`crate::FaultSpec::after`].
@@ -91,6 +97,32 @@ impl FaultState {
     /// How many occurrences of a slot have begun.
     pub fn occurrence(&self, slot: usize) -> u32 {
         self.slots[slot].occurrence
+    }
+
+    /// When the next occurrence of a slot begins.
+    pub fn due(&self, slot: usize) -> u64 {
+        self.slots[slot].due
+    }
+
+    /// Sets when the next occurrence of a slot begins.
+    pub fn set_due(&mut self, slot: usize, at: u64) {
+        self.slots[slot].due = at;
+    }
+
+    /// Lets the next occurrence of a slot wait for at most `count` operations that begin at `from` or later.
+    pub fn await_operations(&mut self, slot: usize, count: u64, from: u64) {
+        self.slots[slot].counts_from = from;
+        self.slots[slot].operations_left = count;
+    }
+
+    /// Counts an operation that begins at `at`. Returns whether it was the last one that the slot waited for.
+    pub fn count_operation(&mut self, slot: usize, at: u64) -> bool {
+        let state = &mut self.slots[slot];
+        if state.operations_left == 0 || at < state.counts_from {
+            return false;
+        }
+        state.operations_left -= 1;
+        state.operations_left == 0
     }
 
     /// The process whose mark the current occurrence waited for.
@@ -149,6 +181,8 @@ impl FaultState {
     /// mark that has not come yet, arms it instead.
     pub fn begin(&mut self, slot: usize, waits: bool) -> Option<u32> {
         let state = &mut self.slots[slot];
+        state.due = u64::MAX;
+        state.operations_left = 0;
         if waits && state.pending_trigger.is_none() {
             state.armed = true;
             self.armed += 1;

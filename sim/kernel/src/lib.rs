@@ -8,7 +8,7 @@
 //! | the event loop | `world.rs`, `event.rs` |
 //! | what a handler can call | `syscall.rs`, `disk_calls.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
-//! | when a fault occurs, and what it does | `inject/mod.rs` |
+//! | when a fault occurs, and what it does | `inject/mod.rs`, `work.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
@@ -26,6 +26,7 @@ mod fault_state;
 mod heal;
 mod inject;
 mod limits;
+mod lowered;
 mod manual;
 mod marks;
 mod narrator;
@@ -44,6 +45,7 @@ mod topology;
 pub mod trace;
 mod traffic;
 mod view;
+mod work;
 pub mod world;
 
 /// Whether this crate is optimised. If not, runs take many times longer.

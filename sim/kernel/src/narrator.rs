@@ -110,6 +110,9 @@ impl Host for Narrator<'_, '_> {
     fn message_bytes_max(&self) -> usize {
         self.host.message_bytes_max()
     }
+    fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {
+        self.host.limit(name, least, usual)
+    }
     fn expects_panic(&self, message: &str) -> bool {
         self.host.expects_panic(message)
     }

@@ -7,6 +7,7 @@ use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::span::Span;
 use contract::NodeId;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
@@ -36,6 +37,8 @@ pub(crate) struct Fault {
     pub variant: Option<FaultVariant>,
     /// The kind of mark that each occurrence waits for.
     pub after: Option<Arc<str>>,
+    /// An occurrence comes early once the clients have begun so many operations since the previous one ended.
+    pub operations: Option<RangeInclusive<u64>>,
     pub peers: Vec<NodeId>,
     pub chance_ppm: u32,
     pub amount: Span,
@@ -63,6 +66,11 @@ impl Slot {
 
     pub fn awaited_mark(&self) -> Option<&str> {
         self.fault()?.after.as_deref()
+    }
+
+    /// Whether an occurrence breaks something that healing does not repair.
+    pub fn is_permanent(&self) -> bool {
+        self.fault().is_some_and(|fault| fault.kind.damages() || fault.kind == FaultKind::ProcessLoss)
     }
 
     pub fn skips(&self, occurrence: u32) -> bool {

@@ -4,6 +4,7 @@ use crate::draw::{Identity, Purpose, Step, hits, name_hash};
 use crate::effect::{Effect, EffectKind};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
+use crate::lowered::{Lowering, constant};
 use crate::note::Note;
 use crate::process::Process;
 use crate::world::World;
@@ -227,6 +228,9 @@ impl Host for ProcessHost<'_> {
             self.world.trace.note(self.event, Note::Sent { at, to, protocol, identity: identity.0, origin });
         }
         self.effect(EffectKind::Send, self.local);
+        if self.world.work.counts_messages {
+            self.world.follow_message(self.node, self.local);
+        }
         let from = self.process;
         let sent = self.local;
         let cause = self.event;
@@ -259,6 +263,15 @@ impl Host for ProcessHost<'_> {
 
     fn message_bytes_max(&self) -> usize {
         self.world.limits.message_bytes
+    }
+
+    fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {
+        let lowering = self.world.lowered.as_mut().and_then(|lowered| lowered.lower(name, least, usual));
+        let Some(Lowering { value, is_first_use }) = lowering else { return usual };
+        if is_first_use {
+            self.mark(Mark::new("system.lowered").with("limit", constant(name)).with("to", value).with("from", usual));
+        }
+        value
     }
 
     fn expects_panic(&self, message: &str) -> bool {

@@ -11,6 +11,7 @@ use crate::event::{Event, Message};
 use crate::fault::FaultKind;
 use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
+use crate::lowered::Lowered;
 use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
@@ -22,6 +23,7 @@ use crate::slot::Slot;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
 use crate::trace::{Record, Trace, What};
+use crate::work::Work;
 use contract::cell::{Cell, Stop};
 use contract::codec::CodecError;
 use contract::plan::Plan;
@@ -61,6 +63,9 @@ pub struct World {
     pub(crate) faults: FaultState,
     pub(crate) operator: Option<Box<dyn Operator>>,
     pub(crate) limits: HostLimits,
+    /// `None` if every limit of the actors has its production value.
+    pub(crate) lowered: Option<Lowered>,
+    pub(crate) work: Work,
     pub(crate) marks: Marks,
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
@@ -90,6 +95,8 @@ impl World {
             faults: FaultState::new(settings.faults.len()),
             operator: None,
             limits: HostLimits::default(),
+            lowered: None,
+            work: Work::default(),
             marks: Marks::default(),
             trace: Trace::new(settings),
             effects: None,
@@ -209,7 +216,7 @@ impl World {
             }
             Event::Boot { process, after } => self.boot(process, after),
             Event::Wake(process) => self.wake(process),
-            Event::BeginOccurrence(slot) => self.begin_occurrence(slot as usize),
+            Event::BeginOccurrence(slot) => self.begin_if_due(slot as usize),
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
@@ -498,6 +505,7 @@ impl World {
         if let Some(operator) = &mut self.operator {
             operator.observe(process, &mark, &self.plan);
         }
+        self.follow_work(&mark, at);
         if self.faults.awaits_marks() {
             self.trigger(process, at, &mark.kind);
         }

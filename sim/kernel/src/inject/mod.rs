@@ -71,16 +71,30 @@ impl World {
     }
 
     pub(crate) fn schedule_first_occurrences(&mut self) {
-        for (slot, spec) in self.slots.iter().enumerate() {
+        for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
             if spec.targets.is_empty() || spec.limit == 0 {
                 continue;
             }
-            self.queue.push(self.first_due(slot), Event::BeginOccurrence(slot as u32));
+            self.schedule_occurrence(slot, self.first_due(slot));
+            self.await_operations(slot, 0);
+            self.work.counts_messages |= spec.fault().is_some_and(|fault| fault.operations.is_some());
             if spec.injects(FaultKind::NodeJoin) {
                 for &target in &spec.targets {
                     self.nodes[target].absent = true;
                 }
             }
+        }
+    }
+
+    /// Schedules the next occurrence of a slot, instead of any that is scheduled.
+    pub(crate) fn schedule_occurrence(&mut self, slot: usize, at: u64) {
+        self.faults.set_due(slot, at);
+        self.queue.push(at, Event::BeginOccurrence(slot as u32));
+    }
+
+    pub(crate) fn begin_if_due(&mut self, slot: usize) {
+        if self.faults.due(slot) == self.now {
+            self.begin_occurrence(slot);
         }
     }
 
@@ -98,7 +112,8 @@ impl World {
             occurrence.target = self.topology.node_of(process);
         }
         let Occurrence { lasts, gap, .. } = occurrence;
-        if !spec.skips(number) {
+        let is_too_early = self.is_bootstrapping() && spec.is_permanent();
+        if !spec.skips(number) && !is_too_early {
             match &spec.kind {
                 SlotKind::Fault(fault) => self.begin_fault(fault, occurrence),
                 SlotKind::Action { .. } => self.begin_action(occurrence),
@@ -108,7 +123,8 @@ impl World {
             // A fault that waits for a mark is armed before its victim is back, to catch the first mark
             // after the restart.
             let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
-            self.queue.push(self.now + wait.max(1), Event::BeginOccurrence(slot as u32));
+            self.schedule_occurrence(slot, self.now + wait.max(1));
+            self.await_operations(slot, self.now + lasts);
         }
     }
 
@@ -145,6 +161,7 @@ impl World {
         let record = Record::of_slot(What::Strike, target, slot, self.faults.occurrence(slot));
         let event = self.trace.push(self.now, Record { digest: lasts, ..record });
         self.faults.activate(self.now, slot, target, victims);
+        self.work.disturb();
         if self.trace.narrates() {
             self.trace.note(event, Note::Struck(victims.to_vec()));
         }
@@ -247,7 +264,7 @@ impl World {
             return;
         }
         let node = self.topology.node_of(process);
-        for (slot, spec) in self.slots.iter().enumerate() {
+        for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
             let is_awaited = spec.awaited_mark() == Some(kind) && spec.targets.contains(&node);
             if !is_awaited || !self.faults.trigger(slot, process) {
                 continue;
@@ -255,7 +272,7 @@ impl World {
             let mut rng = self.occurrence_stream(slot, TRIGGER_STREAM | self.faults.occurrence(slot));
             let octave = rng.next_u64() % TRIGGER_OCTAVES;
             let delay = within(rng.next_u64(), 1, 1 << octave);
-            self.queue.push(at.max(self.now) + delay, Event::BeginOccurrence(slot as u32));
+            self.schedule_occurrence(slot, at.max(self.now) + delay);
         }
     }
 
