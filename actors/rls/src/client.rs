@@ -18,7 +18,7 @@ use crate::message::{Action, BATCH_MAX, Batch, Claim, Holder, Reply, Request};
 use crate::owners::Kind;
 use component::{Answer, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
-use contract::{Blob, Duration, Time};
+use contract::{Blob, Duration, Time, limit};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -325,7 +325,8 @@ impl Client {
             ctx.forget::<Request>(self.request);
             return self.pause(Duration::ZERO, ctx);
         }
-        let count = fitting(ctx.message_bytes_max(), self.queue.iter().take(BATCH_MAX).map(|payload| payload.len()));
+        let lengths = self.queue.iter().take(limit!(ctx, BATCH_MAX, 2)).map(|payload| payload.len());
+        let count = fitting(ctx.message_bytes_max(), lengths);
         let payloads = self.queue.iter().take(count).cloned().collect();
         self.ask(Action::Append { epoch, batch: Batch { producer: self.id, first: self.number, payloads } }, ctx);
     }

@@ -8,7 +8,7 @@ use crate::message::{Action, Batch, Claim, Holder, Record, Reply, Request, Statu
 use crate::producers::{PRODUCERS_MAX, Producers};
 use component::{Ask, Call, Ctx, Service};
 use contract::codec::BODY_MAX;
-use contract::{Duration, Halt, Time, mark};
+use contract::{Duration, Halt, Time, limit, mark};
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,6 +16,8 @@ use std::sync::Arc;
 
 /// The name of its journal.
 const LOG: &str = "single.log";
+/// Bytes after which the journal begins another file.
+const FILE_BYTES: u64 = 1 << 20;
 /// The journal is cut once it has so many entries that nobody needs.
 const CUT_AFTER: u64 = 1_000;
 /// Readers who have everything get a reply after so long.
@@ -109,7 +111,8 @@ impl Service for Single {
         let mut batches = BTreeMap::new();
         let random = ctx.random();
         let each = |number, entry| take(&mut logs, &mut batches, number, entry);
-        let journal = Log::recover((LOG, 1 << 20), random, &mut ctx.disk(), each)?;
+        let file_bytes = limit!(ctx, FILE_BYTES, 512);
+        let journal = Log::recover((LOG, file_bytes), random, &mut ctx.disk(), each)?;
         let appends = VecDeque::new();
         let readers = Vec::new();
         Ok(Single { config: Arc::clone(config), journal, logs, batches, appends, readers })
@@ -298,7 +301,8 @@ impl Single {
             first.remove();
         }
         let needed = self.batches.first_key_value().map_or(self.journal.next(), |(entry, _)| *entry);
-        if needed - self.journal.start() < CUT_AFTER {
+        // A cut adds an entry, which alone must not cause the next one.
+        if needed - self.journal.start() < limit!(ctx, CUT_AFTER, 2) {
             return Ok(());
         }
         let heads = self.logs.iter().map(|(log, kept)| (*log, kept.head.clone())).collect();

@@ -6,7 +6,7 @@ use crate::client::{Config, Owner};
 use crate::message::{Action, Claim, Holder, Reply, Request};
 use component::{Answer, Backoff, Ctx};
 use contract::calls::Retry;
-use contract::{Blob, Duration, Time};
+use contract::{Blob, Duration, Time, limit};
 use std::sync::Arc;
 
 /// The most records of a reply.
@@ -90,7 +90,7 @@ impl Tail {
             // Under its old id, so that the reply to the read that still waits there counts.
             (Action::Status, Some(Reply::Status(status))) if status.open => {
                 self.question = overdue.unwrap_or(answer.id);
-                let request = Request { log: self.log, action: Action::Read { from: self.next, limit: LIMIT } };
+                let request = Request { log: self.log, action: self.next_read(ctx) };
                 ctx.ask_as(self.question, self.config.nodes[self.node], request, self.retry(ctx.now()));
             }
             // It was opened, or a pause has ended.
@@ -127,7 +127,11 @@ impl Tail {
     }
 
     fn read<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) {
-        self.ask(Action::Read { from: self.next, limit: LIMIT }, ctx);
+        self.ask(self.next_read(ctx), ctx);
+    }
+
+    fn next_read<S: Owner>(&self, ctx: &mut Ctx<'_, S>) -> Action {
+        Action::Read { from: self.next, limit: limit!(ctx, LIMIT, 2) }
     }
 
     fn ask<S: Owner>(&mut self, action: Action, ctx: &mut Ctx<'_, S>) {

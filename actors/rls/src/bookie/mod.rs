@@ -23,7 +23,7 @@ use contract::{DiskError, Duration, Halt, Time, mark};
 use journal::{Failure, Reserve};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use store::{BATCH_BYTES, Item, Store};
+use store::{Item, Limits, Store};
 
 /// After this, smaller records get their chance on a disk that had no room for larger ones.
 const REFUSAL_LASTS: Duration = Duration::from_secs(10);
@@ -207,7 +207,7 @@ impl Bookie {
     }
 
     fn compact(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match self.store.compact(&mut ctx.disk()) {
+        match self.store.compact_within(Limits::of(ctx), &mut ctx.disk()) {
             Ok(true) => {
                 ctx.mark(mark!("rls.journal_compacted"));
                 self.space.wanted = 0;
@@ -246,7 +246,7 @@ impl Bookie {
             self.group.items.push(item);
         }
         self.group.calls.push(call);
-        if self.group.bytes >= BATCH_BYTES {
+        if self.group.bytes >= Limits::of(ctx).batch_bytes {
             return self.flush(ctx);
         }
         if !ctx.timer_is_set(Timer::Group) {
@@ -350,7 +350,7 @@ impl Bookie {
         if sure && !self.store.is_sealed(last) && !self.write(&[Item::Sealed(last)], ctx)? {
             return Ok(());
         }
-        let mut known = self.store.sealed(ledger, from, sure, &mut ctx.disk())?;
+        let mut known = self.store.sealed_within(ledger, from, sure, Limits::of(ctx), &mut ctx.disk())?;
         let count = fitting(ctx.message_bytes_max(), known.tail.iter().map(|(_, record)| record.payload.len()));
         known.more |= count < known.tail.len();
         known.tail.truncate(count);

@@ -12,7 +12,7 @@ use crate::limits::record_bytes_max;
 use crate::message::{Batch, BookieReply, BookieRequest, LedgerId, Reply, Request};
 use crate::planted::Defect;
 use component::{Call, Ctx};
-use contract::mark;
+use contract::{limit, mark};
 use std::collections::VecDeque;
 
 /// The approximate payload of one request to a bookie.
@@ -81,7 +81,8 @@ impl TerritoryLog {
         let ledger = writer.id;
         let confirmed = writer.confirmed;
         let mut first = confirmed + skip as u64;
-        for records in writer.batches(skip, self.config.window_bytes.min(ADD_BYTES), ctx.message_bytes_max()) {
+        let add_bytes = self.config.window_bytes.min(limit!(ctx, ADD_BYTES, 32));
+        for records in writer.batches(skip, add_bytes, ctx.message_bytes_max()) {
             for &Member { slot, disk } in members {
                 let add = BookieRequest::Add {
                     ledger,

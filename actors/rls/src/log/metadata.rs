@@ -12,7 +12,7 @@ use component::Ctx;
 use consensus::rcs::InvalidKind;
 use consensus::rcs::client::{Client, Outcome};
 use consensus::rcs::message::{Answer, Ask, Done, Keys, Operation, Range, Read, Refusal, Row, Step, StepDone};
-use contract::{Blob, codec, mark};
+use contract::{Blob, codec, limit, mark};
 use std::collections::BTreeSet;
 
 /// Half of the longest value at the lowest `answer_bytes`.
@@ -133,7 +133,8 @@ impl Metadata {
         ctx: &mut Ctx<'_, TerritoryLog>,
     ) -> Result<(), Unwritable> {
         let room = ctx.message_bytes_max().saturating_sub(2 * ENVELOPE);
-        let page_bytes = PAGE_BYTES.min(room / 4).max(1);
+        // With smaller pages, the head of a long list would not fit into a value.
+        let page_bytes = limit!(ctx, PAGE_BYTES, 256).min(room / 4).max(1);
         let list = codec::encode_large(chain)?;
         self.is_paged = list.len() > room || (self.is_paged && list.len() > page_bytes);
         let value = match self.is_paged && !self.is_held_back() {
@@ -155,8 +156,8 @@ impl Metadata {
     fn send(&mut self, mut write: Write, ctx: &mut Ctx<'_, TerritoryLog>) {
         // The routing service takes transactions of half a message, including the comparison and the read.
         let room = (ctx.message_bytes_max() / 2).saturating_sub(2 * STEP_BYTES);
-        let fits =
-            |used: usize, value: &Blob| used == 0 || used + value.len() + STEP_BYTES <= PUT_BYTES.min(room / 4 * 3);
+        let put_bytes = limit!(ctx, PUT_BYTES, 128).min(room / 4 * 3);
+        let fits = |used: usize, value: &Blob| used == 0 || used + value.len() + STEP_BYTES <= put_bytes;
         let mut steps = Vec::new();
         let mut used = 0;
         while steps.len() < STEPS_MAX

@@ -1,6 +1,6 @@
 //! Frees the space of trimmed ledgers. The journal can only be cut at its start, so needed records move to its end first.
 
-use super::{BATCH_BYTES, RecordSlot, Store};
+use super::{BATCH_BYTES, Limits, RecordSlot, Store};
 use crate::message::LedgerId;
 use contract::Disk;
 use journal::{Failure, Reserve};
@@ -11,7 +11,7 @@ const GARBAGE_MIN: u64 = 2_048;
 /// When space is short, up to this many bytes are moved to free one. Otherwise it is one for one.
 const MOVED_PER_FREED_MAX: u64 = 32;
 /// The most that one step moves, so that a bookie is not silent for long.
-const STEP_ENTRIES: u64 = 20_000;
+pub(super) const STEP_ENTRIES: u64 = 20_000;
 const STEP_BYTES: u64 = 16 << 20;
 
 impl RecordSlot {
@@ -45,6 +45,10 @@ impl Store {
     /// # Errors
     /// Those of the journal.
     pub fn compact(&mut self, disk: &mut Disk<'_>) -> Result<bool, Failure> {
+        self.compact_within(Limits::USUAL, disk)
+    }
+
+    pub(in crate::bookie) fn compact_within(&mut self, limits: Limits, disk: &mut Disk<'_>) -> Result<bool, Failure> {
         if !self.notes.is_empty() && Reserve::room(disk) > 0 {
             self.save_state(disk)?;
         }
@@ -60,7 +64,7 @@ impl Store {
             if garbage < worthwhile {
                 return Ok(false);
             }
-            let Some(entries) = self.entries_to_move(file.end, disk) else { return Ok(false) };
+            let Some(entries) = self.entries_to_move(file.end, limits.step_entries, disk) else { return Ok(false) };
             self.leave_file(file.end, disk)?;
             self.move_to_end(&entries, disk)?;
         } else {
@@ -86,9 +90,9 @@ impl Store {
 
     /// The oldest needed records, as many as one step moves. `None` if those before `file_end` do not all fit on the disk:
     /// moving only some would use up the reserve, and free nothing.
-    fn entries_to_move(&self, file_end: u64, disk: &mut Disk<'_>) -> Option<Vec<u64>> {
+    fn entries_to_move(&self, file_end: u64, step_entries: u64, disk: &mut Disk<'_>) -> Option<Vec<u64>> {
         let start = self.log.start();
-        let horizon = file_end.max(start + ((self.dirty_until - start) / 2).min(STEP_ENTRIES));
+        let horizon = file_end.max(start + ((self.dirty_until - start) / 2).min(step_entries));
         let mut sizes = BTreeMap::new();
         for (ledger, kept) in self.index.ledgers.iter().filter(|(_, kept)| kept.oldest < horizon) {
             for (lsn, held) in kept.records.iter().filter(|(_, held)| held.entry < horizon) {
@@ -102,7 +106,7 @@ impl Store {
         }
         let mut budget = needed.max(free / 4).min(STEP_BYTES);
         let mut entries = Vec::new();
-        for (entry, bytes) in sizes.into_iter().take(STEP_ENTRIES as usize) {
+        for (entry, bytes) in sizes.into_iter().take(step_entries as usize) {
             let Some(left) = budget.checked_sub(bytes) else { break };
             budget = left;
             entries.push(entry);

@@ -21,7 +21,8 @@ use crate::chain::{Stretch, are_related, successor};
 use crate::limits::OVERHEAD;
 use crate::message::{LedgerId, Record, Sealed};
 use crate::producers::{Last, PRODUCERS_MAX, Producers};
-use contract::{Disk, DiskError};
+use compaction::STEP_ENTRIES;
+use contract::{Actor, Context, Disk, DiskError, limit};
 use journal::{Failure, Log, Names, Segment};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +35,28 @@ const SHORT_LEDGER_RECORDS: u64 = 64;
 /// Entries that are written together have at least this many bytes, if there are so many, and at most this much more
 /// than one request holds.
 pub const BATCH_BYTES: usize = 384 << 10;
+
+/// The store's limits in this run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub batch_bytes: usize,
+    short_ledger_records: u64,
+    step_entries: u64,
+}
+
+impl Limits {
+    const USUAL: Limits =
+        Limits { batch_bytes: BATCH_BYTES, short_ledger_records: SHORT_LEDGER_RECORDS, step_entries: STEP_ENTRIES };
+
+    pub fn of<A: Actor>(ctx: &mut Context<'_, A>) -> Limits {
+        Limits {
+            batch_bytes: limit!(ctx, BATCH_BYTES, 128),
+            short_ledger_records: limit!(ctx, SHORT_LEDGER_RECORDS, 1),
+            // Each step begins a file and is followed by a pause, so tiny steps would not empty a full disk in time.
+            step_entries: limit!(ctx, STEP_ENTRIES, 32),
+        }
+    }
+}
 
 /// An entry of the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -344,6 +367,18 @@ impl Store {
     /// # Errors
     /// Those of [`Store::read`].
     pub fn sealed(&self, ledger: LedgerId, from: u64, sure: bool, disk: &mut Disk<'_>) -> Result<Sealed, Failure> {
+        self.sealed_within(ledger, from, sure, Limits::USUAL, disk)
+    }
+
+    pub(super) fn sealed_within(
+        &self,
+        ledger: LedgerId,
+        from: u64,
+        sure: bool,
+        limits: Limits,
+        disk: &mut Disk<'_>,
+    ) -> Result<Sealed, Failure> {
+        let Limits { batch_bytes, short_ledger_records, .. } = limits;
         assert!(!sure || self.is_sealed(ledger), "the answer is final");
         let nothing = LedgerIndex::default();
         let LedgerIndex { records, confirmed, .. } = self.index.ledgers.get(&ledger).unwrap_or(&nothing);
@@ -355,15 +390,15 @@ impl Store {
         producers.forget(PRODUCERS_MAX);
         let first = records.first_key_value().map_or(confirmed, |(lsn, _)| *lsn);
         let whole = Stretch { ledger, from: first, until: confirmed };
-        let is_short = first + SHORT_LEDGER_RECORDS >= confirmed
-            && self.read(whole, BATCH_BYTES, disk)?.len() as u64 + first >= confirmed;
+        let is_short = first + short_ledger_records >= confirmed
+            && self.read(whole, batch_bytes, disk)?.len() as u64 + first >= confirmed;
         let from = from.max(if is_short { first } else { confirmed });
         let following = |lsn| records.range(lsn..).next();
         let mut tail = Vec::new();
         let mut size = 0;
         let mut next = from;
-        while let Some((&lsn, _)) = following(next).filter(|_| size < BATCH_BYTES) {
-            let records = self.read(Stretch { ledger, from: lsn, until: u64::MAX }, BATCH_BYTES - size, disk)?;
+        while let Some((&lsn, _)) = following(next).filter(|_| size < batch_bytes) {
+            let records = self.read(Stretch { ledger, from: lsn, until: u64::MAX }, batch_bytes - size, disk)?;
             next = lsn + records.len() as u64;
             size += records.iter().map(|record| record.payload.len() + OVERHEAD).sum::<usize>();
             tail.extend((lsn..).zip(records));
