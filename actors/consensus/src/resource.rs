@@ -6,7 +6,7 @@
 
 use crate::planted::{Defect, Planted};
 use component::{Ask, Ctx, Service};
-use contract::{Halt, mark};
+use contract::{Halt, limit, mark};
 use journal::Log;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ impl Resource {
 
     /// If the log has grown long, writes the highest tokens again and drops everything before them.
     fn shorten(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.log.next() - self.log.start() > (OVERTAKEN_MAX + self.highest.len()) as u64 {
+        if self.log.next() - self.log.start() > (limit!(ctx, OVERTAKEN_MAX, 1) + self.highest.len()) as u64 {
             let highest: Vec<(String, u64)> = self.highest.clone().into_iter().collect();
             let first = self.log.append_all(&highest, &mut ctx.disk())?;
             self.log.cut_before(first, &mut ctx.disk())?;

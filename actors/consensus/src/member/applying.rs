@@ -1,7 +1,7 @@
 //! Applies committed entries to the store, and passes the results to waiting clients, watchers and oracles.
 
 use super::MemberV2;
-use super::backlog::{Loading, Unfinished, slice};
+use super::backlog::{Loading, Unfinished, full_slice, slice};
 use super::logged::{Logged, Reader};
 use super::marks::{entry_digest, linearization_point, text};
 use super::refusals::explained;
@@ -43,8 +43,8 @@ impl Serving {
             return Ok(());
         }
         ctx.mark(mark!("member.slice"));
-        self.store.sweep(SLICE);
-        self.backlog.replaced.take_if(|store| store.discard(SLICE));
+        self.store.sweep(full_slice(ctx));
+        self.backlog.replaced.take_if(|store| store.discard(full_slice(ctx)));
         self.catch_up(ctx)
     }
 
@@ -69,8 +69,9 @@ impl Serving {
             let applied = self.store.resume(&command, slice(ctx));
             self.on_applied(at, command, applied, ctx);
         }
+        let work_max = full_slice(ctx);
         let mut work = 0;
-        while work < SLICE && self.backlog.unfinished.is_none() {
+        while work < work_max && self.backlog.unfinished.is_none() {
             let Some(entry) = self.backlog.entries.pop_front() else { break };
             work += 1 + self.apply_entry(&entry, ctx)?;
         }
@@ -82,9 +83,9 @@ impl Serving {
     fn on_loaded(&mut self, Loading { snapshot, loader }: Loading, ctx: &mut Ctx<'_, MemberV2>) {
         assert!(loader.store.revision() >= self.store.revision(), "a snapshot does not lead back");
         let mut replaced = std::mem::replace(&mut self.store, loader.store);
-        self.backlog.replaced = (!replaced.discard(SLICE)).then_some(replaced);
+        self.backlog.replaced = (!replaced.discard(full_slice(ctx))).then_some(replaced);
         self.reader = Reader::default();
-        self.note_installed(&snapshot.pages);
+        self.note_installed(&snapshot.pages, ctx);
         self.applied = snapshot.meta.at.index;
         self.applied_term = snapshot.meta.at.term;
         if self.raft.leads() {

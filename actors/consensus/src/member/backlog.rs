@@ -7,7 +7,7 @@ use crate::raft::{Entry, Position, Snapshot};
 use crate::rcs::store::{Loader, SLICE};
 use crate::rcs::{Command, Store};
 use component::Ctx;
-use contract::Time;
+use contract::{Time, limit};
 use std::collections::VecDeque;
 
 /// With this slice, the small stores of simulated runs take several too.
@@ -51,5 +51,10 @@ impl Backlog {
 
 /// The number of keys in the next slice of work that may be long.
 pub(super) fn slice(ctx: &mut Ctx<'_, MemberV2>) -> usize {
-    if ctx.choose("member.small_slice") { SMALL_SLICE } else { SLICE }
+    if ctx.choose("member.small_slice") { SMALL_SLICE } else { full_slice(ctx) }
+}
+
+/// The number of keys that one turn may work on.
+pub(super) fn full_slice(ctx: &mut Ctx<'_, MemberV2>) -> usize {
+    limit!(ctx, SLICE, 4)
 }

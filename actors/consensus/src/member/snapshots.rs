@@ -7,7 +7,7 @@
 use super::serving::Serving;
 use super::{MemberV2, payload_max};
 use crate::rcs::store::Encoder;
-use crate::wal::SMALL_SNAPSHOT_BYTES;
+use crate::wal::small_snapshot_bytes;
 use component::Ctx;
 use contract::{Blob, mark};
 
@@ -84,15 +84,15 @@ impl Snapshots {
     }
 }
 
-fn excess(pages: &[Blob]) -> usize {
-    pages.iter().map(|page| page.len()).sum::<usize>().saturating_sub(SMALL_SNAPSHOT_BYTES)
+fn excess(pages: &[Blob], ctx: &mut Ctx<'_, MemberV2>) -> usize {
+    pages.iter().map(|page| page.len()).sum::<usize>().saturating_sub(small_snapshot_bytes(ctx))
 }
 
 impl Serving {
-    pub(super) fn note_installed(&mut self, pages: &[Blob]) {
+    pub(super) fn note_installed(&mut self, pages: &[Blob], ctx: &mut Ctx<'_, MemberV2>) {
         let stored = self.store.bytes() + self.raft.covered_bytes();
         self.snapshots =
-            Snapshots { is_due: self.snapshots.is_due, excess: excess(pages), stored, ..Snapshots::default() };
+            Snapshots { is_due: self.snapshots.is_due, excess: excess(pages, ctx), stored, ..Snapshots::default() };
     }
 
     /// Takes or starts a snapshot, if it is time.
@@ -107,7 +107,8 @@ impl Serving {
         }
         // The append process keeps one unfinished snapshot, so the previous one must be durable first.
         let is_saving = self.raft.is_saving_snapshot();
-        let is_small = self.snapshots.excess == 0 && self.store.bytes() <= SMALL_SNAPSHOT_BYTES;
+        let small_bytes = small_snapshot_bytes(ctx);
+        let is_small = self.snapshots.excess == 0 && self.store.bytes() <= small_bytes;
         let is_busy = self.snapshots.taking.is_some() || self.store.needs_sweep() || (is_saving && !is_small);
         if is_busy || !self.wants_snapshot() || !self.has_room_for_snapshot(ctx) {
             return;
@@ -118,9 +119,9 @@ impl Serving {
         let page_bytes = self.config.tuning.page_bytes.max(self.store.bytes() / PAGES).min(payload_max(ctx));
         let index = self.applied;
         let mut encoder = self.store.pin();
-        if encoder.fill(&self.store, SMALL_SNAPSHOT_BYTES) || is_saving {
+        if encoder.fill(&self.store, small_bytes) || is_saving {
             let pages = encoder.rest(&self.store, page_bytes);
-            self.finish_snapshot(index, pages);
+            self.finish_snapshot(index, pages, ctx);
         } else {
             self.snapshots.taking = Some(Taking { index, encoder, page_bytes, pages: Vec::new(), awaits_disk: false });
         }
@@ -141,7 +142,7 @@ impl Serving {
         let Some(data) = taking.encoder.page(&self.store, taking.page_bytes) else {
             ctx.mark(mark!("member.large_snapshot", pages = taking.pages.len(), entries = self.applied - taking.index));
             self.snapshots.written_ahead = Some(taking.index);
-            self.finish_snapshot(taking.index, taking.pages);
+            self.finish_snapshot(taking.index, taking.pages, ctx);
             return None;
         };
         let page = Page { index: taking.index, number: taking.pages.len() as u32, data: data.clone() };
@@ -150,9 +151,9 @@ impl Serving {
         Some(page)
     }
 
-    fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>) {
+    fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>, ctx: &mut Ctx<'_, MemberV2>) {
         self.store.unpin();
-        self.snapshots.excess = excess(&pages);
+        self.snapshots.excess = excess(&pages, ctx);
         self.raft.compact(index, pages, if self.space.is_tight() { 0 } else { self.config.tuning.keep_entries });
         self.snapshots.stored += self.raft.covered_bytes();
     }

@@ -7,7 +7,7 @@ use crate::rcs::bulk::{Part, Progress, Reply, Step, TOO_LARGE};
 use crate::rcs::members::HEADER_BYTES;
 use crate::rcs::message::{Answer, Ask, Done, Refusal, StepDone, Watch};
 use component::{Call, Ctx};
-use contract::{Duration, ProcessId, Time, codec, mark};
+use contract::{Duration, ProcessId, Time, codec, limit, mark};
 use std::collections::BTreeMap;
 
 /// A transfer is forgotten after so long without a step.
@@ -54,8 +54,8 @@ struct Kept<T> {
     until: Time,
 }
 
-fn is_full<T>(transfers: &BTreeMap<u64, Kept<T>>) -> bool {
-    transfers.values().map(|kept| kept.total).sum::<usize>() >= BYTES_MAX
+fn is_full<T>(transfers: &BTreeMap<u64, Kept<T>>, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+    transfers.values().map(|kept| kept.total).sum::<usize>() >= limit!(ctx, BYTES_MAX, 4 << 10)
 }
 
 impl Transfers {
@@ -112,7 +112,7 @@ impl Transfers {
         let reply = ctx.random();
         let part = bytes.part(0, payload_max(ctx));
         if !part.is_last() {
-            if is_full(&self.replies) {
+            if is_full(&self.replies, ctx) {
                 ctx.mark(mark!("member.transfers_full"));
                 return Progress::Retry { leader: None };
             }
@@ -124,7 +124,7 @@ impl Transfers {
 
     pub(super) fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
         // Replies grow after they were admitted. Only the largest may go beyond the limit; the others start over.
-        if is_full(&self.replies) {
+        if is_full(&self.replies, ctx) {
             let largest = self.replies.iter().max_by_key(|(_, kept)| kept.total).map(|(number, _)| *number);
             self.replies.retain(|number, kept| kept.bytes.is_finished() || Some(*number) == largest);
         }
@@ -150,7 +150,7 @@ impl Transfers {
         part: &Part,
         ctx: &mut Ctx<'_, MemberV2>,
     ) -> Result<&[u8], Progress> {
-        if !self.requests.contains_key(&request) && is_full(&self.requests) {
+        if !self.requests.contains_key(&request) && is_full(&self.requests, ctx) {
             ctx.mark(mark!("member.transfers_full"));
             return Err(Progress::Retry { leader: None });
         }

@@ -35,20 +35,25 @@ use crate::raft::restore::raise_term;
 use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
-use contract::{Blob, Disk, DiskError, Duration, Halt, mark};
+use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, limit, mark};
 use journal::{Failure, Names, Reserve, Segment};
 use kept::{Kept, Snapshot};
 use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
 use record::{Says, Step};
 use recovery::Verdict;
-use segment::{LOG, SNAPSHOT};
+use segment::{LOG, SNAPSHOT, STEP_BYTES};
 use session::{Queued, Session};
 use spare::Spare;
 use std::borrow::Cow;
 use std::sync::Arc;
 
 /// A snapshot up to this size is taken at once, and as often as the settings say.
-pub(crate) const SMALL_SNAPSHOT_BYTES: usize = 256 << 10;
+const SMALL_SNAPSHOT_BYTES: usize = 256 << 10;
+
+/// The member and its append process must agree on which snapshots are small.
+pub(crate) fn small_snapshot_bytes<A: Actor>(ctx: &mut Context<'_, A>) -> usize {
+    limit!(ctx, SMALL_SNAPSHOT_BYTES, 256)
+}
 
 component::config! {
     /// Configuration of an append process.
@@ -320,9 +325,9 @@ impl Log {
     fn write(&mut self, write: &Write, pages: Vec<Blob>, ctx: &mut Ctx<'_, Self>) -> Result<(), TaskError> {
         let early = ctx.choose("wal.rewrite_early");
         // An optional copy that does not fit would block the snapshot that frees space.
-        let copies = (early || self.is_long()) && Reserve::room(&mut ctx.disk()) > self.file.len();
+        let copies = (early || self.is_long(ctx)) && Reserve::room(&mut ctx.disk()) > self.file.len();
         if write.snapshot.is_some() || copies {
-            return self.rewrite(write, pages, &mut ctx.disk());
+            return self.rewrite(write, pages, limit!(ctx, STEP_BYTES, 128), &mut ctx.disk());
         }
         let (previous, entries) = self.kept.fit(write).map_err(TaskError::Invalid)?;
         let step = Step {
@@ -343,15 +348,21 @@ impl Log {
 
     /// Whether the file exceeds its limit and has more than doubled since it was created. Behind a large snapshot the log
     /// grows as large before the next one, and a rewrite would free nothing.
-    fn is_long(&self) -> bool {
+    fn is_long(&self, ctx: &mut Ctx<'_, Self>) -> bool {
         let pages = self.kept.pages();
         let needed = pages.len().saturating_sub(1) * pages.first().map_or(0, |page| page.len());
-        let slack = needed.saturating_sub(SMALL_SNAPSHOT_BYTES) as u64;
+        let slack = needed.saturating_sub(small_snapshot_bytes(ctx)) as u64;
         self.file.len() > self.config.file_bytes + slack && self.file.len() / 2 > self.initial_len
     }
 
     /// Does a write by creating a new log file, and removes the files that this replaces.
-    fn rewrite(&mut self, write: &Write, pages: Vec<Blob>, disk: &mut Disk<'_>) -> Result<(), TaskError> {
+    fn rewrite(
+        &mut self,
+        write: &Write,
+        pages: Vec<Blob>,
+        step_bytes: usize,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), TaskError> {
         // The new state is built on a copy, so that a failure leaves the old one intact.
         let mut next = self.kept.clone();
         let mut unwritten_snapshot = None;
@@ -374,7 +385,7 @@ impl Log {
         if let Some(name) = unwritten_snapshot {
             segment::write_snapshot(name, next.pages(), disk)?;
         }
-        let created = segment::create(self.names.next(LOG), &next, self.config.sector_bytes, disk);
+        let created = segment::create_in_steps(self.names.next(LOG), &next, self.config.sector_bytes, step_bytes, disk);
         // After any other failure the log file may exist, and then needs its snapshot.
         if let (Err(Failure::Refused(_)), Some(name)) = (&created, unwritten_snapshot) {
             let _ = disk.unlink(&name.to_string());

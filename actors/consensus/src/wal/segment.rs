@@ -12,18 +12,29 @@ pub const LOG: &str = "wal";
 /// Snapshots; the one that the log file names is current.
 pub const SNAPSHOT: &str = "snapshot";
 /// The size of the commands in one step of a rewritten log, in bytes; a step has at least one entry.
-const STEP_BYTES: usize = 256 * 1024;
+pub(super) const STEP_BYTES: usize = 256 * 1024;
 
 /// Creates a log file that holds exactly `kept`, durable with its name. It ends with a seal, as after [`seal`].
 ///
 /// # Errors
 /// See [`Segment::create`].
 pub fn create(name: Name, kept: &Kept, sector_bytes: usize, disk: &mut Disk<'_>) -> Result<Segment, Failure> {
+    create_in_steps(name, kept, sector_bytes, STEP_BYTES, disk)
+}
+
+/// Like [`create`], with steps of `step_bytes`.
+pub(super) fn create_in_steps(
+    name: Name,
+    kept: &Kept,
+    sector_bytes: usize,
+    step_bytes: usize,
+    disk: &mut Disk<'_>,
+) -> Result<Segment, Failure> {
     Segment::create(name, disk, |draft| {
         let mut previous = kept.log.base();
         draft.add(&[kept.step(previous, Says::Head(kept.head()))])?;
         loop {
-            let part = fitting(kept.log.from(previous.index + 1), STEP_BYTES);
+            let part = fitting(kept.log.from(previous.index + 1), step_bytes);
             let Some(last) = part.last().map(|entry| entry.at) else { break };
             draft.add(&[kept.step(previous, Says::Entries(Cow::Owned(part)))])?;
             previous = last;
