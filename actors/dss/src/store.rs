@@ -11,7 +11,7 @@
 use crate::fact::Fact;
 use crate::objects::{Answer, Ask};
 use component::{Call, Ctx, Service};
-use contract::{Blob, DiskError, Duration, Halt, mark};
+use contract::{Blob, DiskError, Duration, Halt, limit, mark};
 use journal::{Failure, Name, Names, Reserve, Segment};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -91,7 +91,7 @@ impl Service for Store {
         if self.new.is_empty() && self.waiting.is_empty() {
             return self.serve(heard, ctx);
         }
-        if self.waiting.len() < WAITING_MAX {
+        if self.waiting.len() < limit!(ctx, WAITING_MAX, 2) {
             self.waiting.push_back(heard);
         }
         Ok(())
@@ -104,7 +104,7 @@ impl Service for Store {
                 self.serve(heard, ctx)?;
             }
         } else {
-            let turn = self.new.len().min(TURN_FILES);
+            let turn = self.new.len().min(limit!(ctx, TURN_FILES, 1));
             let names = self.new.drain(..turn).collect();
             self.identify(names, ctx)?;
         }
