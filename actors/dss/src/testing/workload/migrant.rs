@@ -1,4 +1,6 @@
 //! A host that takes over a territory reads its snapshot and then the log, while the old host goes on.
+//!
+//! Each attempt to read a snapshot is an operation of the history.
 
 use super::territory::Territory;
 use crate::access::{self, Access, Transfer};
@@ -6,7 +8,8 @@ use crate::objects;
 use crate::recovery::{Ended, Recovery};
 use component::{Ctx, Service};
 use consensus::rcs::message::Ask;
-use contract::{Duration, Halt, Time, mark};
+use contract::history::{Done, Op, Outcome};
+use contract::{Duration, Halt, Time, Value, mark};
 use std::sync::Arc;
 
 component::config! {
@@ -40,6 +43,10 @@ pub struct Migrant {
     /// When the log will have been replayed.
     replayed: Time,
     reads: u64,
+    /// The id of the latest operation.
+    operation: u64,
+    /// Reads that have ended, including those that failed.
+    attempts: u64,
 }
 
 impl Service for Migrant {
@@ -51,8 +58,18 @@ impl Service for Migrant {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut access = Access::new(&config.access, ctx);
         let territory = Territory::new(&format!("territory-{}", config.index), 1);
+        let operation = invoke(&territory, ctx);
         let recovery = Recovery::begin(&config.transfer, territory.name(), &mut access, ctx);
-        Ok(Migrant { config: Arc::clone(config), access, territory, recovery, replayed: Time::ZERO, reads: 0 })
+        Ok(Migrant {
+            config: Arc::clone(config),
+            access,
+            territory,
+            recovery,
+            replayed: Time::ZERO,
+            reads: 0,
+            operation,
+            attempts: 0,
+        })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -63,16 +80,19 @@ impl Service for Migrant {
         let Some(reply) = reply else { return Ok(()) };
         let territory = &mut self.territory;
         let ended = self.recovery.hear(reply, &mut self.access, ctx, |number, part| territory.load(number, part));
+        let Some(ended) = ended else { return Ok(()) };
+        let outcome = if matches!(ended, Ended::Failed) { Outcome::Failed } else { Outcome::Ok };
         match ended {
-            None => return Ok(()),
-            Some(Ended::Loaded(snapshot)) => {
+            Ended::Loaded(snapshot) => {
                 assert!(territory.lsn == snapshot.lsn, "a snapshot has the log entry that its record states");
                 territory.tell(true, ctx);
                 self.reads += 1;
             }
-            Some(Ended::Nothing) => self.reads += 1,
-            Some(Ended::Failed) => {}
+            Ended::Nothing => self.reads += 1,
+            Ended::Failed => {}
         }
+        ctx.complete(Done { id: self.operation, outcome, output: Value::from(territory.lsn) });
+        self.attempts += 1;
         self.replayed = ctx.now() + ctx.random_between(Duration::ZERO, 2 * self.config.replay);
         self.replay(ctx);
         Ok(())
@@ -84,10 +104,13 @@ impl Service for Migrant {
             return Ok(());
         }
         self.recovery.release(&mut self.access, ctx);
-        if self.reads < self.config.reads {
-            self.recovery = Recovery::begin(&self.config.transfer, self.territory.name(), &mut self.access, ctx);
-        } else {
+        // Failed reads count here: if every snapshot is damaged, no read succeeds, and the run must still end.
+        if self.attempts == self.config.reads.max(1) {
             ctx.mark(mark!("workload.done"));
+        }
+        if self.reads < self.config.reads {
+            self.operation = invoke(&self.territory, ctx);
+            self.recovery = Recovery::begin(&self.config.transfer, self.territory.name(), &mut self.access, ctx);
         }
         Ok(())
     }
@@ -100,4 +123,13 @@ impl Migrant {
         let left = self.replayed.since(ctx.now()).max(Duration::from_millis(1));
         ctx.set_timer((), left.min(self.config.transfer.renew_every));
     }
+}
+
+/// Records the start of a read, and returns its id.
+fn invoke(territory: &Territory, ctx: &mut Ctx<'_, Migrant>) -> u64 {
+    // A counter would start again after a crash. The highest bit is clear in the ids of the clients.
+    let id = ctx.random() | (1 << 63);
+    // The oracles for registers would judge an action that is called "read".
+    ctx.invoke(Op { id, action: "dss.recover", input: Value::from(territory.name()) });
+    id
 }
