@@ -1,7 +1,7 @@
 //! The durable state of an intake: the record that it sent last, and its position in the ledger.
 
 use crate::facts::Fact;
-use contract::{Actor, Context, Disk, DiskError, Halt, Open, mark};
+use contract::{Actor, Context, Disk, DiskError, Halt, Open, limit, mark};
 use edge::cursor::Cursor;
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
@@ -111,7 +111,8 @@ impl Notes {
         let mut last = None;
         let mut needed_from = 1;
         let random = ctx.random();
-        let log = Log::reopen((LOG, FILE_BYTES), random, &mut ctx.disk(), |number, entry: Entry| {
+        let file_bytes = limit!(ctx, FILE_BYTES, 512);
+        let log = Log::reopen((LOG, file_bytes), random, &mut ctx.disk(), |number, entry: Entry| {
             if entry.lsn == 0 {
                 header = Some(entry);
             } else {
@@ -137,7 +138,7 @@ impl Notes {
             Err(failure) => return Err(failure),
         }
         self.log.guard(&mut ctx.disk());
-        if self.needed_from - self.log.start() >= CUT_AFTER || ctx.choose("intake.cut_soon") {
+        if self.needed_from - self.log.start() >= limit!(ctx, CUT_AFTER, 2) || ctx.choose("intake.cut_soon") {
             self.cut(&mut ctx.disk())?;
         }
         Ok(true)
