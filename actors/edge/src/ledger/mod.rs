@@ -21,7 +21,7 @@ use crate::places::Places;
 use crate::planted::Planted;
 use crate::storage::{BATCH_BYTES, weight};
 use component::{Ask, Call, Ctx, Service};
-use contract::{Duration, Halt, Time, mark};
+use contract::{Duration, Halt, Time, limit, mark};
 use index::{Index, is_filler};
 use journal::{Failure, Log, Reserve};
 use std::sync::Arc;
@@ -132,10 +132,10 @@ impl Ledger {
         } else {
             self.group.push((record, call));
             let bytes: usize = self.group.iter().map(|(record, _)| weight(record)).sum();
-            let full = self.group.len() >= self.config.group_records || bytes >= BATCH_BYTES;
+            let full = self.group.len() >= self.config.group_records || bytes >= limit!(ctx, BATCH_BYTES, 256);
             self.burst = if ctx.now().since(self.submitted_at) > BURST_GAP { 1 } else { self.burst + 1 };
             self.submitted_at = ctx.now();
-            if full || (self.config.group_wait.is_zero() && self.burst <= BURST_RECORDS) {
+            if full || (self.config.group_wait.is_zero() && self.burst <= limit!(ctx, BURST_RECORDS, 1)) {
                 return self.flush(ctx);
             }
             if !ctx.timer_is_set(()) {
