@@ -64,6 +64,11 @@ const BATCH: usize = 128;
 /// The wait before a write is repeated that the disk has refused.
 const WRITE_RETRY_DELAY: contract::Duration = contract::Duration::from_millis(200);
 
+/// The value of [`BATCH`] in this run.
+fn batch_max<A: contract::Actor>(ctx: &mut contract::Context<'_, A>) -> usize {
+    contract::limit!(ctx, BATCH, 2)
+}
+
 /// The first bytes of a hash, for facts.
 pub fn short(hash: &[u8; 32]) -> u64 {
     hash.first_chunk().map_or(0, |first| u64::from_be_bytes(*first))

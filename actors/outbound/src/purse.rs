@@ -9,7 +9,7 @@
 use super::cost::{Account, Amount};
 use super::evidence::Job;
 use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
-use super::{BATCH, WRITE_RETRY_DELAY};
+use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Ask, Call, Ctx, Service};
 use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
@@ -134,7 +134,7 @@ impl Service for PurseV2 {
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.unwritten.len().max(self.held.len()) >= BATCH || ctx.choose("purse.small_batch") {
+        if self.unwritten.len().max(self.held.len()) >= batch_max(ctx) || ctx.choose("purse.small_batch") {
             self.wake((), ctx)?;
             // The disk refuses. The request will be repeated.
             if !self.held.is_empty() {
@@ -343,7 +343,7 @@ impl PurseV2 {
         let jobs = self.jobs.iter().map(|(key, state)| Entry::Job(*key, state.clone()));
         let all: Vec<Entry> =
             balances.chain(states).chain(jobs).chain(self.forgotten.values().copied().map(Entry::Forgotten)).collect();
-        for entries in all.chunks(BATCH) {
+        for entries in all.chunks(batch_max(ctx)) {
             self.log.append_all(entries, &mut ctx.disk())?;
             self.due += entries.len() as u64;
         }

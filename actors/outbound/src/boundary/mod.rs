@@ -16,7 +16,7 @@ use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
 use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
-use super::{BATCH, WRITE_RETRY_DELAY, short};
+use super::{WRITE_RETRY_DELAY, batch_max, short};
 use component::{Answer, Ask, Call, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
@@ -221,7 +221,7 @@ impl Service for BoundaryV2 {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let count = self.unwritten.len().min(BATCH);
+        let count = self.unwritten.len().min(batch_max(ctx));
         match self.log.append_all(&self.unwritten[..count], &mut ctx.disk()) {
             Ok(first) => {
                 for (number, piece) in (first..).zip(self.unwritten.drain(..count).collect::<Vec<_>>()) {
@@ -385,7 +385,7 @@ impl BoundaryV2 {
             ctx.set_timer((), Duration::ZERO);
         }
         if !self.unsettled.is_empty() && ctx.open::<Settle>() + ctx.open::<SettleJobs>() == 0 {
-            let costs = self.unsettled.iter().take(BATCH).map(|queued| queued.item);
+            let costs = self.unsettled.iter().take(batch_max(ctx)).map(|queued| queued.item);
             // A purse of 0.1.0 understands only `Settle`.
             if costs.clone().any(|it| it.job.is_some()) {
                 ctx.ask(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
