@@ -15,7 +15,7 @@ use crate::message::{Feed, Reply, Request};
 use crate::shadow::mirror::Mirror;
 use crate::state::Subgraph;
 use component::{Ask, Call, Ctx};
-use contract::Halt;
+use contract::{Halt, limit};
 use std::collections::BTreeMap;
 
 /// Requests for subgraphs that are about to join; clients retry those that do not fit.
@@ -83,7 +83,7 @@ impl Seat {
             return ask.call.answer(Reply::Elsewhere, ctx);
         }
         self.clients.early.retain(|waiting| waiting.call.id != ask.call.id);
-        if self.clients.early.len() < EARLY_REQUESTS_MAX {
+        if self.clients.early.len() < limit!(ctx, EARLY_REQUESTS_MAX, 1) {
             self.clients.early.push(ask);
         }
     }

@@ -5,7 +5,7 @@
 use crate::hubs::message::{Batch, Consume, Publish};
 use crate::limits::Limits;
 use component::{Ask, Call, Ctx, Service};
-use contract::{Blob, Halt, mark};
+use contract::{Blob, Halt, limit, mark};
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -164,7 +164,7 @@ impl Broker {
         if question.from.is_some() && from >= stored.next {
             return self.waiting.push(Ask { call, question });
         }
-        let unread = stored.records.iter().skip((from - start) as usize).take(LIMIT);
+        let unread = stored.records.iter().skip((from - start) as usize).take(limit!(ctx, LIMIT, 2));
         let fitting = Limits::of(ctx).batch_len(unread.clone().map(|record| record.len()));
         let records = unread.take(fitting).cloned().collect();
         call.answer(Batch { from, records }, ctx);

@@ -24,7 +24,7 @@ use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
 use component::{Answer, Ask, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;
-use contract::{Blob, Duration, Halt, codec};
+use contract::{Blob, Duration, Halt, codec, limit};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -248,7 +248,8 @@ impl Egress {
         let mut records = Vec::new();
         let mut bytes = 0;
         let mut last = 0;
-        let fitting = Limits::of(ctx).batch_len(self.queue.iter().take(BATCH).map(|record| record.bytes.len()));
+        let lengths = self.queue.iter().take(limit!(ctx, BATCH, 2)).map(|record| record.bytes.len());
+        let fitting = Limits::of(ctx).batch_len(lengths);
         while records.len() < fitting
             && bytes < BATCH_BYTES
             && let Some(record) = self.queue.pop_front()

@@ -4,7 +4,7 @@ use crate::event::Change;
 use crate::limits::{EDGE_BYTES, Limits};
 use crate::shadow::message::{Reflect, Reflected};
 use component::{Call, Ctx, Service};
-use contract::Time;
+use contract::{Time, limit};
 use std::collections::BTreeMap;
 
 /// What a shadow does not fetch in time is lost, and the host stops to remember more until it is asked again.
@@ -55,7 +55,7 @@ impl Mirror {
 
     fn add<S: Service>(&mut self, reflected: Reflected, ctx: &mut Ctx<'_, S>) {
         self.recent.push(reflected);
-        if self.recent.len().max(self.began.len()) > MOST {
+        if self.recent.len().max(self.began.len()) > limit!(ctx, MOST, 16) {
             *self = Mirror::default();
         }
         self.tell(ctx);

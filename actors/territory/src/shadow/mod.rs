@@ -22,7 +22,7 @@ use crate::planted::{Defect, Planted};
 use crate::state::Subgraph;
 use component::{Answer, Ask, Ctx, Service, To, once};
 use contract::calls::Retry;
-use contract::{Duration, Halt, Time};
+use contract::{Duration, Halt, Time, limit};
 use figures::{Figures, Limits};
 use message::{Appraisal, Appraise, Reflect, Reflected};
 use rls::client::{self, Client};
@@ -315,7 +315,7 @@ impl Shadow {
             }
             client::Event::Record { lsn, .. } => {
                 other.last_lsn = lsn;
-                if lsn - other.first_lsn >= RELEASE_AFTER {
+                if lsn - other.first_lsn >= limit!(ctx, RELEASE_AFTER, 2) {
                     other.log.release(&Holder::ALL, lsn, ctx);
                     other.first_lsn = lsn;
                 }
