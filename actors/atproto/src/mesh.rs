@@ -10,7 +10,7 @@ use crate::stream::intake::{self, Arrival, Intake, New, Progress, Recalled, What
 use crate::stream::parts::fitting;
 use crate::stream::watchdog::Watchdog;
 use component::{Answer, Ask, Call, Ctx, Service};
-use contract::{Duration, Halt, mark};
+use contract::{Duration, Halt, limit, mark};
 use journal::Log;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -177,7 +177,7 @@ impl Service for Mesh {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.intake.before_write(ctx)?;
         while !self.unwritten.is_empty() {
-            let fit = fitting(&self.unwritten, WRITE_BYTES).len();
+            let fit = fitting(&self.unwritten, limit!(ctx, WRITE_BYTES, 256)).len();
             let entries: Vec<Entry> = self.unwritten.drain(..fit).collect();
             let first = self.log.append_all(&entries, &mut ctx.disk())?;
             for (number, entry) in (first..).zip(entries) {
@@ -207,7 +207,8 @@ impl Mesh {
         let last = self.sightings.back().map_or(0, |last| last.number);
         for Waiting { call, after } in self.waiting.extract_if(.., |waiting| waiting.after < last) {
             let next = self.sightings.partition_point(|sighting| sighting.number <= after);
-            call.answer(fitting(self.sightings.range(next..).take(PAGE).cloned(), ctx.message_bytes_max()), ctx);
+            let page = self.sightings.range(next..).take(limit!(ctx, PAGE, 8));
+            call.answer(fitting(page.cloned(), ctx.message_bytes_max()), ctx);
         }
     }
 

@@ -24,7 +24,7 @@ use crate::wire::car::write_car;
 use crate::wire::frame::SyncEvent;
 use crate::wire::{Blocks, Cid, Frame, without_carried_records};
 use component::{Answer, Ask, Ctx, Service};
-use contract::{Duration, Halt, mark};
+use contract::{Duration, Halt, limit, mark};
 use entry::Event;
 use journal::Log;
 use std::sync::Arc;
@@ -419,7 +419,8 @@ impl Relay {
     }
 
     fn repos(&self, Repos { from, count }: &Repos, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Repo>, Halt> {
-        let mut repos = self.intake.list(from, (*count as usize).min(PAGE), &mut ctx.disk())?;
+        let count = (*count as usize).min(limit!(ctx, PAGE, 2));
+        let mut repos = self.intake.list(from, count, &mut ctx.disk())?;
         for repo in repos.iter_mut().filter(|repo| self.draw(repo.did.as_bytes()) < self.config.taken_down) {
             repo.status.get_or_insert_with(|| "takendown".to_owned());
         }

@@ -227,7 +227,10 @@ impl Window {
         };
         let mut entries = Vec::new();
         let mut bytes = 0;
-        while bytes < COPY_MESSAGES * ctx.message_bytes_max() && cut.copied.max(self.outlet.gone()) < cut.seq {
+        let usual = COPY_MESSAGES * ctx.message_bytes_max();
+        // Even one message of the largest size is more than the window of a small run, so the limit is in bytes.
+        let step_bytes = ctx.limit("COPY_BYTES", usual.min(4 << 10), usual);
+        while bytes < step_bytes && cut.copied.max(self.outlet.gone()) < cut.seq {
             let erased = |message: &_| self.deletions.erased(message, last_deletion);
             let Some((seq, message)) = self.outlet.rewrite_next(cut.copied, erased) else { break };
             cut.copied = seq;

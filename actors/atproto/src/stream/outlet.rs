@@ -16,7 +16,7 @@ use crate::message::{Batch, Subscribe};
 use crate::wire::Frame;
 use crate::wire::frame::{Notice, StreamError};
 use component::{Ask, Call, Ctx, Service};
-use contract::{Blob, Duration, Time, mark};
+use contract::{Blob, Duration, Time, limit, mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
@@ -51,6 +51,11 @@ component::config! {
         window: usize = count(10_000, 1..=1_000_000, "events that a server or relay keeps for consumers"),
         buffer: u64 = count(500, 1..=1_000_000, "events by which a consumer may fall behind once it was up to date"),
     }
+}
+
+/// The value of [`BATCH`] in this run. A consumer that gets so many messages may not have all yet.
+pub fn batch_max<S: Service>(ctx: &mut Ctx<'_, S>) -> usize {
+    limit!(ctx, BATCH, 8)
 }
 
 /// The end of a stream that consumers ask.
@@ -160,7 +165,7 @@ impl Outlet {
                 self.current.pop_first();
             }
         } else {
-            call.answer(self.after(asked, ctx.message_bytes_max()), ctx);
+            call.answer(self.after(asked, batch_max(ctx), ctx.message_bytes_max()), ctx);
         }
     }
 
@@ -173,17 +178,24 @@ impl Outlet {
     pub fn keep_alive<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
         self.readers.retain(|_, reader| ctx.now() < reader.until);
         for Waiting { call, cursor } in std::mem::take(&mut self.waiting) {
-            call.answer(self.after(cursor, ctx.message_bytes_max()), ctx);
+            call.answer(self.after(cursor, batch_max(ctx), ctx.message_bytes_max()), ctx);
         }
     }
 
-    fn after(&self, asked: u64, bytes_max: usize) -> Batch {
-        self.page(asked, (1..self.gone).contains(&parts::plain(asked)), bytes_max, Blob::clone)
+    fn after(&self, asked: u64, count: usize, bytes_max: usize) -> Batch {
+        self.page(asked, (1..self.gone).contains(&parts::plain(asked)), count, bytes_max, Blob::clone)
     }
 
-    fn page(&self, asked: u64, is_too_old: bool, bytes_max: usize, view: impl Fn(&Blob) -> Blob) -> Batch {
+    fn page(
+        &self,
+        asked: u64,
+        is_too_old: bool,
+        count: usize,
+        bytes_max: usize,
+        view: impl Fn(&Blob) -> Blob,
+    ) -> Batch {
         let cursor = parts::plain(asked);
-        let events = self.events.range(self.index_after(cursor)..).take(BATCH);
+        let events = self.events.range(self.index_after(cursor)..).take(count);
         let mut batch = parts::page(asked, events.map(|(seq, message)| (*seq, view(message))), bytes_max);
         if batch.messages.is_empty() {
             batch.cursor = self.head();
@@ -238,7 +250,7 @@ impl Outlet {
         match asked {
             None => Batch { messages: Vec::new(), cursor: self.seq },
             Some(asked) if parts::plain(asked) > self.head() => refusal("FutureCursor", asked),
-            Some(asked) => self.page(asked, parts::plain(asked) < self.gone, bytes_max, view),
+            Some(asked) => self.page(asked, parts::plain(asked) < self.gone, BATCH, bytes_max, view),
         }
     }
 
@@ -271,7 +283,7 @@ mod tests {
 
     /// What follows a cursor: the numbers of the events, and 0 for a notice.
     fn after(outlet: &Outlet, cursor: u64) -> (Vec<u64>, u64) {
-        let Batch { messages, cursor } = outlet.after(cursor, 1 << 20);
+        let Batch { messages, cursor } = outlet.after(cursor, super::BATCH, 1 << 20);
         (messages.iter().map(|message| Frame::decode(message).unwrap().seq().unwrap_or(0)).collect(), cursor)
     }
 

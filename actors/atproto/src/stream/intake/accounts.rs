@@ -16,7 +16,7 @@ use crate::stream::store::Store;
 use crate::stream::store::keys::{self, Keys};
 use crate::stream::store::records::{Account, Record, Server, Trust};
 use component::{Ctx, Service};
-use contract::{Disk, Halt, mark};
+use contract::{Disk, Halt, limit, mark};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -35,6 +35,8 @@ pub(super) struct Accounts {
     /// The servers as the store has them, by number.
     servers: Vec<Server>,
     uses: u64,
+    /// The value of [`CACHED_MAX`] in this run. It is set together with `store`.
+    cached_max: usize,
     /// A failed read, for which the owner halts before it writes again.
     failure: Option<Halt>,
 }
@@ -101,7 +103,7 @@ impl Accounts {
     }
 
     fn is_full(&self) -> bool {
-        self.store.as_ref().is_some_and(|store| self.cached.len().max(store.buffered()) > CACHED_MAX)
+        self.store.as_ref().is_some_and(|store| self.cached.len().max(store.buffered()) > self.cached_max)
     }
 
     /// Whether the owner must write even without an event.
@@ -152,6 +154,7 @@ impl Intake {
 impl Intake {
     /// Opens the store. The owner then replays its log, and calls [`Self::trim`].
     pub(crate) fn attach<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        self.accounts.cached_max = limit!(ctx, CACHED_MAX, 2);
         let random = ctx.random();
         let disk = &mut ctx.disk();
         let store = Store::open(random, disk)?;
@@ -270,7 +273,7 @@ impl Intake {
         self.checkpoint(last, ctx)?;
         let mut uses: Vec<u64> = self.accounts.cached.values().map(|known| known.last_use).collect();
         uses.sort_unstable();
-        let evicted = uses.into_iter().nth_back(if evicts_all { 0 } else { CACHED_MAX / 2 });
+        let evicted = uses.into_iter().nth_back(if evicts_all { 0 } else { self.accounts.cached_max / 2 });
         self.accounts.cached.retain(|_, known| Some(known.last_use) > evicted);
         ctx.mark(mark!("intake.evicted"));
         Ok(())

@@ -5,6 +5,7 @@
 
 use super::event::Event;
 use crate::stream::store::progress::{Stamp, Start, Stored};
+use contract::{Actor, Context, limit};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Bytes of the durable form of a server's held accounts: 2,048 of `did:plc`. Beyond that, the whole server waits.
@@ -55,8 +56,8 @@ impl Held {
         self.lanes.is_empty()
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        self.stored_bytes >= STORED_BYTES
+    pub(super) fn is_full<A: Actor>(&self, ctx: &mut Context<'_, A>) -> bool {
+        self.stored_bytes >= limit!(ctx, STORED_BYTES, 256)
     }
 
     pub(super) fn has(&self, did: &str) -> bool {

@@ -13,7 +13,7 @@ use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
 use component::{Answer, Ctx, Service, To, once};
-use contract::{Blob, Time, mark};
+use contract::{Blob, Time, limit, mark};
 use std::collections::VecDeque;
 
 /// An event must still be a valid frame with the relay's number, and with the fields that its server has left out.
@@ -109,10 +109,11 @@ impl Intake {
         if source.is_asking || source.connection.is_none() {
             return;
         }
-        let has_room = source.queue.is_empty() || source.queue.len() < QUEUE && source.queue_bytes < budget;
+        let queue_max = limit!(ctx, QUEUE, 2);
+        let has_room = source.queue.is_empty() || source.queue.len() < queue_max && source.queue_bytes < budget;
         // Only a request at the end of the stream reveals that the server has gone back, so one comes first.
         let is_checked = source.has_replied && !source.joiner.is_joining() && !source.is_replaying;
-        if source.reread.is_none() && (is_checked || source.held.is_full() && !has_room) {
+        if source.reread.is_none() && (is_checked || source.held.is_full(ctx) && !has_room) {
             let is_stuck = |did: &str| self.lookups.is_open(server, did);
             source.reread = source.held.begin_filling(SERVER_MESSAGES * ctx.message_bytes_max(), is_stuck);
             if let Some(cursor) = source.reread {

@@ -143,7 +143,7 @@ impl Intake {
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Outcome, FetchError> {
         let page: ListReply = parse(body)?;
-        if !self.resync.backlog(server).has_room() {
+        if !self.resync.has_room(server) {
             return Ok(Outcome::Later);
         }
         self.resync.backlog(server).pages += 1;

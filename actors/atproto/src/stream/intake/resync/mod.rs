@@ -14,7 +14,7 @@ use crate::stream::store::Row;
 use crate::stream::store::records::{Marked, Record};
 use check::Check;
 use component::{Ctx, Service};
-use contract::{Halt, Time, mark};
+use contract::{Halt, Time, limit, mark};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks at a time. Each server gets at most one.
@@ -31,6 +31,9 @@ const IDLE_REPLIES: u64 = 2;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Resync {
     is_enabled: bool,
+    /// The values of [`TASKS_MAX`] and [`STORED_BYTES`] in this run. They are set together with `is_enabled`.
+    tasks_max: usize,
+    stored_bytes_max: usize,
     /// By server.
     backlogs: BTreeMap<usize, Backlog>,
     checks: Vec<Check>,
@@ -75,11 +78,11 @@ struct Finding {
 }
 
 impl Backlog {
-    fn has_room(&self) -> bool {
-        self.schedule.tasks().len() < TASKS_MAX
+    fn has_room(&self, tasks_max: usize) -> bool {
+        self.schedule.tasks().len() < tasks_max
     }
 
-    fn marked(&self) -> Marked {
+    fn marked(&self, bytes_max: usize) -> Marked {
         if self.has_gap || self.scan_from.is_some() {
             return Marked::All;
         }
@@ -88,7 +91,7 @@ impl Backlog {
         for task in self.schedule.tasks() {
             let Task::Account(did) = task else { return Marked::All };
             bytes += did.len() + 2;
-            if bytes > STORED_BYTES {
+            if bytes > bytes_max {
                 return Marked::All;
             }
             dids.push(did.clone());
@@ -103,6 +106,11 @@ impl Resync {
         self.backlogs.entry(server).or_default()
     }
 
+    fn has_room(&mut self, server: usize) -> bool {
+        let tasks_max = self.tasks_max;
+        self.backlog(server).has_room(tasks_max)
+    }
+
     pub(super) fn mark_server(&mut self, server: usize) {
         if self.is_enabled {
             self.backlog(server).has_gap = true;
@@ -110,7 +118,7 @@ impl Resync {
     }
 
     pub(super) fn mark_account(&mut self, server: usize, did: &str, now: Time) {
-        if self.is_enabled && self.backlog(server).has_room() {
+        if self.is_enabled && self.has_room(server) {
             self.backlog(server).schedule.add(Task::Account(did.to_owned()), now);
         } else {
             self.mark_server(server);
@@ -134,6 +142,9 @@ impl Intake {
     pub(crate) fn enable_resync<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         let Some(store) = &self.accounts.store else { return Ok(()) };
         self.resync.is_enabled = !self.config.planted.trust.has(trust::Defect::IgnoresGaps);
+        // Pages of `listRepos` are tasks too, and wait for room. They must not fill the backlog by themselves.
+        self.resync.tasks_max = limit!(ctx, TASKS_MAX, 8);
+        self.resync.stored_bytes_max = limit!(ctx, STORED_BYTES, 16);
         for (address, row) in store.with_prefix(&Marked::key(""), &mut ctx.disk())? {
             let server = self.number(&String::from_utf8_lossy(&address)) as usize;
             let stored = Marked::decode(&row)?;
@@ -156,7 +167,7 @@ impl Intake {
         let mut rows = Vec::new();
         for server in std::mem::take(&mut self.resync.changed) {
             let Some(backlog) = self.resync.backlogs.get_mut(&server) else { continue };
-            let marked = backlog.marked();
+            let marked = backlog.marked(self.resync.stored_bytes_max);
             if marked != backlog.stored {
                 rows.push(marked.row(&self.sources[server].address));
                 backlog.stored = marked;
@@ -225,7 +236,9 @@ impl Intake {
     /// Marks the next known accounts of servers with a gap. Accounts are stored by name, so all servers share one pass.
     fn scan<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         let mut starts = BTreeMap::new();
-        for (server, backlog) in self.resync.backlogs.iter_mut().filter(|(_, backlog)| backlog.has_room()) {
+        for (server, backlog) in
+            self.resync.backlogs.iter_mut().filter(|(_, backlog)| backlog.has_room(self.resync.tasks_max))
+        {
             if backlog.scan_from.is_none() && std::mem::take(&mut backlog.has_gap) {
                 backlog.scan_from = Some(String::new());
                 backlog.pages = 0;
@@ -261,7 +274,7 @@ impl Intake {
         let Resync { backlogs, turn, .. } = &self.resync;
         let servers: Vec<usize> = backlogs.range(turn..).chain(backlogs.range(..turn)).map(|(it, _)| *it).collect();
         for server in servers {
-            if self.resync.checks.len() >= CHECKS_MAX {
+            if self.resync.checks.len() >= limit!(ctx, CHECKS_MAX, 1) {
                 return;
             }
             let is_busy = self.resync.checks.iter().any(|check| check.server == server);
