@@ -11,7 +11,7 @@ use crate::rules;
 use crate::segment::Subject;
 use crate::store::{self, News, Store, StoreError};
 use atproto::message::{Batch, Subscribe};
-use atproto::stream::outlet::{ARCHIVE, BATCH};
+use atproto::stream::outlet::{ARCHIVE, batch_max};
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
 use component::{Answer, Ask, Ctx, Facts, Service, To, once};
@@ -85,8 +85,9 @@ impl Keeper {
     pub(crate) fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Keeping>) -> Result<Self, Halt> {
         let connection = ctx.random();
         let random = [ctx.random(), ctx.random()];
+        let limits = store::Limits::of(ctx);
         let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
-            .and_then(|()| Store::open(&config.store, random, config.planted, &mut ctx.disk()));
+            .and_then(|()| Store::open_within(&config.store, random, config.planted, limits, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
         report(&news, ctx);
         let mut keeper = Keeper {
@@ -160,7 +161,8 @@ impl Keeper {
         };
         let Batch { messages, .. } = self.joiner.join(batch);
         let bytes: usize = messages.iter().map(|message| message.len()).sum();
-        let is_full = messages.len() >= BATCH || bytes > ctx.message_bytes_max() / 2 || self.joiner.is_joining();
+        let is_full =
+            messages.len() >= batch_max(ctx) || bytes > ctx.message_bytes_max() / 2 || self.joiner.is_joining();
         self.caught_up = (!is_full).then(|| ctx.now());
         let mut is_refused = false;
         for message in &messages {

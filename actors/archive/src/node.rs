@@ -96,7 +96,8 @@ impl Service for Node {
             // Readers ask again.
             _ if self.keeper.store.is_behind() => ctx.mark(mark!("archive.behind")),
             Heard::Replay(Ask { call, question }) => {
-                call.answer(replay::page(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);
+                let count = contract::limit!(ctx, replay::PAGE, 2);
+                call.answer(replay::page(&mut self.keeper.store, &question, count, limit, &mut ctx.disk())?, ctx);
             }
             Heard::Fetch(Ask { call, question }) => {
                 call.answer(paging::fetch(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);

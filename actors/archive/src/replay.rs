@@ -13,13 +13,14 @@ use atproto::wire::Frame;
 use contract::Disk;
 
 /// Numbers that one reply covers.
-const PAGE: u32 = 200;
+pub(crate) const PAGE: u32 = 200;
 /// Numbers that one step of the search reads.
 const PROBE: u32 = 8;
 
 pub(crate) fn page(
     store: &mut Store,
     request: &Replay,
+    count: u32,
     bytes_max: usize,
     disk: &mut Disk<'_>,
 ) -> Result<Replayed, StoreError> {
@@ -32,7 +33,7 @@ pub(crate) fn page(
     if after >= store.last() {
         return Ok(Replayed::End);
     }
-    let mut read = store.page(after, PAGE, bytes_max, disk)?;
+    let mut read = store.page(after, count, bytes_max, disk)?;
     read.messages.retain(|message| !may_be_deleted(message, store));
     let new: Vec<_> = read.messages.iter().map(|it| (relay_seq(it), it)).filter(|(seq, _)| *seq > cursor).collect();
     let batch = parts::page(request.cursor, new.iter().map(|(seq, it)| (*seq, it.bytes[..].into())), bytes_max);
@@ -93,7 +94,7 @@ mod tests {
         let (mut joiner, mut hint, mut seqs, mut any_gap) = (parts::Joiner::default(), None, Vec::new(), false);
         loop {
             let request = Replay { cursor: joiner.cursor(cursor), position: hint, head: 0 };
-            let Replayed::Page { batch, position, has_gap } = page(store, &request, 700, disk).unwrap() else {
+            let Replayed::Page { batch, position, has_gap } = page(store, &request, PAGE, 700, disk).unwrap() else {
                 return (seqs, any_gap);
             };
             let batch = joiner.join(batch);
@@ -125,7 +126,7 @@ mod tests {
             assert_eq!(replay(&mut store, cursor, disk), (visible, cursor < 124), "after {cursor}");
         }
         let ahead = Replay { cursor: 0, position: None, head: 141 };
-        assert_eq!(page(&mut store, &ahead, 700, disk).unwrap(), Replayed::Behind);
+        assert_eq!(page(&mut store, &ahead, PAGE, 700, disk).unwrap(), Replayed::Behind);
         let notice = Frame::Info(Notice { name: "OutdatedCursor", message: None }).encode().into();
         store.add(0, vec![notice, event(150)], disk).unwrap();
         assert_eq!(replay(&mut store, 135, disk), (vec![150], true));

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The space that a block needs in a message besides its bytes.
 const BLOCK_OVERHEAD: usize = 64;
 /// A message ends before its blocks exceed this, unless it has a single record.
-const MESSAGE_BYTES: usize = 256 << 10;
+pub(super) const MESSAGE_BYTES: usize = 256 << 10;
 /// The protocol's limit, less the header.
 const BLOCKS_BYTES: usize = COMMIT_BLOCKS_BYTES_MAX - BLOCK_OVERHEAD;
 /// Each message has its own copy of a shared block. All together may be so many times the repository, plus so many bytes.
@@ -65,7 +65,8 @@ impl<'a> Target<'a> {
     }
 
     /// The messages after which the account has the target's records and head.
-    pub fn messages(&self, time: &str) -> Result<Vec<Blob>, FetchError> {
+    /// `message_bytes` is at most [`MESSAGE_BYTES`].
+    pub fn messages(&self, time: &str, message_bytes: usize) -> Result<Vec<Blob>, FetchError> {
         let mut records = BTreeMap::from_iter(entries(self, &self.tree).map_err(invalid)?);
         // Such a record fits into no message. It keeps the account marked, but must not hold up deletions.
         records.retain(|path, cid| {
@@ -83,7 +84,7 @@ impl<'a> Target<'a> {
             proof(self, &self.tree, op.path, &mut needed).map_err(invalid)?;
             let mut added = self.bytes(needed.difference(&blocks));
             let is_shared = op.cid.is_some_and(|cid| blocks.contains(&cid));
-            let limit = if is_shared { BLOCKS_BYTES } else { MESSAGE_BYTES };
+            let limit = if is_shared { BLOCKS_BYTES } else { message_bytes };
             if ops.len() == OPS_MAX || bytes + added > limit && !ops.is_empty() {
                 messages.push(self.message(std::mem::take(&mut ops), &std::mem::take(&mut blocks), time));
                 bytes = 0;

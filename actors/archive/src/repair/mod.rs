@@ -18,7 +18,7 @@ use atproto::wire::Blocks;
 use component::config::{Given, Place, Source};
 use component::{Answer, Ctx, To, once};
 use contract::plan::PlanError;
-use contract::{Duration, Halt, Time, mark};
+use contract::{Duration, Halt, Time, limit, mark};
 use diff::Target;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -118,7 +118,7 @@ impl Repairs {
             }
         }
         let Optional(Some(directory)) = self.config.directory else { return Ok(()) };
-        for _ in 0..STEP_MARKS {
+        for _ in 0..limit!(ctx, STEP_MARKS, 2) {
             if self.running.len() >= self.config.repairs {
                 break;
             }
@@ -251,7 +251,8 @@ impl Repairs {
             return Ok(());
         }
         let holdings = keeper.store.holdings(&did, &mut ctx.disk())?;
-        let diff = |export| Target::new(&export, &holdings, key, ctx.wall())?.messages(&date(ctx));
+        let message_bytes = limit!(ctx, diff::MESSAGE_BYTES, 512);
+        let diff = |export| Target::new(&export, &holdings, key, ctx.wall())?.messages(&date(ctx), message_bytes);
         let messages = match Export::read(car, &did).and_then(diff) {
             Ok(messages) => messages,
             Err(error) => return self.fail(did, &error, keeper, ctx),

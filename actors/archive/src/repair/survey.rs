@@ -9,7 +9,7 @@ use atproto::message::{Repo, Repos};
 use atproto::wire::Frame;
 use atproto::wire::frame::AccountEvent;
 use component::{Answer, Ctx, To, once};
-use contract::{Disk, Duration, Halt, Time, mark};
+use contract::{Disk, Duration, Halt, Time, limit, mark};
 use std::collections::BTreeSet;
 
 /// Accounts that are compared while the stream waits.
@@ -37,7 +37,8 @@ impl Surveyor {
         if is_due && self.request.is_none() {
             marks.had_overflow &= !self.from.is_empty();
             marks.switched = Some(BTreeSet::new());
-            self.request = Some(ctx.ask(relay, Repos { from: self.from.clone(), count: PAGE }, once(TIMEOUT)));
+            let count = limit!(ctx, PAGE, 2);
+            self.request = Some(ctx.ask(relay, Repos { from: self.from.clone(), count }, once(TIMEOUT)));
         }
     }
 

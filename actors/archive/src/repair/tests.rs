@@ -59,7 +59,9 @@ impl Rig {
     fn repair(&mut self, car: &[u8]) -> Result<bool, FetchError> {
         let disk = &mut Disk::new(&mut self.disk);
         let (export, holdings) = (Export::read(car, DID)?, self.store.holdings(DID, disk).unwrap());
-        for message in Target::new(&export, &holdings, &key().public().to_did_key(), Wall(0))?.messages("")? {
+        for message in Target::new(&export, &holdings, &key().public().to_did_key(), Wall(0))?
+            .messages("", super::diff::MESSAGE_BYTES)?
+        {
             self.store.add_repair(0, message, disk).unwrap();
         }
         Ok(self.store.holdings(DID, disk).unwrap().is_in_step(export.commit.rev))

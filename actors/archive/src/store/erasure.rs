@@ -13,9 +13,6 @@ use crate::segment::{Dictionary, Segment};
 use contract::{Disk, Duration};
 use journal::{Failure, Names};
 
-/// Segments that one call checks, at most.
-const CHECKS_MAX: usize = 8;
-
 /// An erasure in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Pass {
@@ -62,7 +59,7 @@ impl Store {
     }
 
     fn continue_pass(&mut self, mut pass: Pass, time_us: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        for _ in 0..CHECKS_MAX {
+        for _ in 0..self.limits.checks_max {
             let Some(index) = pass.segments.next() else {
                 self.sweep(disk)?;
                 return self.commit(vec![Entry::Erased(Erased { time_us, seq: pass.seq.max(self.erased()) })], disk);
@@ -81,7 +78,7 @@ impl Store {
 
     /// Compacts the next segment that has reached `compact_share`.
     pub(super) fn compact_candidate(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        for _ in 0..CHECKS_MAX {
+        for _ in 0..self.limits.checks_max {
             let Some(&index) = self.candidates.range(self.turn..).next().or(self.candidates.first()) else { break };
             self.candidates.remove(&index);
             self.turn = index + 1;

@@ -1,7 +1,7 @@
 //! Which accounts are out of step with their repositories. A mark is logged before the message that causes it.
 
 use super::entries::Entry;
-use super::{Store, StoreError};
+use super::{Limits, Store, StoreError};
 use crate::rules::{self, Head};
 use crate::segment::Subject;
 use atproto::wire::Frame;
@@ -9,9 +9,6 @@ use atproto::wire::mst::Tree;
 use contract::Disk;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Marked accounts, at most. A survey finds the others later.
-const MARKED_MAX: usize = 100_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
@@ -45,6 +42,7 @@ pub(crate) struct Marks {
     pub had_overflow: bool,
     /// Accounts with an `#account`, since the owner has set it to `Some`.
     pub switched: Option<BTreeSet<String>>,
+    limits: Limits,
 }
 
 /// The changes that the earlier messages of a batch will make once they are applied.
@@ -56,18 +54,18 @@ pub(super) struct Unapplied {
 
 impl Marks {
     /// The state of a checkpoint without entries about marks.
-    pub(super) fn implied(gap: u64) -> Marks {
-        Marks { survey: if gap > 0 { Survey::Heads } else { Survey::Nothing }, ..Marks::default() }
+    pub(super) fn implied(gap: u64, limits: Limits) -> Marks {
+        Marks { survey: if gap > 0 { Survey::Heads } else { Survey::Nothing }, limits, ..Marks::default() }
     }
 
     pub(super) fn checkpoint(&self, gap: u64) -> impl Iterator<Item = Entry> {
-        let survey = (self.survey != Marks::implied(gap).survey).then_some(Entry::Survey(self.survey));
+        let survey = (self.survey != Marks::implied(gap, self.limits).survey).then_some(Entry::Survey(self.survey));
         self.accounts.values().cloned().map(Entry::Marked).chain(survey)
     }
 
     /// Half of the room is reserved for urgent marks.
     pub fn is_crowded(&self) -> bool {
-        self.accounts.len() >= MARKED_MAX / 2
+        self.accounts.len() >= self.limits.marked_max / 2
     }
 
     pub(super) fn add(&mut self, mut mark: Mark) {
@@ -85,7 +83,7 @@ impl Marks {
     }
 
     fn entry(&mut self, mark: Mark) -> Entry {
-        let has_room = if mark.is_urgent { self.accounts.len() < MARKED_MAX } else { !self.is_crowded() };
+        let has_room = if mark.is_urgent { self.accounts.len() < self.limits.marked_max } else { !self.is_crowded() };
         if has_room || self.accounts.contains_key(&mark.did) { Entry::Marked(mark) } else { self.overflow() }
     }
 
