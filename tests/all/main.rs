@@ -7,6 +7,7 @@ mod operator;
 mod oracles;
 mod shrinking;
 mod stepper;
+mod tempo;
 mod tidy;
 
 /// As in the program: simulated runs allocate a lot.

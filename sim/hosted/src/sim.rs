@@ -12,6 +12,8 @@ use std::ops::Range;
 
 /// The time between two occurrences of a fault. A test is over much sooner than most scenarios.
 const EVERY: &str = "0s..2s";
+/// A fault also comes after so many messages of the clients, because a test may be over within milliseconds.
+const OPERATIONS: &str = "1..30";
 
 /// Servers, clients and faults. A run passes when every client has returned `Ok`, and nothing has panicked.
 #[must_use = "call `run`"]
@@ -69,7 +71,7 @@ impl Sim {
         self.nodes(1, store::role::<S>()).judge::<store::Commits>()
     }
 
-    /// Lets the seed inject these faults, each at intervals of up to two seconds.
+    /// Lets the seed inject these faults, each at intervals of up to two seconds or 30 messages of the clients.
     pub fn faults(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Sim {
         self.faults.extend(kinds);
         self
@@ -107,7 +109,7 @@ impl Sim {
             text += &format!("[[workload]]\nname = {:?}\ncount = {count}\n", role.name);
         }
         for kind in &self.faults {
-            text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\n", kind.name());
+            text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\noperations = {OPERATIONS:?}\n", kind.name());
         }
         let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
         text + &format!("[expect]\noracles = {oracles:?}\n")

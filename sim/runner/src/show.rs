@@ -8,7 +8,7 @@ use contract::time::nanos;
 use explain::determinism;
 use kernel::{FaultCount, FaultKind, FaultSpec, Settings, TraceLine};
 use scenario::Exit;
-use scenario::draw::Drawn;
+use scenario::draw::{Drawn, Tempo, lowers_limits};
 use scenario::file::procedure::Procedure;
 use scenario::file::write::slot_rows;
 use scenario::file::{FaultAsk, Group, Hardware, Scenario, keys, knob};
@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
 pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracles: &[&str]) {
+    let scenario = &*scenario.sized(drawn.seed);
     console.row("scenario", format!("{}  {}", scenario.path, scenario.title));
     console.row("seed", drawn.seed);
     console.row("nodes", scenario.node_names().join(" "));
@@ -27,18 +28,22 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
     if let Some(refused) = &drawn.refused {
         console.say(format!("          the drawn knobs were rejected: {refused}"));
     }
+    if let Some(tempo) = Tempo::of(scenario, drawn.seed).filter(|_| !scenario.faults.is_empty()) {
+        console.row("tempo", tempo.name);
+    }
     for (slot, spec) in drawn.settings.faults.iter().enumerate() {
         let line = fault_line(scenario, &scenario.faults[slot], spec, drawn.present[slot]);
         console.row(if slot == 0 { "faults" } else { "" }, line);
     }
     let early = if drawn.safety < scenario.limits.safety { " (healed early)" } else { "" };
     let limits = format!(
-        "{}, safety {}{early}, liveness {}, restart {}, choices {}",
+        "{}, safety {}{early}, liveness {}, restart {}, choices {}{}",
         counted(scenario.limits.requests, "request"),
         show_nanos(nanos(drawn.safety)),
         show_nanos(nanos(scenario.limits.liveness)),
         show_span(scenario.limits.restart),
-        if drawn.settings.choices { "on" } else { "off" }
+        if drawn.settings.choices { "on" } else { "off" },
+        if lowers_limits(scenario, drawn.seed) { ", some limits lowered" } else { "" }
     );
     console.row("limits", limits);
     console.row("hardware", hardware_line(scenario, &drawn.settings));

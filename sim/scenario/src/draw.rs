@@ -5,12 +5,16 @@
 
 mod budget;
 mod hardware;
+mod knobs;
+mod tempo;
 
-use crate::file::knob::legal;
-use crate::file::{FaultAsk, Group, Hardware, HostSettings, Scenario};
+#[doc(hidden)]
+pub use tempo::{Tempo, has_open_peers};
+
+use crate::file::{FaultAsk, Hardware, HostSettings, Scenario};
 use crate::units::{Bounds, rounded};
-use contract::knobs::{Knob, Knobs, Unit};
-use contract::plan::{Plan, PlanError, RoleKind};
+use contract::knobs::Knobs;
+use contract::plan::{Plan, PlanError};
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, FaultSpec, HostLimits, Settings, Span};
 use rand_chacha::ChaCha8Rng;
@@ -41,9 +45,11 @@ pub struct Drawn {
 
 /// Makes all decisions of one seed. Fails only if no plan can be built from the file's own knobs.
 pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool) -> Result<Drawn, PlanError> {
+    let scenario = &*scenario.sized(seed);
     let draws = Draws { seed };
-    let mut present = draw_presence(scenario, draws);
-    let faults = draw_faults(scenario, draws, &mut present);
+    let tempo = Tempo::of(scenario, seed);
+    let mut present = draw_presence(scenario, draws, tempo);
+    let faults = draw_faults(scenario, draws, tempo, &mut present);
     let Hardware { network, disk, zones, pid_max, codec_sample, .. } = hardware::draw(scenario, draws);
     let settings = Settings {
         finder: Default::default(),
@@ -60,8 +66,8 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
         trace_capacity,
         narrate,
     };
-    let written: Vec<Knobs> = scenario.groups.iter().map(|group| written_knobs(group, draws)).collect();
-    let mut knobs = varied_knobs(scenario, &written, draws);
+    let written: Vec<Knobs> = scenario.groups.iter().map(|group| knobs::written_knobs(group, draws)).collect();
+    let mut knobs = knobs::varied_knobs(scenario, &written, draws);
     let (plan, refused) = match scenario.build(&knobs) {
         Ok(plan) => (plan, None),
         Err(error) => {
@@ -70,6 +76,7 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
         }
     };
     let safety = draw_safety(scenario, draws);
+    let safety = tempo.map_or(safety, |tempo| tempo.storm(safety));
     Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
 }
 
@@ -88,6 +95,18 @@ pub fn host(scenario: &Scenario, seed: u64) -> HostSettings {
         message_bytes: host.message_bytes.map(|bounds| draw("host:message_bytes", bounds)),
         mailbox: host.mailbox.map(|bounds| draw("host:mailbox", bounds)),
     }
+}
+
+/// Whether a seed lowers some of the limits that actors declare with `limit!`.
+#[doc(hidden)]
+pub fn lowers_limits(scenario: &Scenario, seed: u64) -> bool {
+    scenario.draws_limits() && Draws { seed }.one_in("limits", 2)
+}
+
+/// Whether copies of a seed's run check liveness. `scenario` must be [sized](Scenario::sized).
+#[doc(hidden)]
+pub fn makes_copies(scenario: &Scenario, seed: u64) -> bool {
+    scenario.swarm.liveness && Tempo::of(scenario, seed).is_none_or(|it| it.makes_copies(scenario, Draws { seed }))
 }
 
 /// The limits of the hosts in a seed's run.
@@ -161,30 +180,42 @@ fn fault_key(scenario: &Scenario, slot: usize) -> String {
     format!("fault/{name}/{nth}")
 }
 
-/// Decides which faults occur: none in one seed of 32, all in one of 8, otherwise each with a probability of one half.
-/// Scripted faults always occur.
-fn draw_presence(scenario: &Scenario, draws: Draws) -> Vec<bool> {
+/// Decides which faults occur. Scripted faults always do.
+fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
+    let count = scenario.faults.len();
     if !scenario.swarm.faults {
-        return vec![true; scenario.faults.len()];
+        return vec![true; count];
     }
-    let mix = below(&mut draws.stream("weather"), 32);
-    let exists = |slot: usize| match mix {
-        0 => false,
-        1..=4 => true,
-        _ => draws.one_in(&format!("{}/exists", fault_key(scenario, slot)), 2),
+    let by_coin = |slot: usize| draws.one_in(&format!("{}/exists", fault_key(scenario, slot)), 2);
+    let mut present = match (tempo, below(&mut draws.stream("weather"), 32)) {
+        (Some(tempo), _) => tempo.presence(scenario, draws, by_coin),
+        (None, 0) => vec![false; count],
+        (None, 1..=4) => vec![true; count],
+        (None, _) => (0..count).map(by_coin).collect(),
     };
-    (0..scenario.faults.len()).map(|slot| scenario.faults[slot].scripted || exists(slot)).collect()
+    for (is_present, fault) in present.iter_mut().zip(&scenario.faults) {
+        *is_present |= fault.scripted;
+    }
+    present
 }
 
 /// An absent fault keeps its slot, with a limit of zero, because the kernel's random choices are keyed by slot.
-fn draw_faults(scenario: &Scenario, draws: Draws, present: &mut [bool]) -> Vec<FaultSpec> {
+fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<FaultSpec> {
     let mut specs = Vec::with_capacity(present.len());
     for (slot, (ask, exists)) in scenario.faults.iter().zip(present).enumerate() {
+        let key = fault_key(scenario, slot);
         let mut spec = ask.usual_spec();
         if scenario.swarm.faults && *exists {
-            spec = varied(spec, &mut draws.stream(&fault_key(scenario, slot)));
+            spec = varied(spec, &mut draws.stream(&key));
         }
         written(ask, &mut spec);
+        // An operator's procedures take the time that they take.
+        if let Some(tempo) = tempo.filter(|_| *exists && !ask.scripted && ask.procedure().is_none()) {
+            tempo.schedule(scenario, ask, &mut spec);
+            if has_open_peers(ask) {
+                tempo::part_from_role(scenario, draws, &key, &mut spec);
+            }
+        }
         budget::cut(scenario, draws, &mut spec);
         *exists &= !spec.targets.is_empty() && spec.limit > 0;
         if !*exists {
@@ -242,47 +273,6 @@ fn written(ask: &FaultAsk, spec: &mut FaultSpec) {
     spec.messages = ask.messages.clone().map(Arc::new);
 }
 
-/// The knobs as the file sets them. If the file gives a span, the seed draws a value from it.
-fn written_knobs(group: &Group, draws: Draws) -> Knobs {
-    group.knobs(|knob, set| {
-        let key = format!("knob/{}/{}", group.role.name, knob.name);
-        if set.least == set.most { set.least } else { between(&mut draws.stream(&key), set) }
-    })
-}
-
-/// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
-fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
-    let mut all = written.to_vec();
-    if !scenario.swarm.knobs || !draws.one_in("knobs", 2) {
-        return all;
-    }
-    for (group, knobs) in scenario.groups.iter().zip(&mut all) {
-        for knob in group.role.knobs {
-            let is_open = group.role.kind == RoleKind::System && !knob.steady && !group.set.contains_key(knob.name);
-            let key = format!("knob/{}/{}", group.role.name, knob.name);
-            if is_open && draws.one_in(&format!("{key}/turned"), 4) {
-                knobs.set(knob, vary_knob(knob, &mut draws.stream(&key)));
-            }
-        }
-    }
-    all
-}
-
-/// Draws a new value for a knob: within a factor of eight of its default, and in one case of four exactly at the limit.
-fn vary_knob(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
-    if knob.unit == Unit::Flag {
-        return below(rng, 2);
-    }
-    let low = knob.default / 8;
-    let high = knob.default.saturating_mul(8).max(1);
-    let value = match below(rng, 8) {
-        0 => low,
-        1 => high,
-        _ => scaled(rng, knob.default.max(1), 3),
-    };
-    legal(knob, value)
-}
-
 /// A quarter of the seeds heal the system early, so that it must converge from the middle of its faults.
 fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
     let whole = nanos(scenario.limits.safety);
@@ -296,7 +286,6 @@ fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::knob::reach;
 
     #[test]
     fn scaled_values_stay_within_their_octaves_and_reach_both_ends() {
@@ -316,21 +305,9 @@ mod tests {
     }
 
     #[test]
-    fn a_turned_knob_stays_in_its_range() {
-        let knob = Knob::count("n", "", 10, 4, 50);
-        let mut rng = Draws { seed: 3 }.stream("turn");
-        let drawn: Vec<u64> = (0..500).map(|_| vary_knob(&knob, &mut rng)).collect();
-        assert!(drawn.iter().all(|value| (4..=50).contains(value)) && drawn.contains(&4) && drawn.contains(&50));
-    }
-
-    #[test]
-    fn drawn_knobs_and_times_stay_within_what_is_stated_for_them() {
+    fn drawn_times_stay_within_what_is_stated_for_them() {
         let mut rng = Draws { seed: 4 }.stream("reach");
-        let knobs = [Knob::count("n", "", 0, 0, 50), Knob::millis("t", "", 333, 1, 9_000), Knob::flag("f", "", true)];
         for _ in 0..500 {
-            for knob in &knobs {
-                assert!((reach(knob).least..=reach(knob).most).contains(&vary_knob(knob, &mut rng)), "{}", knob.name);
-            }
             for usual in FaultKind::ALL.map(|kind| kind.usual(Vec::new())) {
                 let drawn = varied(usual.clone(), &mut rng);
                 assert!(drawn.every.least >= stretch_of(usual.every).least, "{drawn:?}");

@@ -136,9 +136,15 @@ pub struct Ended {
 impl Engine {
     /// A run that is about to start. It has no liveness checks on copies.
     pub fn new(scenario: &Scenario, drawn: &Drawn, registry: &Registry) -> Engine {
-        let scenario = Arc::new(scenario.clone());
+        let scenario = Arc::new(scenario.sized(drawn.seed).into_owned());
         let mut world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
         world.set_limits(draw::host_limits(&scenario, drawn.seed));
+        if draw::lowers_limits(&scenario, drawn.seed) {
+            world.lower_limits();
+        }
+        if scenario.protects_bootstrap() {
+            world.protect_bootstrap();
+        }
         operator::install(&mut world, &scenario, drawn);
         Engine {
             world,

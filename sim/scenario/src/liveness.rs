@@ -5,7 +5,7 @@
 //! the run heal only a core: at least as many nodes of each role as the role needs. The rest stays broken for good, and
 //! the core must still converge. This is modelled on TigerBeetle's liveness mode.
 
-use crate::draw::{Drawn, Draws, below};
+use crate::draw::{Drawn, Draws, below, makes_copies};
 use crate::file::Scenario;
 use crate::units::counted;
 use contract::time::nanos;
@@ -29,7 +29,8 @@ pub struct Check {
 /// whole system, which the run itself checks. Leaving nodes broken is a fault too, so no check comes before the
 /// scenario's own faults may begin.
 pub fn draw(scenario: &Scenario, drawn: &Drawn) -> Vec<Check> {
-    if !scenario.swarm.liveness || drawn.safety < scenario.quiet() {
+    let scenario = &*scenario.sized(drawn.seed);
+    if !makes_copies(scenario, drawn.seed) || drawn.safety < scenario.quiet() {
         return Vec::new();
     }
     let draws = Draws { seed: drawn.seed };

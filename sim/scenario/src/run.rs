@@ -8,11 +8,16 @@ use crate::liveness;
 use crate::registry::Registry;
 use crate::verdict::Verdict;
 use contract::Time;
+use contract::history::INVOKE;
 use contract::plan::PlanError;
 use contract::time::nanos;
 use kernel::World;
 #[doc(hidden)]
 pub use oracles::memoizing;
+
+/// The entry of [`Verdict::coverage`] that counts the operations that were open while a fault was active.
+#[doc(hidden)]
+pub const UNDER_FAULTS: &str = "system.operations_under_faults";
 
 /// How much a run keeps for its report. Never changes the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +90,10 @@ pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
         ..Verdict::default()
     };
     let mut verdict = measured.judged(scenario, seed, &end, &judge).named(world.plan());
+    // A crash may have undone the marks of some operations that the world has counted.
+    if let Some(&invoked) = verdict.coverage.get(INVOKE) {
+        verdict.coverage.insert(UNDER_FAULTS.into(), world.operations_under_faults().min(invoked));
+    }
     if let End::Panicked(_) = end {
         // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.
         let last = world.last_events(1);

@@ -61,10 +61,7 @@ fn property(key: &Key, registry: &Registry) -> Value {
         Form::Sizes => {
             json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, { "type": "string", "pattern": SIZES }] })
         }
-        Form::Numbers(least, most) => json!({ "anyOf": [
-            { "type": "integer", "minimum": least, "maximum": most },
-            { "type": "string", "pattern": NUMBERS },
-        ] }),
+        Form::Numbers(least, most) => whole_or_span(least, most),
         Form::Switch => json!({ "type": "boolean" }),
         Form::Seeds => json!({ "type": "string", "pattern": r"^\d+\s*\.\.\s*\d+$" }),
         Form::Name(vocabulary) => name(vocabulary, registry),
@@ -74,8 +71,11 @@ fn property(key: &Key, registry: &Registry) -> Value {
         }
         Form::Table(keys) => table(keys, &[], registry),
         Form::Tables(keys) => json!({ "type": "array", "items": table(keys, &[keys[0].name], registry) }),
-        Form::Counts => counts(registry, 1, &[RoleKind::System]),
-        Form::Damage => counts(registry, 0, &[RoleKind::System, RoleKind::Workload]),
+        Form::Counts => counts(registry, &whole_or_span(1, NODES_MAX), &[RoleKind::System]),
+        Form::Damage => {
+            let count = json!({ "type": "integer", "minimum": 0, "maximum": NODES_MAX });
+            counts(registry, &count, &[RoleKind::System, RoleKind::Workload])
+        }
         Form::Settings => json!({ "type": "object" }),
         Form::Knobs => knobs(registry),
         Form::Workloads => json!({ "type": "array", "items": { "oneOf": workloads(registry) } }),
@@ -93,9 +93,16 @@ fn name(vocabulary: Vocabulary, registry: &Registry) -> Value {
     }
 }
 
+fn whole_or_span(least: u64, most: u64) -> Value {
+    json!({ "anyOf": [
+        { "type": "integer", "minimum": least, "maximum": most },
+        { "type": "string", "pattern": NUMBERS },
+    ] })
+}
+
 /// Numbers of nodes, by role.
-fn counts(registry: &Registry, least: u64, kinds: &[RoleKind]) -> Value {
-    let count = |name| (name, json!({ "type": "integer", "minimum": least, "maximum": NODES_MAX }));
+fn counts(registry: &Registry, count: &Value, kinds: &[RoleKind]) -> Value {
+    let count = |name| (name, count.clone());
     let mut schema = object(kinds.iter().flat_map(|kind| registry.role_names(*kind)).map(count));
     schema["minProperties"] = json!(1);
     schema

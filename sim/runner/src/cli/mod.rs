@@ -457,11 +457,11 @@ impl Session<'_, '_> {
     fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Scenario, u64), Error> {
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
-            return Ok((scenario, token.seed));
+            return Ok((scenario.sized(token.seed).into_owned(), token.seed));
         }
         let scenario = self.load(file_or_token)?;
         let seed = seed.or(scenario.seed).unwrap_or(0);
-        Ok((scenario, seed))
+        Ok((scenario.sized(seed).into_owned(), seed))
     }
 
     /// Parses a token and prepares its scenario, as its strategy and forks changed it. Warns if the file has changed.

@@ -107,6 +107,7 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
         return Err(Error::usage(format!("--engine: no role `{role}` in {file}; it has {}", listed(roles()))));
     }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
+    let scenario = scenario.sized(seed).into_owned();
     let drawn = draw::draw(&scenario, seed, 0, false).map_err(Error::usage)?;
     Ok(Ready { args, scenario, drawn, real })
 }

@@ -17,7 +17,7 @@ use search::sweep::interrupt::Interrupt;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
 use search::sweep::tally::{Counts, Tally};
-use search::sweep::{self, changed, folder, journal, night, reach, reports};
+use search::sweep::{self, Pressure, changed, folder, journal, night, reach, reports};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
@@ -280,6 +280,13 @@ fn show_totals(console: &mut Console<'_>, tallies: &[Tally], wall: Duration, exi
     let Counts { runs, events, faults, coverage } = Counts::sum(tallies);
     console.say("");
     show::counts(console, faults.into_iter(), &coverage);
+    let mut pressure = Pressure::default();
+    for tally in tallies.iter().filter(|tally| tally.has_faults()) {
+        pressure.merge(tally.pressure);
+    }
+    if tallies.len() > 1 && pressure.runs > 0 {
+        console.say(format!("in all, {}", pressure.summary()));
+    }
     let has_found_all = !tallies.is_empty() && tallies.iter().all(has_found_its_defect);
     let word = console.paint(show::tone(exit), if has_found_all { FOUND.to_owned() } else { exit.headline() });
     let seconds = wall.as_secs_f64();

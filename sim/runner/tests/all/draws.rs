@@ -35,8 +35,11 @@ const TWO: &str = "[[fault]]\nkind = \"loss\"\n[[fault]]\nkind = \"clock_jump\"\
 fn another_fault_in_a_file_changes_no_other_decision() {
     let (few, more) = (scenario(TWO), scenario(&format!("[[fault]]\nkind = \"pause\"\n{TWO}")));
     for (few, more) in thousand(&few).iter().zip(&thousand(&more)) {
-        assert_eq!(few.settings.faults, more.settings.faults[1..], "seed {}", few.seed);
-        assert_eq!(few.present, more.present[1..]);
+        // If the coins leave out every fault, all occur instead. A further coin can prevent that.
+        if more.present != [true, false, false] {
+            assert_eq!(few.settings.faults, more.settings.faults[1..], "seed {}", few.seed);
+            assert_eq!(few.present, more.present[1..]);
+        }
         assert_eq!((bare(few), few.safety), (bare(more), more.safety));
         assert!(few.knobs == more.knobs, "seed {}: knobs", few.seed);
     }

@@ -96,17 +96,6 @@ fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
 }
 
 #[test]
-fn a_sweep_with_hardly_any_faults_says_what_to_change() {
-    let folder = Folder::new("mild");
-    let mild = PASSING.replace("200ms..2s", "1s..10s").replace("0s..500ms", "1s..10s");
-    let printed = command(&registry(), &["sweep", &folder.write("mild.toml", &mild), "--seeds", "0..100"]);
-    assert!(printed.out.contains(" % of it under faults, 0."), "{}", printed.out);
-    assert!(printed.out.contains(" faults a run; the work was done after "), "{}", printed.out);
-    let printed = command(&registry(), &["sweep", &folder.write("passing.toml", PASSING), "--seeds", "0..100"]);
-    assert!(!printed.out.contains("the work was done after"), "{}", printed.out);
-}
-
-#[test]
 fn a_sweep_that_is_not_deterministic_exits_5() {
     let folder = Folder::new("recheck");
     let file = folder.write("T03.toml", &planted("T03", ""));

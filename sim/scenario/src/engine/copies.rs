@@ -13,7 +13,7 @@ impl Engine {
     /// Makes a copy for a liveness check, to run later: heals the check's core and leaves the rest broken for good.
     pub(super) fn copy_for(&mut self, check: &Check) {
         // The operator would wait forever for the broken nodes, and the core may depend on a node with an empty disk.
-        if self.world.operator().is_some_and(|operator| operator.is_busy()) {
+        if self.world.operator().is_some_and(|operator| operator.is_busy()) || self.world.is_bootstrapping() {
             return;
         }
         // Taken out, so that the clone does not contain the earlier copies.

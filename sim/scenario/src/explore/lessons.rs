@@ -42,7 +42,7 @@ pub fn learn(scenario: &Scenario, registry: &Registry) -> Result<Lessons, PlanEr
                 fault.limit = 0;
             }
         }
-        lessons.add(scenario, registry, &drawn);
+        lessons.add(&scenario.sized(drawn.seed), registry, &drawn);
     }
     Ok(lessons)
 }

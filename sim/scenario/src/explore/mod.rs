@@ -31,7 +31,7 @@ impl Strategy {
             Strategy::Biased => bias::bias,
             Strategy::Pct => priority::prioritise,
         };
-        let mut planned = Scenario { strategy: self, ..scenario.clone() };
+        let mut planned = Scenario { strategy: self, ..scenario.sized(seed).into_owned() };
         change(&mut planned, Draws { seed }, lessons);
         Cow::Owned(planned)
     }

@@ -3,9 +3,10 @@
 //! | value | stored as |
 //! |---|---|
 //! | [`ActionSpec`] | a [`FaultAsk`] of the kind `ProcessCrash`, with its checks in `peers` and the rest as text in `after` |
-//! | [`FaultVariant`] | text in `after`, as in the kernel's [`FaultSpec`] |
+//! | [`FaultVariant`], `operations` | text in `after`, as in the kernel's [`FaultSpec`] |
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
-//! | `on_demand` | such an entry of its own group |
+//! | `swarm.tempo`, `swarm.limits`, `budget.after_bootstrap`, the least of `limits.requests` | the same |
+//! | `on_demand`, the least number of nodes | such an entry of its own group |
 //!
 //! The text is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as JSON unless they are
 //! the defaults. It is never written to a file.
@@ -21,6 +22,11 @@ use std::sync::Arc;
 /// Entries of [`Group::set`] that are not knobs.
 pub mod reserved {
     pub(super) const COMMAND: &str = ":command";
+    pub(super) const NODES_LEAST: &str = ":nodes_least";
+    pub(super) const REQUESTS_LEAST: &str = ":requests_least";
+    pub(super) const TEMPO: &str = ":tempo";
+    pub(super) const LIMITS: &str = ":limits";
+    pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
     pub const MESSAGE_BYTES: &str = ":message_bytes";
     pub const MAILBOX: &str = ":mailbox";
     pub const HOST: [&str; 2] = [MESSAGE_BYTES, MAILBOX];
@@ -83,8 +89,21 @@ impl FaultAsk {
     /// Lets a fault wait for this kind of mark, or for none. An action never waits for a mark.
     pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
         if self.procedure().is_none() {
+            let operations = self.operations();
             self.after = FaultSpec::encode_after(self.variant(), mark);
+            self.set_operations(operations);
         }
+    }
+
+    /// After how many operations of the clients an occurrence comes early, if it does.
+    #[doc(hidden)]
+    pub fn operations(&self) -> Option<Bounds> {
+        self.usual_spec().operations().map(|range| Bounds { least: *range.start(), most: *range.end() })
+    }
+
+    #[doc(hidden)]
+    pub fn set_operations(&mut self, operations: Option<Bounds>) {
+        self.after = FaultSpec::with_operations(self.after.as_deref(), operations.map(|it| it.least..=it.most));
     }
 
     /// The variant of its kind, if it is one.
@@ -152,9 +171,92 @@ impl Group {
     pub(crate) fn make_command(&mut self) {
         self.set.insert(reserved::COMMAND, Bounds::exactly(1));
     }
+
+    /// The numbers of nodes that a seed may draw.
+    #[doc(hidden)]
+    pub fn counts(&self) -> Bounds {
+        let most = self.count as u64;
+        Bounds { least: self.set.get(reserved::NODES_LEAST).map_or(most, |it| it.least.min(most)), most }
+    }
+
+    pub(super) fn set_counts(&mut self, counts: Bounds) {
+        self.count = counts.most as usize;
+        self.set_entry(reserved::NODES_LEAST, (counts.least < counts.most).then_some(counts.least));
+    }
+
+    fn set_entry(&mut self, name: &'static str, value: Option<u64>) {
+        match value {
+            Some(value) => self.set.insert(name, Bounds::exactly(value)),
+            None => self.set.remove(name),
+        };
+    }
+}
+
+/// The switches of `[swarm]` that [`Swarm`](super::Swarm) lacks; `None` where the file leaves one out.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Switches {
+    pub tempo: Option<bool>,
+    pub limits: Option<bool>,
 }
 
 impl Scenario {
+    /// The numbers of requests that a seed may draw.
+    #[doc(hidden)]
+    pub fn requests(&self) -> Bounds {
+        let most = self.limits.requests;
+        Bounds { least: self.entry(reserved::REQUESTS_LEAST).map_or(most, |least| least.min(most)), most }
+    }
+
+    #[doc(hidden)]
+    pub fn set_requests(&mut self, requests: Bounds) {
+        self.limits.requests = requests.most;
+        self.set_entry(reserved::REQUESTS_LEAST, (requests.least < requests.most).then_some(requests.least));
+    }
+
+    #[doc(hidden)]
+    pub fn switches(&self) -> Switches {
+        let switch = |name| self.entry(name).map(|value| value != 0);
+        Switches { tempo: switch(reserved::TEMPO), limits: switch(reserved::LIMITS) }
+    }
+
+    #[doc(hidden)]
+    pub fn set_switches(&mut self, switches: Switches) {
+        self.set_entry(reserved::TEMPO, switches.tempo.map(u64::from));
+        self.set_entry(reserved::LIMITS, switches.limits.map(u64::from));
+    }
+
+    /// `swarm.tempo`. It follows `swarm.faults` by default, so that a shrunk file of any release keeps its run.
+    #[doc(hidden)]
+    pub fn draws_tempo(&self) -> bool {
+        self.switches().tempo.unwrap_or(self.swarm.faults)
+    }
+
+    /// `swarm.limits`. It follows `swarm.knobs` by default, for the same reason.
+    #[doc(hidden)]
+    pub fn draws_limits(&self) -> bool {
+        self.switches().limits.unwrap_or(self.swarm.knobs)
+    }
+
+    /// `budget.after_bootstrap`
+    pub(crate) fn protects_bootstrap(&self) -> bool {
+        self.entry(reserved::AFTER_BOOTSTRAP).is_some()
+    }
+
+    pub(super) fn protect_bootstrap(&mut self) {
+        self.set_entry(reserved::AFTER_BOOTSTRAP, Some(1));
+    }
+
+    fn entry(&self, name: &str) -> Option<u64> {
+        self.host_limit(name).map(|bounds| bounds.least)
+    }
+
+    fn set_entry(&mut self, name: &'static str, value: Option<u64>) {
+        if let Some(group) = self.groups.first_mut() {
+            group.set_entry(name, value);
+        }
+    }
+
     /// The keys of `[host]`.
     #[doc(hidden)]
     pub fn host(&self) -> HostSettings {

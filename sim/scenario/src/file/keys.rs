@@ -91,9 +91,11 @@ macro_rules! keys {
 }
 
 /// Declares a struct and the keys that each set one of its fields: `name: type = default, form, "about";`.
+/// Keys without a field follow, each after a `+`.
 macro_rules! table {
     ($(#[$doc:meta])* $table:ident, $keys:ident, $place:ident:
-     $($name:ident: $type:ty = $usual:expr, $form:expr, $about:literal;)*) => {
+     $($name:ident: $type:ty = $usual:expr, $form:expr, $about:literal;)*
+     $(+ $more:ident: $more_form:expr, $more_about:literal;)*) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub struct $table {
@@ -105,7 +107,7 @@ macro_rules! table {
             }
         }
         /// Its keys.
-        pub const $keys: &[Key] = keys! { $($name: $form => $place.$name, $about;)* };
+        pub const $keys: &[Key] = keys! { $($name: $form => $place.$name, $about;)* $($more: $more_form, $more_about;)* };
     };
 }
 
@@ -118,7 +120,7 @@ pub const NODES_MAX: u64 = 4096;
 pub const TOP: &[Key] = keys! {
     title: Form::Text, "What the scenario is about, in a sentence.";
     like: Form::File, "The sound scenario, as a path from this file's folder, in which this one switches a planted defect on.";
-    nodes: Form::Counts, "How many nodes of each role: role = count.";
+    nodes: Form::Counts, "How many nodes of each role: role = count, or a span from which each seed draws.";
     limits: Form::Table(LIMITS), "When a run is over.";
     knobs: Form::Knobs, "Knobs of system roles: [knobs.ROLE].";
     machines: Form::Table(MACHINES), "Zones and process ids.";
@@ -142,7 +144,8 @@ pub const BESIDE_LIKE: [&str; 5] = ["title", "like", "expect", "seed", "seeds"];
 table! {
     /// `[limits]`: when a run is over.
     Limits, LIMITS, limits:
-    requests: u64 = 200, Form::Integer(1, 1_000_000_000), "Operations that all workloads together issue.";
+    requests: u64 = 200, Form::Numbers(1, 1_000_000_000),
+        "Operations that all workloads together issue; each seed draws from a span.";
     safety: Duration = Duration::from_secs(60), Form::Time, "Virtual time during which faults are injected.";
     liveness: Duration = Duration::from_secs(60), Form::Time, "Virtual time that a healed system gets to converge.";
     events: u64 = 20_000_000, Form::Integer(1, 1_000_000_000_000),
@@ -193,6 +196,9 @@ table! {
     safety: bool = true, Form::Switch, "Some seeds heal the system early, in the middle of the safety phase.";
     liveness: bool = true, Form::Switch,
         "Each seed draws at which moments, and around which core, a copy of the run is healed and must converge.";
+    + tempo: Form::Switch,
+        "Each seed draws how dense and how long faults are, and they keep pace with the clients; as `faults` if left out.";
+    + limits: Form::Switch, "Some seeds lower the limits that actors declare with `limit!`; as `knobs` if left out.";
 }
 
 /// `[[fault]]`
@@ -207,6 +213,8 @@ pub const FAULT: &[Key] = keys! {
     after: Form::Name(Vocabulary::Mark),
         "An occurrence that is due waits for a target's next mark of this kind, and begins right after it.";
     every: Form::Span, "Time from one occurrence to the next.";
+    operations: Form::Numbers(1, MANY),
+        "An occurrence comes before its time once the clients have begun so many operations since the last one ended.";
     at: Form::Span, "Time of a single occurrence; such a fault is never left out by the swarm.";
     lasts: Form::Span, "How long an occurrence lasts.";
     relief: Form::Span, "Another word for `lasts`.";
@@ -248,6 +256,8 @@ pub const BUDGET: &[Key] = keys! {
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
     unsurvivable: Form::Switch => budget.unsurvivable,
         "Every copy may be lost: the system need not converge, but must fail loudly and never lie.";
+    after_bootstrap: Form::Switch,
+        "Nothing is broken for good until an operation has succeeded; for a system that needs all of its nodes to start.";
 };
 
 /// `[expect]`

@@ -17,6 +17,7 @@ pub mod parse_fault;
 #[doc(hidden)]
 pub mod procedure;
 mod reader;
+pub(crate) mod sizes;
 #[doc(hidden)]
 pub mod slot;
 mod value;
@@ -24,7 +25,7 @@ pub mod write;
 
 pub use crate::diagnostic::{Diagnostic, FileErrors};
 #[doc(hidden)]
-pub use compat::reserved;
+pub use compat::{Switches, reserved};
 pub use fork::Fork;
 pub use keys::{Limits, Swarm};
 
@@ -109,7 +110,7 @@ impl Strategy {
 pub struct Group {
     /// The role.
     pub role: Role,
-    /// The number of nodes.
+    /// The number of nodes; the most, if the file gives a range.
     pub count: usize,
     /// The knobs that the file sets.
     pub set: knob::Set,
@@ -209,6 +210,8 @@ impl FaultAsk {
         let takes = parse_fault::strengths(spec.kind);
         FaultAsk {
             targets: spec.targets.clone(),
+            peers: spec.peers.clone(),
+            after: spec.after.as_deref().map(str::to_owned),
             every: Some(spec.every),
             lasts: Some(spec.lasts),
             chance_ppm: takes.contains(&"chance").then_some(spec.chance_ppm),
@@ -297,12 +300,15 @@ impl Scenario {
     pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<Scenario, FileErrors> {
         let (scenario, nodes) = parse::parse(path, source, registry)?;
         // Both ends of each span are checked here; values in between when a seed draws them.
-        let built = |end: fn(Bounds) -> u64| {
+        let built = |scenario: &Scenario, end: fn(Bounds) -> u64| {
             let knobs: Vec<Knobs> = scenario.groups.iter().map(|group| group.knobs(|_, set| end(set))).collect();
             scenario.build(&knobs)
         };
-        match built(|set| set.least).and_then(|_| built(|set| set.most)) {
-            Ok(_) => Ok(scenario),
+        let both =
+            |scenario: &Scenario| built(scenario, |set| set.least).and(built(scenario, |set| set.most)).map(drop);
+        let has_ranges = scenario.groups.iter().any(|group| group.counts().least < group.counts().most);
+        match both(&scenario).and_then(|()| if has_ranges { both(&scenario.smallest()) } else { Ok(()) }) {
+            Ok(()) => Ok(scenario),
             Err(PlanError(why)) => {
                 let label = "these nodes cannot be built".to_owned();
                 let errors = vec![Diagnostic { message: why, span: nodes, label, help: None }];

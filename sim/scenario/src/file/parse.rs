@@ -3,11 +3,11 @@
 use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
-use crate::file::reader::{Place, Section};
-use crate::file::{Budget, Expect, FaultAsk, Group, HostSettings, Limits, Scenario};
+use crate::file::reader::{Place, Placed, Section};
+use crate::file::{Budget, Expect, FaultAsk, Group, HostSettings, Limits, Scenario, Switches};
 use crate::file::{action, knob, like, parse_fault};
 use crate::registry::Registry;
-use crate::units::Bounds;
+use crate::units::{self, Bounds};
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;
 use std::collections::BTreeMap;
@@ -59,11 +59,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         forks: read_forks(top),
         ..Scenario::default()
     };
-    for name in ["limits", "swarm", "budget"] {
-        if let Some(section) = top.section(name) {
-            section.fill(&mut scenario);
-        }
-    }
+    read_settings(top, &mut scenario);
     for name in ["machines", "network", "disk"] {
         let Some(section) = top.section(name) else { continue };
         let said = section.fill(&mut scenario);
@@ -74,6 +70,28 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     scenario.faults = read_slots(top, &mut scenario);
     read_host(top, &mut scenario);
     scenario
+}
+
+/// Reads `[limits]`, `[swarm]` and the switches of `[budget]`.
+fn read_settings(top: &Section<'_>, scenario: &mut Scenario) {
+    if let Some(limits) = top.section("limits") {
+        limits.fill(scenario);
+        // `fill` has reported an invalid span.
+        let span = limits.get("requests").and_then(|value| units::numbers(value.get_ref().as_str()?).ok());
+        if let Some(requests) = span.filter(|span| span.least > 0 && span.most == scenario.limits.requests) {
+            scenario.set_requests(requests);
+        }
+    }
+    if let Some(swarm) = top.section("swarm") {
+        swarm.fill(scenario);
+        scenario.set_switches(Switches { tempo: swarm.read("tempo"), limits: swarm.read("limits") });
+    }
+    if let Some(budget) = top.section("budget") {
+        budget.fill(scenario);
+        if budget.read("after_bootstrap") == Some(true) {
+            scenario.protect_bootstrap();
+        }
+    }
 }
 
 /// The faults and the operator's actions, in the order of the file.
@@ -129,10 +147,25 @@ fn read_nodes(top: &Section<'_>) -> Vec<Group> {
     }
     let group = |(name, place, value)| {
         let role = system_role(&table, name, place)?;
-        let count = table.count(name, value, 1..=NODES_MAX, None)?;
-        Some(Group { role, count, set: knob::Set::new() })
+        let mut group = Group { role, count: 0, set: knob::Set::new() };
+        group.set_counts(read_counts(&table, name, value)?);
+        Some(group)
     };
     table.entries().filter_map(group).collect()
+}
+
+/// Reads a number of nodes, or a span of them.
+fn read_counts(table: &Section<'_>, role: &str, value: &Placed<'_>) -> Option<Bounds> {
+    let Some(text) = value.get_ref().as_str() else {
+        return table.count(role, value, 1..=NODES_MAX, None).map(|count| Bounds::exactly(count as u64));
+    };
+    let (message, label) = match units::numbers(text) {
+        Ok(counts) if 1 <= counts.least && counts.most <= NODES_MAX => return Some(counts),
+        Ok(_) => (format!("`{role}` must lie in 1..={NODES_MAX}"), "out of range"),
+        Err(why) => (why, "not valid here"),
+    };
+    table.push(message, value.span(), label, Some(format!("for example nodes = {{ {role} = \"1..3\" }}")));
+    None
 }
 
 /// The system role with this name. If it is a workload, the error says how to write it.
@@ -159,7 +192,7 @@ fn read_knobs(top: &Section<'_>, groups: &mut [Group]) {
         };
         let Some(knobs) = top.open("knobs", value, &[]) else { continue };
         let read = |(name, place, value)| knob::read(&role, name, place, value, top.sink);
-        group.set = knobs.entries().filter_map(read).collect();
+        group.set.extend(knobs.entries().filter_map(read));
     }
 }
 

@@ -23,7 +23,7 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes());
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
-    let fault = FaultAsk {
+    let mut fault = FaultAsk {
         peers,
         scope: section.read("scope").unwrap_or_default(),
         after: FaultSpec::encode_after(read_variant(section, kind), read_after(section).as_deref()),
@@ -32,6 +32,7 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
         messages: section.read("messages"),
         ..FaultAsk::new(kind, targets)
     };
+    fault.set_operations(section.read("operations"));
     Some(read_schedule(section, fault))
 }
 
@@ -105,6 +106,7 @@ pub(super) fn check_alternatives(section: &Section<'_>) {
     for (one, other, why) in [
         ("lasts", "relief", "they mean the same"),
         ("every", "at", "`at` is for one occurrence, `every` for many"),
+        ("operations", "at", "`at` fixes the time of its one occurrence"),
         ("limit", "at", "`at` is one occurrence already"),
         ("occurrences", "at", "`at` is one occurrence already"),
     ] {
@@ -179,10 +181,24 @@ pub(super) fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) 
         });
         if found.is_empty() {
             report_target(section, scenario, name, place);
+        } else {
+            check_always_there(section, scenario, name, place);
         }
         targets.extend(found);
     }
     Some(targets.into_iter().collect())
+}
+
+/// Reports the name of a node that some seeds do not have.
+fn check_always_there(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {
+    for group in &scenario.groups {
+        let role = group.role.name;
+        let index = name.strip_prefix(role).and_then(|rest| rest.strip_prefix('-')?.parse::<u64>().ok());
+        if let Some(index) = index.filter(|index| *index >= group.counts().least) {
+            let help = format!("name the role `{role}`, or give it at least {} nodes", index + 1);
+            section.push(format!("some seeds have no node `{name}`"), place.clone(), "not always there", Some(help));
+        }
+    }
 }
 
 fn report_target(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {

@@ -84,13 +84,16 @@ macro_rules! numbers {
 }
 numbers!(u32, u64, usize);
 
-/// A whole number within its declared bounds, or a fraction in parts per million.
+/// A whole number within its declared bounds, the end of a span of them, or a fraction in parts per million.
 fn number(key: &Key, value: &DeValue<'_>) -> Result<u64, Bad> {
     if let Form::Chance = key.form {
         return match float(value).ok_or(Bad::Type)? {
             fraction if (0.0..=1.0).contains(&fraction) => Ok((fraction * 1e6).round() as u64),
             _ => Err(Bad::Content(format!("`{}` must lie in 0.0..=1.0", key.name))),
         };
+    }
+    if let (Form::Numbers(..), Some(_)) = (key.form, value.as_str()) {
+        return Bounds::read(key, value).map(|bounds| bounds.most);
     }
     let number = integer(value).ok_or(Bad::Type)?;
     within(key, number.map(Bounds::exactly)).map(|bounds| bounds.least)

@@ -6,7 +6,7 @@ use crate::file::keys::{self, Key};
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use crate::file::value::{Value, names, quoted};
-use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, fork, knob};
+use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -37,11 +37,13 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         ("seed", scenario.seed.map(|seed| seed.to_string())),
         ("seeds", shown(keys::TOP, "seeds", scenario.seeds.as_ref())),
         ("forks", (!forks.is_empty()).then(|| quoted(&forks))),
-        ("nodes", counts(systems.iter().map(|group| (group.role.name, group.count)))),
+        ("nodes", counts(systems.iter().map(|group| (group.role.name, group.counts())))),
     ];
     table(&mut text, "", rows);
     let is_length = |name: &str| ["requests", "safety", "liveness"].contains(&name);
-    table(&mut text, "[limits]", fields(scenario, keys::LIMITS, is_length));
+    let mut limits = fields(scenario, keys::LIMITS, is_length);
+    limits[0] = ("requests", Some(numbers(scenario.requests())));
+    table(&mut text, "[limits]", limits);
     for (heading, keys) in [("[machines]", keys::MACHINES), ("[network]", keys::NETWORK), ("[disk]", keys::DISK)] {
         // The swarm does not change hardware keys that the file sets, so they are written even if they have the default
         // value.
@@ -65,10 +67,8 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         text.push_str(if fault.procedure().is_some() { "[[operator]]\n" } else { "[[fault]]\n" });
         table(&mut text, "", slot_rows(scenario, fault));
     }
-    let damage = scenario.groups.iter().zip(&scenario.budget.damage).filter(|(_, damage)| **damage > 0);
-    let damage = counts(damage.map(|(group, damage)| (group.role.name, *damage)));
-    table(&mut text, "[budget]", [("damage", damage)].into_iter().chain(fields(scenario, keys::BUDGET, |_| false)));
-    table(&mut text, "[swarm]", fields(scenario, keys::SWARM, |_| scenario.swarm != Swarm::default()));
+    table(&mut text, "[budget]", budget_rows(scenario));
+    table(&mut text, "[swarm]", swarm_rows(scenario));
     let expect = &scenario.expect;
     let rows = [
         ("oracles", (!expect.oracles.is_empty()).then(|| names(&expect.oracles))),
@@ -81,6 +81,23 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
     ];
     table(&mut text, "[expect]", rows);
     text
+}
+
+fn budget_rows(scenario: &Scenario) -> Vec<Row> {
+    let damage = scenario.groups.iter().zip(&scenario.budget.damage).filter(|(_, damage)| **damage > 0);
+    let damage = counts(damage.map(|(group, damage)| (group.role.name, Bounds::exactly(*damage as u64))));
+    let mut rows = vec![("damage", damage)];
+    rows.extend(fields(scenario, keys::BUDGET, |_| false));
+    rows.push(("after_bootstrap", scenario.protects_bootstrap().then(|| true.to_string())));
+    rows
+}
+
+fn swarm_rows(scenario: &Scenario) -> Vec<Row> {
+    let mut rows = fields(scenario, keys::SWARM, |_| scenario.swarm != Swarm::default());
+    let Switches { tempo, limits } = scenario.switches();
+    rows.push(("tempo", tempo.map(|is_on| is_on.to_string())));
+    rows.push(("limits", limits.map(|is_on| is_on.to_string())));
+    rows
 }
 
 /// The keys of a table that each set one field. Those at their default are omitted unless `keep` selects them.
@@ -108,6 +125,8 @@ fn knobs(group: &Group) -> impl Iterator<Item = Row> + '_ {
 #[doc(hidden)]
 pub fn slot_rows(scenario: &Scenario, fault: &FaultAsk) -> Vec<Row> {
     let mut rows = fault_rows(scenario, fault).to_vec();
+    let after_every = rows.iter().position(|(key, _)| *key == "every").map_or(rows.len(), |index| index + 1);
+    rows.insert(after_every, ("operations", fault.operations().map(numbers)));
     rows.insert(1, ("variant", fault.variant().map(|variant| quoted(variant.name()))));
     rows
 }
@@ -186,9 +205,14 @@ pub fn node_names(scenario: &Scenario, nodes: &[NodeId]) -> Vec<String> {
 }
 
 /// Numbers by role, as an inline table; `None` if there are none.
-fn counts(roles: impl Iterator<Item = (&'static str, usize)>) -> Option<String> {
-    let counts: Vec<String> = roles.map(|(role, count)| format!("{role} = {count}")).collect();
+fn counts(roles: impl Iterator<Item = (&'static str, Bounds)>) -> Option<String> {
+    let counts: Vec<String> = roles.map(|(role, count)| format!("{role} = {}", numbers(count))).collect();
     (!counts.is_empty()).then(|| format!("{{ {} }}", counts.join(", ")))
+}
+
+/// A whole number, or a span of them.
+fn numbers(Bounds { least, most }: Bounds) -> String {
+    if least == most { most.to_string() } else { quoted(&format!("{least}..{most}")) }
 }
 
 fn comment(text: &mut String, lines: &[String]) {

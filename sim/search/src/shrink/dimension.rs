@@ -6,7 +6,7 @@ use contract::time::{Duration, nanos};
 use kernel::Span;
 use scenario::file::action::Action;
 use scenario::file::reserved::is_knob;
-use scenario::file::{FaultAsk, Group, Hardware, Scenario};
+use scenario::file::{FaultAsk, Group, Hardware, Scenario, Switches};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -197,7 +197,7 @@ fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
 
 /// Each entry resets one setting that makes a run uneven even without faults. Spans shrink to their minimum; other
 /// settings return to their defaults.
-const RESETS: [fn(&mut Scenario); 15] = [
+const RESETS: [fn(&mut Scenario); 16] = [
     |it| narrow(&mut it.hardware.network.latency),
     |it| narrow(&mut it.hardware.network.local),
     |it| narrow(&mut it.hardware.disk.read),
@@ -213,6 +213,7 @@ const RESETS: [fn(&mut Scenario); 15] = [
     |it| it.hardware.codec_sample = 0,
     |it| it.swarm.choices = false,
     |it| it.swarm.liveness = false,
+    |it| it.set_switches(Switches::default()),
 ];
 
 fn narrow(span: &mut Span) {
@@ -223,8 +224,11 @@ fn narrow(span: &mut Span) {
 fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
     let has_effect = |reset: &fn(&mut Scenario)| {
         let mut even = scenario.settings();
+        // The first group holds the switches.
+        even.groups.extend(scenario.groups.first().cloned());
         reset(&mut even);
         (&even.hardware, even.limits, even.swarm) != (&scenario.hardware, scenario.limits, scenario.swarm)
+            || even.switches() != scenario.switches()
     };
     RESETS.into_iter().filter(has_effect).collect()
 }

@@ -64,14 +64,19 @@ impl Envelope<'_> {
     }
 
     /// The values that a knob of this group may take.
-    pub fn range(self, group: usize, knob: &Knob) -> Bounds {
-        let group = &self.0.groups[group];
-        match group.set.get(knob.name) {
+    pub fn range(self, index: usize, knob: &Knob) -> Bounds {
+        match self.0.groups[index].set.get(knob.name) {
             Some(set) => *set,
             None if knob.steady => Bounds { least: knob.least, most: knob.most },
-            None if self.0.swarm.knobs && group.role.kind == RoleKind::System => reach(knob),
+            None if self.is_drawn(index, knob) => reach(knob),
             None => Bounds::exactly(knob.default),
         }
+    }
+
+    /// Whether the swarm varies a knob of this group.
+    fn is_drawn(self, index: usize, knob: &Knob) -> bool {
+        let group = &self.0.groups[index];
+        self.0.swarm.knobs && group.role.kind == RoleKind::System && !group.set.contains_key(knob.name)
     }
 
     /// The earliest allowed start and the shortest allowed duration of a candidate's fault.
@@ -85,7 +90,8 @@ impl Envelope<'_> {
     fn allows_group(self, index: usize, group: &Group) -> bool {
         let is_allowed = |knob: &Knob| {
             let value = group.set.get(knob.name).copied().unwrap_or(Bounds::exactly(knob.default));
-            includes(self.range(index, knob), value)
+            let is_extreme = value.least == value.most && [knob.least, knob.most].contains(&value.least);
+            includes(self.range(index, knob), value) || (is_extreme && self.is_drawn(index, knob))
         };
         (group.role.kind == RoleKind::Workload || group.count == self.0.groups[index].count)
             && group.role.knobs.iter().all(is_allowed)
@@ -120,6 +126,10 @@ impl Envelope<'_> {
             let allowed = source.settings();
             fault.settings().iter().all(|setting| allowed.contains(setting))
         };
+        let has_peers_of = |source: &FaultAsk| {
+            let is_kept = among(&fault.peers, &source.peers) && fault.peers.is_empty() == source.peers.is_empty();
+            is_kept || (self.0.draws_tempo() && draw::has_open_peers(source))
+        };
         let allows = |source: &FaultAsk| {
             (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
                 && has_settings_of(source)
@@ -127,8 +137,7 @@ impl Envelope<'_> {
                 && source.options() == fault.options()
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)
-                && among(&fault.peers, &source.peers)
-                && fault.peers.is_empty() == source.peers.is_empty()
+                && has_peers_of(source)
                 && source.chance_ppm.is_none_or(|chance| fault.chance_ppm == Some(chance))
                 && source.amount.is_none_or(|amount| fault.amount == Some(amount))
                 && self.timing(source).allows(fault)
@@ -158,10 +167,13 @@ impl Envelope<'_> {
     fn timing(self, source: &FaultAsk) -> Timing {
         let usual = source.kind.usual(Vec::new());
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
-        let earliest = source.every.map_or(Duration::ZERO, |every| every.least);
+        // A fault that keeps pace with the operations may follow its last occurrence at once.
+        let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();
+        let keeps_pace = has_tempo || source.operations().is_some();
+        let earliest = source.every.filter(|_| !keeps_pace).map_or(Duration::ZERO, |every| every.least);
         Timing {
             first: source.every.filter(|_| source.scripted).unwrap_or(Span { least: earliest, most: Duration::MAX }),
-            gap: source.every.unwrap_or(drawn(usual.every)).least,
+            gap: if keeps_pace { Duration::ZERO } else { source.every.unwrap_or(drawn(usual.every)).least },
             lasts: source.lasts.unwrap_or(Span { least: Duration::ZERO, most: drawn(usual.lasts).most }),
         }
     }

@@ -3,11 +3,12 @@
 use contract::time::Duration;
 use kernel::Span;
 use scenario::draw::{self, Drawn};
-use scenario::file::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, reserved};
+use scenario::file::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, Switches, reserved};
 use scenario::units::Bounds;
 
 /// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
 pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
+    let scenario = &*scenario.sized(drawn.seed);
     let mut explicit = scenario.clone();
     explicit.seed = Some(drawn.seed);
     explicit.seeds = None;
@@ -17,13 +18,16 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.hardware = Hardware::of(&drawn.settings);
     explicit.limits.restart = drawn.settings.restart;
     explicit.limits.safety = drawn.safety;
-    // Two things still depend on the seed: which choices are taken, and around which cores copies are healed.
+    // Three things still depend on the seed: the choices, the lowered limits, and the cores that copies heal.
     let choices = drawn.settings.choices;
-    let liveness = scenario.swarm.liveness;
+    let liveness = draw::makes_copies(scenario, drawn.seed);
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
     let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
     explicit.groups =
         drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
+    let mut switches = Switches::default();
+    switches.limits = draw::lowers_limits(scenario, drawn.seed).then_some(true);
+    explicit.set_switches(switches);
     explicit.update_host(draw::host(scenario, drawn.seed));
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {

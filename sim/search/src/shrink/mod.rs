@@ -139,6 +139,7 @@ pub fn until(
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Annotated, Refusal> {
+    let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
@@ -181,7 +182,7 @@ pub fn until(
 pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(Size, Verdict), PlanError> {
     let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
     let finished = run::run_drawn(scenario, registry, &drawn);
-    Ok((Size::of(scenario, &drawn, &finished), finished.verdict))
+    Ok((Size::of(&scenario.sized(seed), &drawn, &finished), finished.verdict))
 }
 
 /// Fills in `after` and `text`. Then parses the text and runs it, to make sure that it reproduces the failure.

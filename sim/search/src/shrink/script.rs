@@ -40,7 +40,7 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> 
     let mut scenario = base.clone();
     let slot = decision.slot as usize;
     let old = &mut scenario.faults[slot];
-    let moved = FaultAsk {
+    let mut moved = FaultAsk {
         targets: if old.scope == Scope::Node { vec![decision.node] } else { old.targets.clone() },
         every: Some(Span::exactly(Duration::from_nanos(decision.at))),
         lasts: Some(Span::exactly(lasts)),
@@ -50,6 +50,7 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> 
         occurrences: None,
         ..old.clone()
     };
+    moved.set_operations(None);
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
     }

@@ -174,6 +174,7 @@ impl Finding<'_> {
         let file = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
         let read = minimal.and_then(|text| Scenario::parse(&file, text, registry).ok());
         let planned = self.planned(registry).ok()?;
+        let planned = planned.sized(self.verdict.seed);
         let scenario = read.as_ref().unwrap_or(&planned);
         let seed = read.as_ref().and_then(|read| read.seed).unwrap_or(self.verdict.seed);
         let drawn = draw::draw(scenario, seed, Keep::ALL.trace, true).ok()?;

@@ -19,6 +19,7 @@ pub mod journal;
 pub mod night;
 pub mod novelty;
 pub mod options;
+mod pressure;
 pub mod queue;
 pub mod reach;
 #[doc(hidden)]
@@ -28,6 +29,7 @@ mod schedule;
 pub mod tally;
 
 pub use options::Options;
+pub use pressure::Pressure;
 pub use schedule::{CHUNK, Shard};
 
 use contract::time::Duration;

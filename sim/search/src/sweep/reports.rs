@@ -43,6 +43,8 @@ fn scenario(tally: &Tally) -> Value {
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,
         "time_under_faults": tally.time_under_faults as f64 / 1e9,
+        "operations": tally.pressure.operations, "operations_under_faults": tally.pressure.operations_under_faults,
+        "runs_without_faults": tally.pressure.runs_without_faults,
         "faults": faults.iter().map(count).collect::<Value>(), "coverage": coverage, "reached": tally.reached,
         "novelty": { "traits": traits, "seen_once": seen_once, "chance": tally.novelty.chance() },
         "exploration": tally.explored.as_ref().map(explored),

@@ -2,6 +2,7 @@
 
 use crate::sweep::error::Error;
 use crate::sweep::novelty::Novelty;
+use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe};
 use contract::mark::Name;
@@ -64,6 +65,8 @@ pub struct Tally {
     pub virtual_time: u128,
     /// For how much of it at least one fault was active.
     pub time_under_faults: u128,
+    /// How many operations and runs met a fault.
+    pub pressure: Pressure,
     /// Real time, summed over the threads.
     pub wall: Duration,
     /// The runs that took this time: those since the sweep was last resumed.
@@ -77,8 +80,7 @@ pub struct Tally {
     idle: BTreeMap<Name, u64>,
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
-    /// The longest safety phase of a run.
-    safety: Duration,
+    obstacle: Obstacle,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
@@ -196,7 +198,7 @@ impl Tally {
             explored: recipe.strategy.as_ref().map(explored),
             requested_faults,
             actions: enabled().filter_map(|fault| fault.procedure()).collect(),
-            safety: scenario.limits.safety,
+            obstacle: Obstacle::of(scenario),
             is_regression: scenario.saved_seed().is_some(),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
@@ -209,6 +211,7 @@ impl Tally {
     pub fn add(&mut self, verdict: &Verdict) {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
+        self.pressure.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         for mark in verdict.coverage.keys() {
@@ -255,11 +258,15 @@ impl Tally {
         }
         let seconds = self.virtual_time / 1_000_000_000;
         line += &format!(", {}, {seconds} s of virtual time", counted(self.counts.events, "event"));
-        if !self.requested_faults.is_empty() {
-            let percent = self.percent_under_faults();
-            line += &format!(", {percent} % of it under faults, {:.1} faults a run", self.faults_per_run());
+        if self.has_faults() {
+            line += &format!(", {:.1} faults a run, {}", self.faults_per_run(), self.pressure.summary());
         }
         line
+    }
+
+    /// Whether the scenario asks for any fault.
+    pub fn has_faults(&self) -> bool {
+        !self.requested_faults.is_empty()
     }
 
     /// How much of the virtual time at least one fault was active.
@@ -309,7 +316,9 @@ impl Tally {
             let share = format!("{} of {}", self.warned, counted(self.counts.runs, "run"));
             lines.push(format!("{share} passed with a warning, the first with seed {seed}: {warning}"));
         }
-        lines.extend(self.few_faults_warning());
+        if !self.is_regression && !self.is_negative() && self.has_faults() {
+            lines.extend(self.pressure.warning(self.obstacle));
+        }
         for (oracle, &idle) in &self.idle {
             // An oracle that was idle in all runs makes the result vacuous instead.
             if !self.is_regression && idle * 2 > self.passed && idle < self.passed {
@@ -318,22 +327,6 @@ impl Tally {
             }
         }
         lines
-    }
-
-    /// Warns if hardly any fault occurred. Many such runs prove little.
-    fn few_faults_warning(&self) -> Option<String> {
-        let each = self.faults_per_run();
-        if self.is_regression || self.is_negative() || self.requested_faults.is_empty() || each >= 1.0 {
-            return None;
-        }
-        let lasted = self.virtual_time as f64 / 1e9 / self.counts.runs as f64;
-        let safety = self.safety.as_secs_f64();
-        let remedy = if lasted < safety {
-            format!("the work was done after {lasted:.1} s, and faults may occur for {safety} s: raise `requests`, or")
-        } else {
-            "to prove more,".to_owned()
-        };
-        Some(format!("only {each:.2} faults a run; {remedy} shorten `every`"))
     }
 
     /// The failures, ordered by their first seed.

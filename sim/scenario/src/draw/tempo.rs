@@ -1,0 +1,139 @@
+//! Draws a seed's tempo, from long and rare faults to short and dense ones, and fits the faults to the clients' work.
+//!
+//! The tempo changes only what the file leaves open. A written `every` stays within its range.
+
+use super::{Draws, below, ending_at};
+use crate::file::parse_fault::takes_peers;
+use crate::file::sizes::spare_nodes;
+use crate::file::{FaultAsk, Scenario};
+use contract::time::{Duration, nanos};
+use kernel::{FaultSpec, Scope, Span};
+
+/// How hard the faults of one seed come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tempo {
+    /// Its name in reports.
+    pub name: &'static str,
+    /// In how many of 16 seeds it is drawn.
+    share: u64,
+    /// The times between occurrences are divided by this.
+    haste: u64,
+    /// Their durations are divided by this.
+    brevity: u64,
+    /// About how often each fault occurs while the clients spend their requests.
+    occurrences: u64,
+    /// In how many of 16 seeds every fault is active.
+    all_faults: u64,
+    /// In how many of 16 seeds copies of the run check liveness.
+    copies: u64,
+    storm: u64,
+}
+
+const TEMPOS: [Tempo; 3] = [
+    Tempo { name: "slow", share: 2, haste: 1, brevity: 1, occurrences: 1, all_faults: 2, copies: 8, storm: 100 },
+    Tempo { name: "brisk", share: 4, haste: 2, brevity: 2, occurrences: 2, all_faults: 6, copies: 4, storm: 100 },
+    Tempo { name: "dense", share: 10, haste: 6, brevity: 4, occurrences: 4, all_faults: 12, copies: 2, storm: 100 },
+];
+
+/// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
+const FAULTLESS: u64 = 128;
+/// A network fault parts its targets from one role only in one seed of this many.
+const ONE_ROLE: u64 = 4;
+
+impl Tempo {
+    /// The tempo of a seed; `None` if the scenario has switched it off.
+    pub fn of(scenario: &Scenario, seed: u64) -> Option<Tempo> {
+        if !scenario.draws_tempo() {
+            return None;
+        }
+        if let Ok(text) = std::env::var("TEMPO") {
+            let n: Vec<u64> = text.split(',').map(|it| it.parse().unwrap()).collect();
+            return Some(Tempo {
+                name: "x",
+                share: 16,
+                haste: n[0],
+                brevity: n[1],
+                occurrences: n[2],
+                all_faults: n[3],
+                copies: n[4],
+                storm: n[5],
+            });
+        }
+        let mut left = below(&mut Draws { seed }.stream("tempo"), 16);
+        for tempo in TEMPOS {
+            if left < tempo.share {
+                return Some(tempo);
+            }
+            left -= tempo.share;
+        }
+        unreachable!("the shares add up to 16")
+    }
+
+    pub(super) fn storm(self, safety: Duration) -> Duration {
+        safety * self.storm as u32 / 100
+    }
+
+    /// Whether copies of the run check liveness. They find little unless some node may stay broken.
+    pub(super) fn makes_copies(self, scenario: &Scenario, draws: Draws) -> bool {
+        let has_spares = scenario.groups.iter().any(|group| spare_nodes(group) > 0);
+        below(&mut draws.stream("tempo/copies"), if has_spares { 16 } else { 64 }) < self.copies
+    }
+
+    /// Which of the faults occur. Unless the seed is one without faults, at least one does.
+    pub(super) fn presence(self, scenario: &Scenario, draws: Draws, by_coin: impl Fn(usize) -> bool) -> Vec<bool> {
+        let count = scenario.faults.len();
+        if draws.one_in("tempo/faultless", FAULTLESS) {
+            return vec![false; count];
+        }
+        let mut rng = draws.stream("tempo/presence");
+        let has_all = below(&mut rng, 16) < self.all_faults;
+        let present: Vec<bool> = (0..count).map(|slot| has_all || by_coin(slot)).collect();
+        let has_any = scenario.faults.iter().zip(&present).any(|(fault, is_on)| *is_on && !fault.is_disabled());
+        if has_any { present } else { vec![true; count] }
+    }
+
+    /// Sets the schedule of a fault. `spec` already has what the file says.
+    pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultAsk, spec: &mut FaultSpec) {
+        // Without this bound, a fault could come only after the safety phase, or last for all of it.
+        let half = (nanos(scenario.limits.safety) / 2).max(1);
+        if ask.lasts.is_none() {
+            spec.lasts = ending_at(spec.lasts, (nanos(spec.lasts.most) / self.brevity).min(half));
+        }
+        if let Some(Span { least, most }) = ask.every {
+            spec.every = Span { least, most: least + (most - least) / self.haste as u32 };
+            spec.every.most = spec.every.most.max(Duration::from_nanos(1));
+            return;
+        }
+        spec.every = ending_at(spec.every, nanos(spec.every.most).min(half) / self.haste);
+        if ask.awaited().is_none() && spec.operations().is_none() {
+            let wanted = self.occurrences.min(spec.limit.max(1).into());
+            let most = (2 * scenario.limits.requests / (wanted + 1)).max(1);
+            spec.after = FaultSpec::with_operations(spec.after.as_deref(), Some(1..=most)).map(Into::into);
+        }
+    }
+}
+
+/// Whether a seed with a tempo may choose the other ends of this fault's links.
+pub fn has_open_peers(fault: &FaultAsk) -> bool {
+    let is_drawn = fault.procedure().is_none() && !fault.scripted && fault.messages.is_none();
+    is_drawn && takes_peers(fault.kind) && fault.peers.is_empty() && fault.scope == Scope::Node
+}
+
+/// In some seeds, restricts a network fault to the links to one role. A node then still reaches the others, which a
+/// fault on all of its links never shows.
+pub(super) fn part_from_role(scenario: &Scenario, draws: Draws, key: &str, spec: &mut FaultSpec) {
+    let mut rng = draws.stream(&format!("{key}/peers"));
+    let mut roles = Vec::new();
+    for (group, nodes) in scenario.members() {
+        let has_link = spec.targets.iter().any(|target| nodes != [*target]);
+        if has_link && !group.is_command() {
+            roles.push(nodes);
+        }
+    }
+    if roles.len() < 2 || below(&mut rng, ONE_ROLE) != 0 {
+        return;
+    }
+    spec.peers = roles.swap_remove(below(&mut rng, roles.len() as u64) as usize);
+    spec.targets.retain(|target| spec.peers != [*target]);
+}
