@@ -58,7 +58,7 @@ fn a_regression_is_saved_once_and_swept_with_its_own_seed() {
     let files = entries(&saved);
     assert_eq!(files.len(), 1, "{files:?}{}", printed.err);
     let text = read(&files[0]);
-    assert!(text.starts_with("# Fails: answered/LIVE"), "{text}");
+    assert!(text.starts_with("# Fails: answered/LIVE") && text.contains("\nreached "), "{text}");
     assert!(command(&registry(), &sweep).err.contains("already has a regression"));
     assert!(entries(&saved) == files && read(&files[0]) == text, "a saved file is never overwritten");
     let again = command(&registry(), &["sweep", &saved, "--json"]);

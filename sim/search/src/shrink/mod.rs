@@ -10,7 +10,7 @@
 //! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
 //! | tune | `knobs` | knob values that shorten the run |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
-//! | write the file | `comment` | a commented scenario, checked by running it |
+//! | write the file | `reached`, `comment` | a commented scenario with the marks that it must reach, checked by running it |
 //!
 //! The result must fail with the bug and pass with the fix, although the search never sees the fix. So a candidate counts
 //! only if the original file allows it (`envelope`), its work can be finished (`control`), and it fails with the signature
@@ -24,6 +24,7 @@ mod envelope;
 mod explicit;
 mod failure;
 mod knobs;
+mod reached;
 mod redraw;
 mod restart;
 mod script;
@@ -185,7 +186,7 @@ pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(S
     Ok((Size::of(&scenario.sized(seed), &drawn, &finished), finished.verdict))
 }
 
-/// Fills in `after` and `text`. Then parses the text and runs it, to make sure that it reproduces the failure.
+/// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
 fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Option<&str>) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not reproduce the failure: {why}");
@@ -193,6 +194,7 @@ fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Opt
     };
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
+    shrunk.scenario.expect.reached = reached::choose(origin, &shrunk.scenario, registry, seed);
     let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
     let mut last = run::run_with_details(&shrunk.scenario, registry, &drawn);
     shrunk.after = Size::of(&shrunk.scenario, &drawn, &last);

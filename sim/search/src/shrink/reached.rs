@@ -1,0 +1,98 @@
+//! Chooses `expect.reached` for a shrunk file: marks that lead up to its failure, and that a fixed build should reach too.
+//!
+//! The search never sees the fix, and a fix may shift the timing of the whole run. So runs that pass stand in for the fixed
+//! build, and a mark is demanded only if they reach it as well.
+
+use contract::Observed;
+use contract::mark::Name;
+use scenario::engine::End;
+use scenario::run::{self, Keep};
+use scenario::verdict::Verdict;
+use scenario::{Registry, Scenario, draw};
+use std::cmp::Reverse;
+
+/// The most marks that are demanded. Each one is a chance for a false alarm.
+const MARKS_MAX: usize = 3;
+/// How many other seeds of a scenario are tried.
+const SEEDS: u64 = 16;
+/// So many passing runs are enough.
+const PASSING_MAX: usize = 4;
+
+/// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
+pub fn choose(origin: &Scenario, shrunk: &Scenario, registry: &Registry, seed: u64) -> Vec<String> {
+    let mut kinds = lead_up(shrunk, registry, seed);
+    if kinds.is_empty() {
+        return Vec::new();
+    }
+    let mut passing = passing_runs(shrunk, registry, seed);
+    if passing.is_empty() {
+        passing = passing_runs(origin, registry, seed);
+    }
+    if passing.is_empty() {
+        // Any later mark may be a consequence of the bug.
+        kinds.truncate(1);
+    }
+    kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
+
+    let fault_free = Scenario { faults: Vec::new(), forks: Vec::new(), ..shrunk.clone() };
+    let ordinary = verdict(&fault_free, registry, seed).map(|run| run.coverage).unwrap_or_default();
+    // Marks that only faults bring about say most about the situation, and then those nearest to the failure.
+    let mut ranked: Vec<usize> = (0..kinds.len()).collect();
+    ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
+    ranked.truncate(MARKS_MAX);
+    ranked.sort_unstable();
+    ranked.into_iter().map(|at| kinds[at].to_string()).collect()
+}
+
+/// The kinds of marks that the run reaches before it goes wrong, in the order of their first appearance.
+fn lead_up(shrunk: &Scenario, registry: &Registry, seed: u64) -> Vec<Name> {
+    let Ok(drawn) = draw::draw(shrunk, seed, Keep::LITTLE.trace, false) else { return Vec::new() };
+    let mut engine = run::checked(shrunk, registry, &drawn).recording();
+    engine.explains = false;
+    let ended = engine.run();
+    // A run goes on for a while after a violation, but its judge counts no more marks.
+    let counts = ended.judge.coverage();
+    let judged = usize::try_from(counts.values().sum::<u64>()).unwrap_or(usize::MAX);
+    let history = &ended.history[..judged.min(ended.history.len())];
+    let failing_event = match (&ended.end, ended.judge.violation()) {
+        (End::Violated, Some(violation)) => {
+            violation.events.iter().max().copied().or(history.last().map(|it| it.event))
+        }
+        (End::Panicked(_), _) => Some(ended.world.events()),
+        _ => None,
+    };
+    // What a stalled system does after healing is a symptom of the stall.
+    let stalled_from = ended.healed_at.filter(|_| ended.end == End::NotConverged);
+    let is_early = |seen: &&Observed| {
+        failing_event.is_none_or(|event| seen.event < event) && stalled_from.is_none_or(|at| seen.at < at)
+    };
+    let faulty: Vec<&Name> =
+        history.iter().filter(|it| Some(it.event) == failing_event).map(|it| &it.mark.kind).collect();
+    let mut kinds = Vec::new();
+    for seen in history.iter().filter(is_early) {
+        let kind = &seen.mark.kind;
+        if !kinds.contains(kind) && !faulty.contains(&kind) && !is_general(kind) {
+            kinds.push(kind.clone());
+        }
+    }
+    kinds
+}
+
+/// Whether a kind of mark comes from the framework and says nothing about a situation. That a process ended does.
+fn is_general(kind: &str) -> bool {
+    kind != "system.exit" && ["system.", "history.", "workload."].iter().any(|prefix| kind.starts_with(prefix))
+}
+
+/// Runs with the seeds after `seed` that do not fail. A run in which no fault took effect has avoided the situation.
+fn passing_runs(scenario: &Scenario, registry: &Registry, seed: u64) -> Vec<Verdict> {
+    let runs = (1..=SEEDS).filter_map(|nth| verdict(scenario, registry, seed.wrapping_add(nth)));
+    let had_faults = |run: &Verdict| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
+    runs.filter(|run| !run.failed() && had_faults(run)).take(PASSING_MAX).collect()
+}
+
+fn verdict(scenario: &Scenario, registry: &Registry, seed: u64) -> Option<Verdict> {
+    let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, false).ok()?;
+    let mut engine = run::checked(scenario, registry, &drawn);
+    engine.explains = false;
+    Some(run::finished(scenario, seed, engine.run()).verdict)
+}
