@@ -28,6 +28,7 @@ mod run;
 mod secrets;
 mod shrink;
 mod sweep;
+mod trial;
 mod version;
 mod worker;
 

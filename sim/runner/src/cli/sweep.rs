@@ -1,7 +1,7 @@
 //! `stormproof sweep`: runs many seeds, groups their failures, writes files and prints replay commands.
 
 use super::progress::Progress;
-use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, write_file};
+use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, trial, write_file};
 use crate::console::{Console, Tone};
 use crate::show;
 use clap::Args;
@@ -69,8 +69,12 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let interrupt = listen_for_interrupt()?;
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
     if let Some(files) = &options.changed {
-        options.portions = changed::choose(&mut scenarios, files).map_err(Error::usage)?;
+        let mut tell = |line| session.console.note(line);
+        options.portions = changed::choose_and_tell(&mut scenarios, files, &mut tell).map_err(Error::usage)?;
         say_portions(session, &options.portions);
+    }
+    if let Some(runs_max) = trial::runs_max() {
+        return trial::sweep(session, &scenarios, &options, runs_max);
     }
     let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
     if let Some(url) = &options.queue {

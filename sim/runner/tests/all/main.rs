@@ -3,6 +3,7 @@
 // A helper that panics fails its test.
 #![allow(clippy::unwrap_used)]
 
+mod changed;
 mod commands;
 mod crash_points;
 mod debug;
@@ -25,6 +26,7 @@ mod night;
 mod queue;
 mod quorum;
 mod recording;
+mod regressions;
 mod reproductions;
 mod resume;
 mod shrink;

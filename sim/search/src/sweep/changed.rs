@@ -1,19 +1,29 @@
 //! Spends a short sweep on what a change touches.
 //!
-//! A source file names the kinds of marks that it states, and [`reach`] says which scenarios reach them. Half of the time goes
-//! to the scenarios that are about the changed crate, the other half to those that reach the file's own marks, above all the
-//! rare ones. A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's marks.
+//! [`ran`](super::ran) says which scenarios ran a source file, and those that ran more of it get more time.
+//!
+//! Where that is not recorded, it is guessed. A source file names the kinds of marks that it states, and [`reach`] says which
+//! scenarios reach them. Half of the time then goes to the scenarios that are about the changed crate, the other half to those
+//! that reach the file's own marks, above all the rare ones.
+//!
+//! A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's marks.
 
 #![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
 
+use super::ran::{Part, Records};
 use super::reach::{self, Reach};
 use scenario::Scenario;
+use scenario::units::counted;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A scenario is left out if it would get less than this part of the largest portion.
+/// The variable with which `mutants` tells a sweep the most runs to do, and to report after a signal as after its last run.
+#[doc(hidden)]
+pub const TRIAL_RUNS: &str = "STORMPROOF_TRIAL_RUNS";
+
+/// A guess leaves out a scenario that would get less than this part of the largest portion.
 const LEAST: f64 = 0.05;
 /// One of this many seeds is aimed.
 const AIMED: u64 = 4;
@@ -41,40 +51,53 @@ struct Change<'p> {
     in_crate: BTreeSet<String>,
 }
 
+/// What was learned about the scenarios, in their order.
+struct Learned {
+    reaches: Vec<Reach>,
+    records: Records,
+    /// Whether `reach.txt` or `ran.txt` has the scenario.
+    is_known: Vec<bool>,
+}
+
 /// Drops the scenarios that have little to do with the changed files, and returns the portions of the others. If none has
 /// anything to do with them, all get the same time.
 ///
 /// # Errors
-/// When `reach.txt` cannot be read, or knows none of the scenarios.
+/// When `ran.txt` or `reach.txt` cannot be read, or neither knows any of the scenarios.
 pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<Portion>, String> {
+    choose_and_tell(scenarios, changed, &mut |_| {})
+}
+
+/// Like [`choose`]. For each changed source file, `tell` gets a line that says how its scenarios were picked.
+#[doc(hidden)]
+pub fn choose_and_tell(
+    scenarios: &mut Vec<Scenario>,
+    changed: &[PathBuf],
+    tell: &mut dyn FnMut(String),
+) -> Result<Vec<Portion>, String> {
     let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
-    let reaches = reach::usual_of(scenarios.iter().map(|it| &*it.path))?;
-    if reaches.iter().all(|reach| reach.marks.is_empty()) {
-        return Err("--changed needs reach.txt: sweep the scenarios with --learn first".to_owned());
-    }
+    let learned = Learned::read(scenarios)?;
     let mut weights = vec![0.0; scenarios.len()];
     for change in &changes {
-        let mut each = change.weights(scenarios, &reaches);
-        if change.is_source && each.iter().all(|weight| *weight == 0.0) {
-            // Code that states no mark, such as a library, may matter to every scenario.
-            each = reaches.iter().map(|reach| f64::from(!reach.marks.is_empty())).collect();
+        let parts = learned.records.parts(change.path);
+        if change.is_source {
+            tell(format!("{}: {}", change.path.display(), method(&parts, scenarios, &learned)));
         }
-        // Each changed file counts the same.
-        let most = each.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
-        for (best, weight) in weights.iter_mut().zip(each) {
-            *best = f64::max(*best, weight / most);
+        for (best, weight) in weights.iter_mut().zip(change.weights(scenarios, &learned, &parts)) {
+            *best = f64::max(*best, weight);
         }
     }
     let is_unrelated = weights.iter().all(|weight| *weight == 0.0);
     let mut portions = Vec::new();
-    for ((scenario, reach), weight) in scenarios.iter().zip(&reaches).zip(weights) {
+    for (at, (scenario, weight)) in scenarios.iter().zip(weights).enumerate() {
+        let reach = &learned.reaches[at];
         let finds = scenarios.iter().filter(|saved| saved.expect.origin.as_ref() == Some(&scenario.path)).count();
         // An old failure has a seed of its own, and nothing was learned about it. So has a scenario that the change adds.
-        let is_old = reach.marks.is_empty() && weight == 0.0;
+        let is_old = !learned.is_known[at] && weight == 0.0;
         let time = match scenario.saved_seed().or(scenario.seed.filter(|_| is_old)) {
             Some(_) => 0.0,
             None if is_unrelated => 1.0,
-            None if weight < LEAST => continue,
+            None if weight == 0.0 => continue,
             None => weight * (1.0 + finds as f64).sqrt(),
         };
         // A fault that waits for a rare mark would hardly ever occur.
@@ -88,6 +111,25 @@ pub fn choose(scenarios: &mut Vec<Scenario>, changed: &[PathBuf]) -> Result<Vec<
     }
     scenarios.retain(|scenario| portions.iter().any(|portion| portion.scenario == scenario.path));
     Ok(portions)
+}
+
+/// Says how the scenarios for a source file are picked.
+fn method(parts: &[Part], scenarios: &[Scenario], learned: &Learned) -> String {
+    if parts.iter().all(|part| *part == Part::Unknown) {
+        return "not in ran.txt, so its scenarios are guessed from its marks".to_owned();
+    }
+    let mut line = match parts.iter().filter(|part| matches!(part, Part::Percent(1..))).count() {
+        0 => "no scenario ran it, according to ran.txt".to_owned(),
+        count => format!("{} ran it, according to ran.txt", counted(count, "scenario")),
+    };
+    // Old failures run anyway.
+    let is_guessed =
+        |at: &usize| parts[*at] == Part::Unknown && (learned.is_known[*at] || scenarios[*at].seed.is_none());
+    let guessed = (0..parts.len()).filter(is_guessed).count();
+    if guessed > 0 {
+        line += &format!("; guessed from its marks for {} that ran.txt lacks", counted(guessed, "scenario"));
+    }
+    line
 }
 
 /// The order in which the portions take turns: each old failure once, then always the one that is furthest behind.
@@ -109,6 +151,23 @@ pub(super) fn aim(aims: &[String], seed: u64) -> Option<&str> {
     is_aimed.then(|| &*aims[(seed / AIMED % aims.len() as u64) as usize])
 }
 
+impl Learned {
+    fn read(scenarios: &[Scenario]) -> Result<Learned, String> {
+        let paths = || scenarios.iter().map(|it| &*it.path);
+        let reaches = reach::usual_of(paths())?;
+        let records = Records::read(paths())?;
+        let mut is_known = records.known();
+        for (is_known, reach) in is_known.iter_mut().zip(&reaches) {
+            *is_known |= !reach.marks.is_empty();
+        }
+        if !is_known.contains(&true) {
+            let remedy = "run `cover` or `sweep` on the scenarios with --learn first";
+            return Err(format!("--changed needs ran.txt or reach.txt: {remedy}"));
+        }
+        Ok(Learned { reaches, records, is_known })
+    }
+}
+
 impl Change<'_> {
     /// Reads the file and the sources of its crate. A deleted file still has a crate.
     fn read(path: &Path) -> Change<'_> {
@@ -126,8 +185,34 @@ impl Change<'_> {
         Change { path, is_source, in_file, in_crate: literals(&all) }
     }
 
-    /// The relevance of each scenario to this change.
-    fn weights(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
+    /// The relevance of each scenario to this change, from 0 to 1, so that each changed file counts the same.
+    fn weights(&self, scenarios: &[Scenario], learned: &Learned, parts: &[Part]) -> Vec<f64> {
+        let mut guesses = self.guesses(scenarios, &learned.reaches);
+        if self.is_source && guesses.iter().all(|guess| *guess == 0.0) {
+            // Code that states no mark, such as a library, may matter to every scenario.
+            guesses = learned.is_known.iter().map(|is_known| f64::from(*is_known)).collect();
+        }
+        let best_guess = guesses.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
+        let mut best_percent = 1;
+        for part in parts {
+            if let Part::Percent(percent) = part {
+                best_percent = best_percent.max(*percent);
+            }
+        }
+        let mut weights = Vec::new();
+        for (part, guess) in parts.iter().zip(guesses) {
+            weights.push(match part {
+                // Squared, because many scenarios may run only a file's constructors.
+                Part::Percent(percent) => (f64::from(*percent) / f64::from(best_percent)).powi(2),
+                Part::Unknown if guess / best_guess < LEAST => 0.0,
+                Part::Unknown => guess / best_guess,
+            });
+        }
+        weights
+    }
+
+    /// The relevance of each scenario, judged by the marks that it reaches.
+    fn guesses(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
         let is_changed =
             |it: &Scenario| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
         if scenarios.iter().any(is_changed) {

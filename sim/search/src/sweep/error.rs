@@ -29,6 +29,8 @@ pub(crate) enum Error {
     OtherVersion { path: PathBuf, difference: String },
     #[error("{path}: the sweep in this folder had {difference}: use the same options, {START_OVER}")]
     OtherOptions { path: PathBuf, difference: String },
+    #[error("{path}:{line}: expected {expected}; correct the line, or delete the file and run `cover --learn`")]
+    MalformedRan { path: PathBuf, line: u64, expected: &'static str },
     /// The queue and its workers report only text.
     #[error("{0}")]
     Queue(String),

@@ -10,6 +10,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
 pub mod changed;
+mod demanded;
 pub(crate) mod error;
 pub mod findings;
 #[doc(hidden)]
@@ -21,6 +22,8 @@ pub mod novelty;
 pub mod options;
 mod pressure;
 pub mod queue;
+#[doc(hidden)]
+pub mod ran;
 pub mod reach;
 #[doc(hidden)]
 pub mod recipe;

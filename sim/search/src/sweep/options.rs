@@ -6,7 +6,7 @@ use super::{CHUNK, Shard};
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use scenario::file::Strategy;
-use scenario::{parallel, units};
+use scenario::{Scenario, parallel, units};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,8 +64,8 @@ pub struct Options {
     /// reach one of them.
     #[arg(long, conflicts_with = "strategy")]
     pub learn: bool,
-    /// Spends --time on testing these changed files: on the scenarios that reach their marks, faults right after those
-    /// marks, and saved failures. Needs reach.txt, which --learn writes.
+    /// Spends --time on testing these changed files: on the scenarios that ran them, faults right after their marks, and
+    /// saved failures. Needs ran.txt, which `cover --learn` writes; for files that it lacks, guesses from reach.txt.
     #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
     pub changed: Option<Vec<PathBuf>>,
     /// Each scenario's share of a sweep with `--changed`.
@@ -91,6 +91,11 @@ impl Options {
     /// Whether the sweep alternates between the scenarios until something other than its seeds ends it.
     pub(super) fn is_round_robin(&self) -> bool {
         self.time.is_some() || self.events.is_some() || self.until_quiet.is_some()
+    }
+
+    /// Whether a scenario is an old failure in a sweep for a change, and so runs only its own seed.
+    pub(super) fn runs_once(&self, scenario: &Scenario) -> bool {
+        self.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0)
     }
 
     /// Worker threads.

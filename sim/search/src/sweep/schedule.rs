@@ -67,8 +67,9 @@ impl Schedule {
             || options.events.is_some()
             || (options.until_quiet.is_some() && options.seeds.is_none());
         let range = |scenario: &Scenario| {
-            let runs_once = options.portions.iter().any(|it| it.scenario == scenario.path && it.time == 0.0);
-            if runs_once && let Some(seed) = scenario.seed {
+            if options.runs_once(scenario)
+                && let Some(seed) = scenario.seed
+            {
                 return seed..seed + 1;
             }
             let of_file = || scenario.seeds.clone().or_else(|| scenario.saved_seed().map(|seed| seed..seed + 1));

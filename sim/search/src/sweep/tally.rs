@@ -4,7 +4,7 @@ use crate::sweep::error::Error;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
-use crate::sweep::{Options, Recipe};
+use crate::sweep::{Options, Recipe, demanded};
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
@@ -190,7 +190,7 @@ impl Tally {
         };
         let faults = requested_faults.iter().map(|&kind| (kind, FaultCount::default())).collect();
         Tally {
-            demanded: scenario.expect.reached.clone(),
+            demanded: demanded::of(scenario, options),
             usual: usual.marks,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
@@ -378,11 +378,7 @@ impl Tally {
         for (oracle, idle) in self.idle.iter().filter(|(_, idle)| **idle == self.passed) {
             lines.push(format!("oracle {oracle} judged nothing in {}", counted(idle, "run")));
         }
-        for mark in self.demanded.iter().filter(|mark| !self.reached.contains_key(mark.as_str())) {
-            let alike = self.reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
-            let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
-            lines.push(format!("mark {mark} of `expect.reached` was not reached in {runs}{hint}"));
-        }
+        lines.extend(demanded::missed(&self.demanded, &self.reached, self.counts.runs));
         lines
     }
 
@@ -401,9 +397,10 @@ impl Tally {
             return (Exit::Vacuous, vec![self.interruption()]);
         }
         if self.is_regression {
-            return (Exit::Passed, Vec::new());
+            return demanded::outcome(&self.demanded, &self.reached, self.counts.runs);
         }
-        let mut why = if self.is_brief { Vec::new() } else { self.unmet_requests() };
+        let missed = || demanded::missed_by_regression(&self.demanded, &self.reached, self.counts.runs);
+        let mut why = if self.is_brief { missed() } else { self.unmet_requests() };
         let runs = self.counts.runs;
         for (mark, share) in &self.usual {
             if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {

@@ -1,0 +1,60 @@
+//! A regression scenario must still reach the situation of its bug, and `shrink` says which marks show that.
+
+use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
+use runner::run::{self, Keep};
+use runner::shrink::{self, Options};
+use runner::{Exit, Scenario};
+
+#[test]
+fn a_regression_that_misses_its_marks_is_vacuous_also_in_a_sweep_for_a_change() {
+    let folder = Folder::new("guarded");
+    let (other, source) = (folder.write("other.toml", PASSING), folder.write("lib.rs", ""));
+    folder.write("reach.txt", "other.toml fixture.kept 9/9\n");
+    for signature in ["", "signature = 'promise/K1: gone'"] {
+        for (mark, expected) in [("fixture.kept", Exit::Passed), ("fixture.all", Exit::Vacuous)] {
+            let text = format!("seed = 4\nseeds = '4..12'\n{PASSING}reached = ['{mark}']\n{signature}");
+            let file = folder.write("old.toml", &text);
+            let for_change = [&*other, "--time=60s", "--events=5000", "--changed", &source];
+            for more in [&[][..], &for_change] {
+                let Printed { exit, out, err } = command(&registry(), &[&["sweep", &file], more].concat());
+                assert_eq!(exit, expected, "{text}\n{out}{err}");
+                assert_eq!(out.contains("of `expect.reached` was not reached"), exit == Exit::Vacuous, "{out}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_regression_whose_seed_belongs_to_another_shard_passes() {
+    let folder = Folder::new("sharded");
+    let file = folder.write("old.toml", &format!("seed = 4\n{PASSING}reached = ['fixture.all']\nsignature = 'gone'"));
+    let exits = ["1/2", "2/2"].map(|shard| command(&registry(), &["sweep", &file, "--shard", shard]).exit);
+    assert_eq!(exits, [Exit::Vacuous, Exit::Passed]);
+}
+
+#[test]
+fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty_one() {
+    let (folder, registry) = (Folder::new("demanded"), registry());
+    // T01 loses a number, which shows in `fixture.found`. T02 panics with every seed, so only its first mark is safe. T04 stalls.
+    for (defect, demanded, spared) in [
+        ("T01", "system.exit", "fixture.found"),
+        ("T02", "fixture.found", "fixture.kept"),
+        ("T04", "system.exit", "workload.done"),
+    ] {
+        let scenario = Scenario::parse("a.toml", &planted(defect, "caught_by = 'promise'"), &registry).ok().unwrap();
+        let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
+        let options = Options { time: None, jobs: 1, effort: 0 };
+        let shrunk =
+            shrink::shrink(&scenario, &registry, (0..300).find(fails).unwrap(), &options, &mut |_| {}).unwrap();
+        let demands = |mark: &str| shrunk.scenario.expect.reached.iter().any(|it| it == mark);
+        assert!(demands(demanded) && !demands(spared), "{}", shrunk.text);
+
+        let fixed: Vec<&str> = shrunk
+            .text
+            .lines()
+            .filter(|line| !line.starts_with("defect ") && !line.starts_with("caught_by "))
+            .collect();
+        let Printed { exit, out, err } = command(&registry, &["sweep", &folder.write("fixed.toml", &fixed.join("\n"))]);
+        assert_eq!(exit, Exit::Passed, "{}\n{out}{err}", shrunk.text);
+    }
+}

@@ -1,0 +1,42 @@
+//! Checks `expect.reached`: the marks that some run of a scenario must reach.
+
+use super::Options;
+use contract::mark::Name;
+use scenario::units::counted;
+use scenario::{Exit, Scenario};
+use std::collections::BTreeMap;
+
+/// The marks that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its marks,
+/// so it demands them only of a regression, whose own seed must reach them.
+pub(super) fn of(scenario: &Scenario, options: &Options) -> Vec<String> {
+    if options.changed.is_none() || options.runs_once(scenario) { scenario.expect.reached.clone() } else { Vec::new() }
+}
+
+/// A sentence for each mark that none of the runs reached.
+pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
+    let runs = counted(runs, "run");
+    let mut lines = Vec::new();
+    for mark in demanded.iter().filter(|mark| !reached.contains_key(mark.as_str())) {
+        let alike = reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
+        let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
+        lines.push(format!("mark {mark} of `expect.reached` was not reached in {runs}{hint}"));
+    }
+    lines
+}
+
+/// Like [`missed`], with a remedy. A regression may get no run at all, because its seed belongs to another shard or the
+/// time is up first.
+pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
+    let mut lines = if runs == 0 { Vec::new() } else { missed(demanded, reached, runs) };
+    if !lines.is_empty() {
+        let remedy = "give it a seed that reaches its marks, or correct `expect.reached`";
+        lines.push(format!("this regression may no longer test its bug: {remedy}"));
+    }
+    lines
+}
+
+/// The result of a saved regression in which nothing failed.
+pub(super) fn outcome(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> (Exit, Vec<String>) {
+    let why = missed_by_regression(demanded, reached, runs);
+    (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
+}
